@@ -4,6 +4,7 @@ const HEAD_END = Buffer.from('\r\n\r\n')
 const LAST_CHUNK = Buffer.from('\r\n0\r\n\r\n')
 const OK = Buffer.from('HTTP/1.1 200')
 const ERROR = Buffer.from('"error"')
+const CLOSE = Buffer.from('onnection: close\r\n')
 const CONTENT_LENGTH = Buffer.from('ontent-')
 
 /** `undefined` while the response is incomplete; '' for a success; otherwise the problem. */
@@ -11,6 +12,8 @@ export type Verdict = string | undefined
 
 export class AnswerReader {
   #parts: Buffer[] = []
+  /** The last response said that the server closes the connection. */
+  wasLast = false
 
   /** Takes received bytes. They are not kept if they complete the response. */
   take(bytes: Buffer): Verdict {
@@ -20,6 +23,7 @@ export class AnswerReader {
       return undefined
     }
     this.#parts = []
+    this.wasLast = all.includes(CLOSE)
     return judge(all)
   }
 

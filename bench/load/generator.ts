@@ -19,22 +19,29 @@ class Connection {
   readonly #load: Load
   readonly #requests: readonly NumberedRequest[]
   readonly #reader = new AnswerReader()
-  readonly #socket: Socket
+  readonly #address: string
+  readonly #buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES)
+  #socket: Socket
   #sentAt = 0
 
   constructor(load: Load, address: string) {
     this.#load = load
     this.#requests = load.plan.requests.map(({ template }) => new NumberedRequest(template))
-    const [host, port] = address.split(':') as [string, string]
-    const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES)
+    this.#address = address
+    this.#socket = this.#open()
+  }
+
+  #open(): Socket {
+    const [host, port] = this.#address.split(':') as [string, string]
+    const buffer = this.#buffer
     const callback = (bytes: number): boolean => {
       this.#arrived(buffer.subarray(0, bytes))
       return true
     }
-    this.#socket = connect({ host, port: Number(port), noDelay: true, onread: { buffer, callback } })
-    this.#socket.on('connect', () => load.free(this))
-    this.#socket.on('error', (error: NodeJS.ErrnoException) => load.lost(error.code ?? error.message))
-    this.#socket.on('end', () => load.lost('connection closed'))
+    return connect({ host, port: Number(port), noDelay: true, onread: { buffer, callback } })
+      .on('connect', () => this.#load.free(this))
+      .on('error', (error: NodeJS.ErrnoException) => this.#load.lost(error.code ?? error.message))
+      .on('end', () => this.#load.lost('connection closed'))
   }
 
   /** Latency is measured from `since`. */
@@ -52,7 +59,12 @@ class Connection {
     const verdict = this.#reader.take(bytes)
     if (verdict === undefined) return
     this.#load.answered(performance.now() - this.#sentAt, verdict, bytes)
-    this.#load.free(this)
+    if (!this.#reader.wasLast) {
+      this.#load.free(this)
+      return
+    }
+    this.#socket.destroy()
+    this.#socket = this.#open()
   }
 }
 
@@ -138,7 +150,7 @@ class Load {
     else this.#failed(verdict, answer.toString('utf8', 0, 300))
   }
 
-  /** Connections are not reopened. If a system drops them, its results show less load, and the reason. */
+  /** If a system drops connections without saying so, its results show less load, and the reason. */
   lost(why: string): void {
     if (!this.#stopped) this.#failed(why, why)
   }

@@ -45,6 +45,15 @@ test('generator - every request has its own number, and answers are counted', as
   expect(result.latency.p50).toBeLessThanOrEqual(result.latency.max)
 })
 
+test('generator - opens a new connection when the server says that it closes one', async () => {
+  const result = await loadOn((request, response) => {
+    request.resume()
+    response.writeHead(200, { connection: 'close' }).end('{}')
+  })
+  expect(result.doneInAll).toBeGreaterThan(4)
+  expect(result.errors).toEqual({})
+})
+
 test('generator - unsuccessful answers are counted apart', async () => {
   const result = await loadOn((request, response) => {
     request.resume()
