@@ -45,9 +45,18 @@ export function deviceStatementSeed(seed: Uint8Array, statement: number, segment
   return deviceWords
 }
 
-/** For reads that are not replicated. */
+/** Asking the system for each read would take a fifth of a look-up's time in SQLite. */
+const fresh = new Uint32Array(64 * SEED_WORDS)
+let freshUsed = fresh.length
+
+/** For reads that are not replicated. Valid until the next call. */
 export function freshSeed(): Uint32Array {
-  const words = randomFillSync(new Uint32Array(SEED_WORDS))
+  if (freshUsed === fresh.length) {
+    randomFillSync(fresh)
+    freshUsed = 0
+  }
+  freshUsed += SEED_WORDS
+  const words = fresh.subarray(freshUsed - SEED_WORDS, freshUsed)
   words[COUNTER] = 0
   return words
 }
