@@ -73,6 +73,7 @@ describe('a look-up in a front thread', () => {
   test.each([
     ['none', () => leader],
     ['weak', () => leader],
+    ['weak', () => follower],
     ['linearizable', () => leader],
     ['linearizable', () => follower],
   ])('at level %s sees every write that was acknowledged before', async (level, nodeOf) => {

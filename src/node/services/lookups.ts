@@ -27,7 +27,8 @@ export class Lookups implements LookupService {
       init: share.init,
       version: async (level) => {
         try {
-          return (await this.#isFresh(level)) ? await share.next() : undefined
+          await this.#untilFresh(level)
+          return await share.next()
         } catch {
           return undefined // each read is then tried by itself, and reports the reason
         }
@@ -43,15 +44,13 @@ export class Lookups implements LookupService {
     }
   }
 
-  /** Whether reads can see this node's databases now. Rejects if that is not known in time. */
-  async #isFresh(level: LookupLevel): Promise<boolean> {
+  /** Resolves once reads can see this node's databases. Rejects if that takes too long. */
+  async #untilFresh(level: LookupLevel): Promise<void> {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: TOGETHER_MS }
     if (level === 'none') await untilResumed(consensus, limits)
-    else if (level === 'weak') {
-      if (!consensus.isLeader) return false
-      await untilInherited(consensus, limits)
-    } else await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
-    return true
+    else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
+    // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
+    else await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
   }
 }
