@@ -30,7 +30,7 @@ export interface ExchangeInit {
   readonly connections: Connections
   readonly inFlight: InFlight
   readonly isStopping: () => boolean
-  /** Whether connections close after their next answer, because other threads take the new ones. */
+  /** Whether connections close after their next answer, because another thread should have them. */
   readonly sendsAway: () => boolean
   readonly errorBody: HttpServerInit['errorBody']
 }
@@ -64,6 +64,7 @@ class Exchange extends Served implements HttpRequest {
   readonly receivedAt = performance.now()
   route = 'none'
   #answerBytes = 0
+  #isLookup = false
   /** The part of the answer that is not sent yet. */
   #sending: Readable | undefined
 
@@ -175,6 +176,7 @@ class Exchange extends Served implements HttpRequest {
       return
     }
     const answer = this.#counted(given)
+    this.#isLookup = answer.took !== undefined && answer.took.rows <= 1
     const ends = endsConnection(this.#request)
     if (ends && isShort(answer)) {
       this.#refuse(answer)
@@ -238,7 +240,14 @@ class Exchange extends Served implements HttpRequest {
     const status = writableFinished ? statusCode : CALLER_LEFT
     const seconds = (performance.now() - this.receivedAt) / 1_000
     const { logger, metrics } = this.#shared
-    metrics.observe({ route, method, status, seconds, socket: this.#request.socket })
+    metrics.observe({
+      route,
+      method,
+      status,
+      seconds,
+      socket: this.#request.socket,
+      isLookup: this.#isLookup,
+    })
     logger.debug({ method, path: this.#path, status, ms: Math.round(seconds * 1_000) }, 'request')
   }
 }

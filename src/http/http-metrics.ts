@@ -14,6 +14,7 @@ export interface ServedRequest {
   readonly status: number
   readonly seconds: number
   readonly socket: Socket
+  readonly isLookup: boolean
 }
 
 interface CountedBytes {
@@ -93,15 +94,16 @@ export class HttpMetrics {
     this.#addProcess()
   }
 
-  readonly totals = { requests: 0, ms: 0 }
+  readonly totals = { requests: 0, ms: 0, lookups: 0 }
 
-  observe({ route, method, status, seconds, socket }: ServedRequest): void {
+  observe({ route, method, status, seconds, socket, isLookup }: ServedRequest): void {
     this.#requests.inc({ route, method: METHODS.has(method) ? method : 'other', status })
     this.#duration.observe({ route }, seconds)
     // Requests of the console wait on purpose, without using the server.
     if (route !== '/console') {
       this.totals.requests++
       this.totals.ms += seconds * 1_000
+      if (isLookup) this.totals.lookups++
     }
     const counted = this.#countedOf(socket)
     // A socket that is already closed may have lost its counts.

@@ -17,7 +17,6 @@ import { HttpMetrics } from './http-metrics.ts'
 import { addressesOf, Listeners, type ListenersInit } from './listeners.ts'
 import { PartialHeads } from './partial-heads.ts'
 import { RawUrls } from './raw-url.ts'
-import { Crowd } from './threads/crowd.ts'
 import { FrontThreads } from './threads/front-threads.ts'
 import { PassedRequests } from './threads/passed-requests.ts'
 import { sharedClockMs } from './threads/shared-clock.ts'
@@ -60,7 +59,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #answers: ByteBudget
   /** Set in a thread that the main thread has started. */
   readonly #isFront: boolean
-  readonly #crowd = new Crowd()
+  /** Whether a front thread should keep its connections. The main thread tells it. */
+  isWanted = true
   #fronts: FrontThreads | undefined
   readonly #refusing: RefusalInit
   readonly #partialHeads: PartialHeads
@@ -257,7 +257,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       },
     )
     this.#fronts = fronts
-    if (threads.startsAtOnce === true) fronts.start()
+    fronts.start()
   }
 
   #createListeners(application: HttpApplication, init: Pick<ListenersInit, 'sharesPort' | 'tls'>): Listeners {
@@ -319,7 +319,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
 
   #createRequestListener(application: HttpApplication): RequestListener {
     const { logger } = this.#components
-    const listener = createRequestListener({
+    return createRequestListener({
       application,
       logger,
       metrics: this.metrics,
@@ -329,14 +329,9 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,
-      sendsAway: () => this.#fronts?.areListening === true,
+      sendsAway: () => this.#fronts?.takeConnections ?? !this.isWanted,
       errorBody: this.#init.errorBody,
     })
-    if (this.#isFront || this.#init.threads === undefined) return listener
-    return (request, response) => {
-      if (this.#crowd.note(request.socket)) this.#fronts?.start()
-      listener(request, response)
-    }
   }
 }
 

@@ -96,6 +96,14 @@ export interface OpenConnection {
   readonly route: string | undefined
 }
 
+/** Of all requests that were answered. */
+export interface Totals {
+  readonly requests: number
+  readonly ms: number
+  /** Queries with at most one row, which front threads may be able to answer. */
+  readonly lookups: number
+}
+
 /** The functions that a server offers to its application. */
 export interface HttpHost {
   /** The address it listens on. Undefined while it does not. */
@@ -103,11 +111,10 @@ export interface HttpHost {
   /** `host:port` for others. Empty while it does not listen. */
   readonly advertised: string
   readonly limits: HttpLimits
-  /** `totals`: the number of answered requests, and their total duration. */
   readonly metrics: {
     /** In the text format of Prometheus. */
     text(): Promise<string>
-    readonly totals: { readonly requests: number; readonly ms: number }
+    readonly totals: Totals
   }
   readonly openConnections: readonly OpenConnection[]
   /**
@@ -240,8 +247,11 @@ export interface FrontThreadsInit {
   readonly program: FrontProgram
   /** How many threads serve the port, besides the main thread. */
   readonly count: number
-  /** @default once several clients keep the main thread busy */
-  readonly startsAtOnce?: boolean
+  /**
+   * When they have the connections. `for look-ups`: while several clients keep the server busy, mostly with requests that
+   * these threads answer themselves. `for any load` needs processors to spare.
+   */
+  readonly when: 'always' | 'for any load' | 'for look-ups'
 }
 
 export interface HttpAddress {

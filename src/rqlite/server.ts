@@ -16,6 +16,8 @@ import { PragmaReader } from './pragmas.ts'
 import type { HttpBuildInfo, RqliteServerComponents, RqliteServerInit } from './types.ts'
 
 const UNKNOWN_BUILD: HttpBuildInfo = { version: 'unknown', commit: '', buildTime: '' }
+/** Writes keep the main thread, the SQL thread and the log's busy. With fewer processors, front threads take their time. */
+const PROCESSORS_TO_SPARE = 4
 
 /** The rqlite-compatible HTTP API of a node. Does no I/O until `start`. */
 export function createRqliteServer(
@@ -66,5 +68,6 @@ function frontThreads(
   const count = given ?? Math.max(2, availableParallelism())
   if (count < 2) return undefined
   const open: FrontProgram['open'] = (post) => new LookupPart(() => node()?.lookups, post)
-  return { program: { spawn, open }, count, startsAtOnce: given !== undefined }
+  const byLoad = availableParallelism() >= PROCESSORS_TO_SPARE ? 'for any load' : 'for look-ups'
+  return { program: { spawn, open }, count, when: given === undefined ? byLoad : 'always' }
 }

@@ -2,13 +2,16 @@
  * Threads that serve the port of an HTTP server. Each has connections of its own, on which it does all the work of HTTP
  * and TLS. What it cannot answer itself, it passes to the main thread.
  *
- * They share the port with the main thread: the system spreads new connections over all that listen on it. Connections
- * that the main thread has got close after their next answer, so that their clients open new ones.
+ * They share the port with the main thread: the system spreads new connections over all that listen on it. Either they
+ * or the main thread should have the connections (demand.ts). The others close theirs after the next answer, so that
+ * clients open new ones. Nobody stops listening, because the system would reset connections that wait to be accepted.
  */
+import { performance } from 'node:perf_hooks'
 import type { Worker } from 'node:worker_threads'
 import { type Counters, type Logger, toError } from '../../base/index.ts'
 import { sumOfMetrics } from '../http-metrics.ts'
 import type { FrontData, FrontPart, FrontThreadsInit, OpenConnection } from '../types.ts'
+import { Demand, REVIEW_MS } from './demand.ts'
 import type { FrontMessage, FullReport, MainMessage, ThreadReport } from './messages.ts'
 import { Outbox } from './outbox.ts'
 import type { PassedRequests, PassedRequestsComponents } from './passed-requests.ts'
@@ -25,7 +28,7 @@ const STOP_MS = 1_000
 export interface FrontThreadsComponents {
   readonly logger: Logger
   readonly counters: Counters
-  readonly totals: { requests: number; ms: number }
+  readonly totals: { requests: number; ms: number; lookups: number }
   /** Answers what one thread passes on. */
   readonly requests: (post: PassedRequestsComponents['post']) => PassedRequests
 }
@@ -55,6 +58,10 @@ export class FrontThreads {
   #past: Promise<readonly object[]> = Promise.resolve([])
   #replaceMs = REPLACE_MS.first
   readonly #replacing = new Set<NodeJS.Timeout>()
+  /** What the threads have done, besides the server's totals. */
+  readonly #usage = { busyMs: 0, passed: 0 }
+  #reviewing: NodeJS.Timeout | undefined
+  #areWanted = false
   #isStarted = false
   #isStopping = false
   #lastId = 0
@@ -71,7 +78,8 @@ export class FrontThreads {
   }
 
   /** Whether connections should go to them. */
-  get areListening(): boolean {
+  get takeConnections(): boolean {
+    if (!this.#areWanted) return false
     for (const { isListening } of this.#fronts.values()) if (isListening) return !this.#isStopping
     return false
   }
@@ -112,9 +120,25 @@ export class FrontThreads {
     return true
   }
 
-  /** Has no effect the second time. */
+  /** Threads begin when they are first wanted. */
   start(): void {
-    if (this.#isStarted || this.#isStopping) return
+    const { when } = this.#init
+    if (when === 'always') {
+      this.#want(true)
+      return
+    }
+    const demand = new Demand({ hasSpareProcessors: when === 'for any load' })
+    this.#reviewing = setInterval(() => {
+      const busyMs = this.#usage.busyMs + performance.eventLoopUtilization().active
+      this.#want(demand.review({ ...this.#components.totals, ...this.#usage, busyMs }, performance.now()))
+    }, REVIEW_MS).unref()
+  }
+
+  #want(isWanted: boolean): void {
+    if (isWanted === this.#areWanted || this.#isStopping) return
+    this.#areWanted = isWanted
+    for (const { post } of this.#fronts.values()) post({ kind: 'wanted', isWanted })
+    if (this.#isStarted) return
     this.#isStarted = true
     const { count } = this.#init
     this.#components.logger.info({ threads: count }, 'HTTP API gets threads of its own')
@@ -124,6 +148,7 @@ export class FrontThreads {
   /** Threads let running requests finish. Resolves when all have ended. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
+    clearInterval(this.#reviewing)
     for (const timer of this.#replacing) clearTimeout(timer)
     const fronts = [...this.#fronts.values()]
     for (const { post, worker, isListening } of fronts) {
@@ -172,6 +197,7 @@ export class FrontThreads {
       ...{ isListening: false, report: undefined, collecting: undefined },
     }
     this.#fronts.set(row, front)
+    front.post({ kind: 'wanted', isWanted: this.#areWanted })
     let failure: Error | undefined
     worker.on('message', (messages: readonly FrontMessage[]) => {
       for (const message of messages) this.#receive(front, message)
@@ -181,6 +207,7 @@ export class FrontThreads {
   }
 
   #receive(front: Front, message: FrontMessage): void {
+    if (message.kind === 'request') this.#usage.passed++
     if (front.requests.handle(message)) return
     switch (message.kind) {
       case 'listening':
@@ -208,10 +235,12 @@ export class FrontThreads {
     }
   }
 
-  #count({ requests, ms, counters }: ThreadReport): void {
+  #count({ requests, ms, lookups, busyMs, counters }: ThreadReport): void {
     const { totals, counters: all } = this.#components
     totals.requests += requests
     totals.ms += ms
+    totals.lookups += lookups
+    this.#usage.busyMs += busyMs
     for (const [group, counts] of Object.entries(counters)) {
       for (const [name, count] of Object.entries(counts)) all.add(group, name, count)
     }

@@ -1,7 +1,7 @@
 /** How requests are passed from the threads that have their connections to the main thread, and answers back. */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { HttpReply } from '../reply.ts'
-import type { OpenConnection } from '../types.ts'
+import type { OpenConnection, Totals } from '../types.ts'
 
 /** An `HttpError`. */
 export interface PassedError {
@@ -33,9 +33,9 @@ export interface PassedReply extends Omit<HttpReply, 'body'> {
 }
 
 /** What a thread has counted since its last report. */
-export interface ThreadReport {
-  readonly requests: number
-  readonly ms: number
+export interface ThreadReport extends Totals {
+  /** How long it was not idle. */
+  readonly busyMs: number
   /** Increases, by group and name. */
   readonly counters: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
@@ -94,5 +94,7 @@ export type MainMessage =
     }
   | { readonly kind: 'collect'; readonly id: number }
   | { readonly kind: 'close'; readonly connection: number }
+  /** Whether the thread should keep its connections, or send its clients away. */
+  | { readonly kind: 'wanted'; readonly isWanted: boolean }
   | { readonly kind: 'stop' }
   | { readonly kind: 'own'; readonly message: unknown }

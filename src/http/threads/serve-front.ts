@@ -1,16 +1,16 @@
 /** The program of a thread that serves the port of the main thread's server. */
+import { performance } from 'node:perf_hooks'
 import type { MessagePort } from 'node:worker_threads'
 import { Counters, errorMessage, type Logger } from '../../base/index.ts'
 import type { HttpReply } from '../reply.ts'
 import { ApplicationServer } from '../server.ts'
 import type { FrontData, HttpApplication, HttpRequest } from '../types.ts'
+import { REVIEW_MS } from './demand.ts'
 import type { FrontMessage, MainMessage, ThreadReport } from './messages.ts'
 import { Outbox } from './outbox.ts'
 import { PassingApplication } from './passing-application.ts'
 import { sharedClockMs } from './shared-clock.ts'
 import { SharedCounts } from './shared-counts.ts'
-
-const REPORT_MS = 1_000
 
 /** What the thread can do without the main thread. */
 export interface DirectAnswers {
@@ -52,22 +52,24 @@ export function serveFront(
     new SharedCounts(data.counts, data.thread),
   )
   const reports = new Reports(server, counters)
+  const report = (): void => {
+    if (reports.hasNews) post({ kind: 'report', report: reports.next() })
+  }
   const reporting = setInterval(() => {
     server.makeRoom()
-    const report = reports.next()
-    if (report !== undefined) post({ kind: 'report', report })
-  }, REPORT_MS)
+    report()
+  }, REVIEW_MS)
   const stop = async (): Promise<void> => {
     await server.stop()
     clearInterval(reporting)
-    const report = reports.next()
-    if (report !== undefined) post({ kind: 'report', report })
+    report()
     post({ kind: 'stopped' })
   }
   port.on('message', (messages: readonly MainMessage[]) => {
     for (const message of messages) {
       if (main.handle(message)) continue
       if (message.kind === 'own') direct.receive(message.message)
+      else if (message.kind === 'wanted') server.isWanted = message.isWanted
       else if (message.kind === 'stop') void stop()
       else if (message.kind === 'close') server.closeConnection(message.connection)
       else if (message.kind === 'collect') {
@@ -86,7 +88,7 @@ export function serveFront(
 class Reports {
   readonly #server: ApplicationServer
   readonly #counters: Counters
-  #reported = { requests: 0, ms: 0 }
+  #reported = { requests: 0, ms: 0, lookups: 0, busyMs: 0 }
   #counts: ReturnType<Counters['toJSON']> = {}
 
   constructor(server: ApplicationServer, counters: Counters) {
@@ -94,12 +96,15 @@ class Reports {
     this.#counters = counters
   }
 
-  /** Undefined if nothing has happened. */
-  next(): ThreadReport | undefined {
-    const { requests, ms } = this.#server.metrics.totals
+  get hasNews(): boolean {
+    return this.#server.metrics.totals.requests !== this.#reported.requests
+  }
+
+  next(): ThreadReport {
+    const now = { ...this.#server.metrics.totals, busyMs: performance.eventLoopUtilization().active }
     const before = this.#reported
-    if (requests === before.requests) return undefined
-    this.#reported = { requests, ms }
+    this.#reported = now
+    const added = (name: keyof typeof now): number => now[name] - before[name]
     const counts = this.#counters.toJSON()
     const earlier = this.#counts
     this.#counts = counts
@@ -111,13 +116,19 @@ class Reports {
         ),
       ]),
     )
-    return { requests: requests - before.requests, ms: ms - before.ms, counters }
+    return {
+      requests: added('requests'),
+      ms: added('ms'),
+      lookups: added('lookups'),
+      busyMs: added('busyMs'),
+      counters,
+    }
   }
 
   async full() {
     const metrics = await this.#server.metrics.json()
     const connections = this.#server.openConnections
-    return { ...(this.next() ?? { requests: 0, ms: 0, counters: {} }), connections, metrics }
+    return { ...this.next(), connections, metrics }
   }
 }
 

@@ -17,6 +17,7 @@ import {
 } from '../../../src/http/index.ts'
 
 const THREADS = 2
+const SOON = { interval: 0, timeout: 100_000 }
 const fixture = (name: string) => new URL(`../../fixtures/tls/${name}`, import.meta.url).pathname
 
 interface Answer {
@@ -27,7 +28,7 @@ interface Answer {
 type Handle = (request: HttpRequest) => HttpReply | Promise<HttpReply>
 
 /** `handle` runs in this thread. */
-async function serve(handle: Handle, init: Partial<HttpServerInit> = {}) {
+async function serve(handle: Handle, init: Partial<HttpServerInit> = {}, when = 'always') {
   const workers: Worker[] = []
   const program = {
     spawn: (workerData: unknown) => {
@@ -45,7 +46,7 @@ async function serve(handle: Handle, init: Partial<HttpServerInit> = {}) {
     },
     {
       ...{ host: '127.0.0.1', port: 0, build: { version: '1', commit: 'a' } },
-      threads: { program, count: THREADS, startsAtOnce: true },
+      threads: { program, count: THREADS, when: when as 'always' },
       ...init,
     },
   )
@@ -262,4 +263,41 @@ describe('all threads together', () => {
     const taken = (other.address() as net.AddressInfo).port
     await expect(serve(() => fine(), { port: taken })).rejects.toMatchObject({ code: 'HTTP_ADDRESS_IN_USE' })
   })
+})
+
+test('front threads - take the connections of a crowd, and give them back when it is over', async () => {
+  const handle = async () => {
+    const endMs = performance.now() + 0.3
+    while (performance.now() < endMs); // the main thread is busy
+    await new Promise(setImmediate)
+    return fine()
+  }
+  const { port, workers } = await serve(handle, {}, 'for any load')
+  /** Sends requests on a connection of its own, and counts how often it had to open one. */
+  const client = () => {
+    const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
+    onTestFinished(() => agent.destroy())
+    const sockets = new Set()
+    const ask = async (times: number) => {
+      for (let i = 0; i < times; i++) {
+        const [response] = await once(http.get({ host: '127.0.0.1', port, agent }), 'response')
+        sockets.add(response.socket)
+        await once(response.resume(), 'end')
+      }
+    }
+    return { ask, sockets }
+  }
+  const crowd = Array.from({ length: 32 }, client)
+  await vi.waitUntil(async () => {
+    await Promise.all(crowd.map(({ ask }) => ask(20)))
+    return crowd.every(({ sockets }) => sockets.size > 1)
+  }, SOON)
+  expect(workers).toHaveLength(THREADS)
+
+  // One at a time from now on. The main thread has at most some of their connections.
+  const before = crowd.map(({ sockets }) => sockets.size)
+  await vi.waitUntil(async () => {
+    for (const { ask } of crowd) await ask(1)
+    return crowd.filter(({ sockets }, i) => sockets.size > before[i]!).length > 0.6 * crowd.length
+  }, SOON)
 })
