@@ -109,13 +109,20 @@ async function measure(
   signal: AbortSignal,
   keep: (report: ScenarioReport) => void,
 ): Promise<readonly ScenarioReport[]> {
-  const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, short } = command
+  const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, gigabytes, short } = command
   const systems = systemsAt({ root: ROOT, against, etcd, rqlited, nats })
   await requireNamed(command, systems)
   if (command.fetchPeers && etcd === undefined) await fetchPeers()
   const machine = await describeMachine()
   for (const warning of warningsAbout(machine)) note(`warning: ${warning}`)
-  const options = { seconds, warmUpSeconds, pairs, short, ...(clients !== undefined && { clients }) }
+  const options = {
+    seconds,
+    warmUpSeconds,
+    pairs,
+    short,
+    ...(clients && { clients }),
+    ...(gigabytes && { gigabytes }),
+  }
   const reports: ScenarioReport[] = []
   for (const scenario of scenarios) {
     const report = await runScenario(scenario, {

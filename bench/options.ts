@@ -28,6 +28,7 @@ export const OPTIONS_HELP = `  --short            a shorter run, as in "make ben
   --seconds N        length of a sample (default ${LONG.seconds}, short ${SHORT.seconds})
   --pairs N          samples of each system, taken in turn (default ${LONG.pairs}, short ${SHORT.pairs})
   --clients A,B,...  how many clients write, or read (default: see each scenario)
+  --gigabytes N      size of the database in "large" (default 1); needs seven times as much disk
   --against DIR      another working copy of debros, built, to compare with as a peer
   --etcd PATH        the etcd program (default: the newest of "etcd" in PATH and what --fetch-peers got)
   --fetch-peers      put the newest etcd into ~/.cache/debros-bench: built with Go if that is installed (takes
@@ -51,6 +52,7 @@ export function parseCommand(args: readonly string[]): BenchCommand {
     ...(values.clients !== undefined && {
       clients: values.clients.split(',').map((count) => whole('clients', count)),
     }),
+    ...(values.gigabytes !== undefined && { gigabytes: positive('gigabytes', values.gigabytes) }),
     ...(values.against !== undefined && { against: values.against }),
     ...(values.etcd !== undefined && { etcd: values.etcd }),
     ...(values.rqlited !== undefined && { rqlited: values.rqlited }),
@@ -65,13 +67,14 @@ export function parseCommand(args: readonly string[]): BenchCommand {
 }
 
 /** The flags that correspond to these options, without defaults. */
-export function flagsOf({ short, seconds, pairs, clients }: BenchOptions): readonly string[] {
+export function flagsOf({ short, seconds, pairs, clients, gigabytes }: BenchOptions): readonly string[] {
   const fallback = short ? SHORT : LONG
   return [
     ...(short ? ['--short'] : []),
     ...(seconds === Number(fallback.seconds) ? [] : [`--seconds ${seconds}`]),
     ...(pairs === Number(fallback.pairs) ? [] : [`--pairs ${pairs}`]),
     ...(clients === undefined ? [] : [`--clients ${clients.join(',')}`]),
+    ...(gigabytes === undefined ? [] : [`--gigabytes ${gigabytes}`]),
   ]
 }
 
@@ -85,6 +88,7 @@ function parse(args: readonly string[]) {
         seconds: { type: 'string' },
         pairs: { type: 'string' },
         clients: { type: 'string' },
+        gigabytes: { type: 'string' },
         against: { type: 'string' },
         etcd: { type: 'string' },
         rqlited: { type: 'string' },

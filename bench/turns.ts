@@ -8,20 +8,27 @@ import type { Bench, SystemName } from './types.ts'
 
 export type Turns<T> = ReadonlyMap<SystemName, readonly T[]>
 
+/** {@link alternate}, for one cluster of each system. */
+export async function inTurns<T>(...given: Parameters<typeof alternate<T>>): Promise<Turns<T>> {
+  const [, clusters] = given
+  const samples = await alternate(...given)
+  return new Map(clusters.map(({ system }, i) => [system, samples[i] ?? []]))
+}
+
 /** Takes `pairs` samples of each cluster, in turns. All clusters are running again at the end. */
-export async function inTurns<T>(
+export async function alternate<T>(
   bench: Bench,
   clusters: readonly Cluster[],
   measure: (cluster: Cluster) => Promise<T>,
   pairs = bench.options.pairs,
-): Promise<Turns<T>> {
-  const samples = new Map<SystemName, T[]>(clusters.map(({ system }) => [system, []]))
+): Promise<readonly (readonly T[])[]> {
+  const samples = clusters.map((): T[] => [])
   if (clusters.length > 1) for (const cluster of clusters) cluster.pause()
   for (let pair = 0; pair < pairs; pair++) {
-    for (const cluster of clusters) {
+    for (const [i, cluster] of clusters.entries()) {
       bench.signal.throwIfAborted()
       if (clusters.length > 1) await cluster.resume()
-      samples.get(cluster.system)?.push(await measure(cluster))
+      samples[i]?.push(await measure(cluster))
       if (clusters.length > 1) cluster.pause()
     }
   }

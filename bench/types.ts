@@ -101,6 +101,8 @@ export interface BenchOptions {
   readonly pairs: number
   /** @default chosen by each scenario */
   readonly clients?: readonly number[]
+  /** The size of the database in `large`. @default 1 */
+  readonly gigabytes?: number
   /** Scenarios with different sizes use small ones. */
   readonly short: boolean
 }

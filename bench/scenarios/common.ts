@@ -107,6 +107,20 @@ export async function fillTable(cluster: Cluster, count: number): Promise<void> 
   }
 }
 
+export const FILLER_ROWS_PER_MB = 1_000
+const FILLER_STEP_MB = 2
+
+/** Adds random bytes to the table `filler`. */
+export async function addFiller(node: ClusterNode, megabytes: number): Promise<void> {
+  await execute(node, ['CREATE TABLE IF NOT EXISTS filler (data BLOB)'])
+  for (let mb = 0; mb < megabytes; mb += FILLER_STEP_MB) {
+    await execute(node, [
+      `INSERT INTO filler WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${FILLER_STEP_MB * FILLER_ROWS_PER_MB})
+       SELECT randomblob(1000) FROM n`,
+    ])
+  }
+}
+
 /** Adds this many rows or keys, for the reads in load/templates.ts. */
 export async function fillWith(bench: Bench, cluster: Cluster, count: number): Promise<void> {
   if (cluster.api === 'rqlite') {

@@ -1,6 +1,7 @@
 /** In the order in which they are run and reported. */
 import type { Scenario } from '../types.ts'
 import { answers } from './answers.ts'
+import { archive } from './archive.ts'
 import { bulk } from './bulk.ts'
 import { clients } from './clients.ts'
 import { disk } from './disk.ts'
@@ -10,14 +11,17 @@ import { follow } from './follow.ts'
 import { gateway } from './gateway.ts'
 import { growth } from './growth.ts'
 import { inside } from './inside.ts'
+import { large } from './large.ts'
 import { memory } from './memory.ts'
 import { mixed } from './mixed.ts'
+import { namespaces } from './namespaces.ts'
 import { overload } from './overload.ts'
 import { pubsub } from './pubsub.ts'
 import { reads } from './reads.ts'
 import { restart } from './restart.ts'
 import { rules } from './rules.ts'
 import { stalls } from './stalls.ts'
+import { threads } from './threads.ts'
 import { wakeUps } from './wake-ups.ts'
 import { writes } from './writes.ts'
 
@@ -31,6 +35,8 @@ export const SCENARIOS: readonly Scenario[] = [
   follow,
   gateway,
   rules,
+  archive,
+  threads,
   mixed,
   wakeUps,
   eventLoop,
@@ -42,4 +48,6 @@ export const SCENARIOS: readonly Scenario[] = [
   disk,
   answers,
   growth,
+  large,
+  namespaces,
 ]

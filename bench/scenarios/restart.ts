@@ -13,7 +13,7 @@ export const restart: Scenario = {
   title: 'Restart: with a million rows',
   method: `The time from the start of a killed node with ${ROWS.toLocaleString('en-US')} rows until it answers a linearizable read, and a first write. "From a snapshot": one was taken just before. "As it came": with whatever snapshots and log the inserts left behind.`,
   systems: ['debros', 'against', 'rqlite'],
-  targets: ['time to serve: <= 2 s'],
+  targets: ['time to serve: <= 1.5 s'],
   short: true,
   run,
 }
@@ -74,7 +74,7 @@ async function measure(bench: Bench, cluster: Cluster, from: string, measured: M
 }
 
 function rowsOf(label: string, served: Partial<Record<SystemName, Served[]>>): Row[] {
-  const target: Target = { of: 'debros', statistic: 'max', at: 'most', bound: 2 }
+  const target: Target = { of: 'debros', statistic: 'max', at: 'most', bound: 1.5 }
   return (['read', 'write'] as const).map((what) => ({
     id: `${label}-${what}`.replaceAll(/[^a-z]+/g, '-'),
     label: `${label}: first ${what}`,

@@ -4,13 +4,12 @@ import { rename } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { insert } from '../load/templates.ts'
 import type { LoadResult } from '../load/types.ts'
-import type { Cluster, ClusterNode } from '../systems/types.ts'
+import type { Cluster } from '../systems/types.ts'
 import { inTurns, samplesOf, type Turns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
-import { createTable, execute, load, nodeAt, query, ready, snapshot } from './common.ts'
+import { addFiller, createTable, load, nodeAt, query, ready, snapshot } from './common.ts'
 
-const DATABASE_MB = 200
-const FILL_STEP_MB = 2
+const DATABASE_MB = 1_000
 const WRITES_PER_SECOND = 200
 const CLIENTS = 32
 const QUERY_SECONDS = 5
@@ -25,7 +24,7 @@ export const stalls: Scenario = {
   title: 'Stalls: writes during heavy work',
   method: `How much slower the slowest of ${WRITES_PER_SECOND} inserts per second is during the event than just before it, with a database of ${DATABASE_MB} MB.`,
   systems: ['debros', 'against', 'rqlite'],
-  targets: [`slowest write during a snapshot of ${DATABASE_MB} MB: <= 20 ms above normal`],
+  targets: [`slowest write during a snapshot of ${DATABASE_MB} MB: <= 50 ms above normal`],
   short: true,
   run,
 }
@@ -44,7 +43,7 @@ const WORKS: readonly Work[] = [
     id: 'snapshot',
     label: 'all nodes take a snapshot',
     seconds: 5,
-    target: { of: 'debros', statistic: 'max', at: 'most', bound: 20 },
+    target: { of: 'debros', statistic: 'max', at: 'most', bound: 50 },
     happen: (cluster) => Promise.all(cluster.nodes.map(snapshot)),
   },
   { id: 'backup', label: 'a backup streams', seconds: 4, happen: readBackup },
@@ -57,21 +56,11 @@ async function run(bench: Bench): Promise<Findings> {
   const clusters = await bench.startAll({ flags: ['-raft-snap', '100000000', '-raft-snap-wal-size', '0'] })
   for (const cluster of clusters) {
     await createTable(cluster)
-    await fill(await cluster.leader())
+    await addFiller(await cluster.leader(), DATABASE_MB)
   }
   const rows: Row[] = []
   for (const work of WORKS) rows.push(await measure(bench, clusters, work))
   return { rows }
-}
-
-async function fill(node: ClusterNode): Promise<void> {
-  await execute(node, ['CREATE TABLE filler (data BLOB)'])
-  for (let mb = 0; mb < DATABASE_MB; mb += FILL_STEP_MB) {
-    await execute(node, [
-      `INSERT INTO filler WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${FILL_STEP_MB * 1_000})
-       SELECT randomblob(1000) FROM n`,
-    ])
-  }
 }
 
 interface Stall {

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SystemName } from '../types.ts'
+import { startNodes } from './debros-node.ts'
 import { startEmbedded } from './embedded.ts'
 import { type RqlitedProgram, startRqlited } from './rqlited.ts'
 import { type ClusterInit, NotAvailable, type System } from './types.ts'
@@ -19,10 +20,11 @@ export function debros(name: SystemName, root: string): System {
       }
       return `${info.version} (${info.commit || 'no commit'})`
     },
-    start: (init) =>
-      init.embedded === true
-        ? startEmbedded(name, root, init)
-        : startRqlited(name, started(program, init), init),
+    start(init) {
+      if (init.embedded === true) return startEmbedded(name, root, init)
+      if (init.settings !== undefined) return startNodes(name, root, init)
+      return startRqlited(name, started(program, init), init)
+    },
   }
 }
 

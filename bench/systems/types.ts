@@ -26,6 +26,8 @@ export interface ClusterInit {
   readonly profileTo?: string
   /** Additional flags for every node, in the system's own form. */
   readonly flags?: readonly string[]
+  /** Start the nodes with `debros node` and these flags of it. @default with rqlite's command line */
+  readonly settings?: readonly string[]
 }
 
 /** A host on a separate network, see network.ts. */

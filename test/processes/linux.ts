@@ -14,6 +14,12 @@ export function waitedForProcessorMs(pid: number): number {
   return Number(waitedNs) / 1e6
 }
 
+/** How long its main thread has run, in ms. */
+export function mainThreadMs(pid: number): number {
+  const [ranNs] = readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')
+  return Number(ranNs) / 1e6
+}
+
 /** The bytes that it has caused to be written to storage. A cached page counts when it becomes dirty. */
 export function bytesWritten(pid: number): number {
   const bytes = /^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]

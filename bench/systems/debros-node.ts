@@ -1,0 +1,39 @@
+/** Nodes that `debros node` starts, which has settings that rqlite's command line lacks. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import { temporaryDirectory } from '../../test/processes/children.ts'
+import type { SystemName } from '../types.ts'
+import { MeasuredCluster, MeasuredNode } from './process-cluster.ts'
+import { leaderSeenBy } from './rqlited.ts'
+import type { Cluster, ClusterInit } from './types.ts'
+
+/** @param root Working copy whose build runs */
+export async function startNodes(
+  system: SystemName,
+  root: string,
+  { nodes: count = 3, settings = [] }: ClusterInit,
+): Promise<Cluster> {
+  const directory = await temporaryDirectory(`bench-${system}`)
+  const secretFile = join(directory, 'cluster.secret')
+  await writeFile(secretFile, 'a secret of this measurement only\n', { mode: 0o600 })
+  const ports = await freePorts(3 * count)
+  const portsOf = (i: number) => ports.slice(3 * i, 3 * i + 3) as [number, number, number]
+  const raftAddresses = Array.from({ length: count }, (_, i) => `127.0.0.1:${portsOf(i)[1]}`)
+  const together = ['--bootstrap-expect', String(count), '--rqlite-join-address', raftAddresses.join()]
+  const nodes = raftAddresses.map((raftAddress, i) => {
+    const [http, raft, p2p] = portsOf(i)
+    const id = `n${i + 1}`
+    const dataDir = join(directory, id)
+    const args = [
+      ...[join(root, 'dist/cli/main.js'), 'node', '--id', id, '--data', dataDir],
+      ...['--rqlite-http-port', String(http), '--rqlite-raft-port', String(raft), '--raft-host', '127.0.0.1'],
+      ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--cluster-secret-file', secretFile],
+      ...(count > 1 ? together : []),
+      ...settings,
+    ]
+    const address = `127.0.0.1:${http}`
+    return new MeasuredNode({ id, address, raftAddress, dataDir, command: process.execPath, args })
+  })
+  return await MeasuredCluster.start({ system, api: 'rqlite', directory, nodes, leaderSeenBy })
+}
