@@ -3,8 +3,9 @@
  */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { Publication } from '../../src/sql/engine/publication.ts'
+import { PublishedState } from '../../src/sql/engine/publication.ts'
 import { compileSqlite, SqlEngine } from '../../src/sql/index.ts'
+import { Backlog } from '../../src/sql/threads/backlog.ts'
 import { ReadEngine } from '../../src/sql/threads/read-engine.ts'
 import { runs } from '../runs.ts'
 
@@ -23,6 +24,7 @@ const WRITES: readonly ((i: number) => string)[] = [
   (i) => `CREATE TABLE u${i} (a, b)`,
   (i) => `ALTER TABLE t ADD COLUMN c${i} DEFAULT ${i}`,
   () => 'VACUUM',
+  () => 'DELETE FROM t; VACUUM',
   (i) => `CREATE INDEX i${i} ON t (x)`,
 ]
 
@@ -36,7 +38,7 @@ const operation = fc.oneof(
 
 interface Reader {
   readonly engine: ReadEngine
-  backlog: Publication[]
+  readonly backlog: Backlog
   at: { readonly version: number; readonly expected: unknown } | undefined
 }
 
@@ -52,10 +54,13 @@ class World {
   readonly #writer = new SqlEngine({ binary, isShared: true })
   readonly #readers: Reader[] = Array.from({ length: READERS }, () => ({
     engine: new ReadEngine(binary, { foreignKeys: false, timeBudgetMs: 0 }),
-    backlog: [],
+    backlog: new Backlog(),
     at: undefined,
   }))
+  readonly #state = new PublishedState()
   #newest = 0
+  /** How often a reader got a complete version. */
+  wholes = 0
   #index = 0
 
   write(sql: string): void {
@@ -68,7 +73,8 @@ class World {
     const publication = this.#writer.publish()
     if (publication === undefined) return
     this.#newest = publication.version
-    for (const { backlog } of this.#readers) backlog.push(publication)
+    const freesMemory = this.#state.apply(publication)
+    for (const { backlog } of this.#readers) backlog.add(publication, freesMemory)
   }
 
   /** Publishes so many versions that memory of unused ones is reused. */
@@ -79,8 +85,11 @@ class World {
   begin(n: number): void {
     const reader = this.#readers[n] as Reader
     if (reader.at !== undefined) return
-    reader.engine.follow(reader.backlog)
-    reader.backlog = []
+    const whole = () => {
+      this.wholes++
+      return this.#state.whole()
+    }
+    reader.engine.follow(reader.backlog.take(whole))
     reader.at = { version: this.#newest, expected: probe(this.#writer) }
   }
 
@@ -113,4 +122,15 @@ it('a reader sees its version as the writer saw it', () => {
     }),
     { numRuns: runs(20) },
   )
+})
+
+it('a reader that has missed many versions gets what differs, not the whole table of pages', () => {
+  const world = new World()
+  world.write('CREATE TABLE t (id INTEGER PRIMARY KEY, x)')
+  world.begin(0)
+  world.end(0)
+  for (let i = 0; i < 1_000; i++) world.write('INSERT INTO t (x) VALUES (hex(randomblob(100)))')
+  world.begin(0)
+  world.read(0)
+  expect(world.wholes).toBe(1)
 })
