@@ -26,14 +26,14 @@ export async function startNodes(
     const id = `n${i + 1}`
     const dataDir = join(directory, id)
     const args = [
-      ...[join(root, 'dist/cli/main.js'), 'node', '--id', id, '--data', dataDir],
+      ...['node', '--id', id, '--data', dataDir],
       ...['--rqlite-http-port', String(http), '--rqlite-raft-port', String(raft), '--raft-host', '127.0.0.1'],
       ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--cluster-secret-file', secretFile],
       ...(count > 1 ? together : []),
       ...settings,
     ]
     const address = `127.0.0.1:${http}`
-    return new MeasuredNode({ id, address, raftAddress, dataDir, command: process.execPath, args })
+    return new MeasuredNode({ id, address, raftAddress, dataDir, command: join(root, 'bin/debros'), args })
   })
   return await MeasuredCluster.start({ system, api: 'rqlite', directory, nodes, leaderSeenBy })
 }

@@ -23,14 +23,18 @@ export function debros(name: SystemName, root: string): System {
     start(init) {
       if (init.embedded === true) return startEmbedded(name, root, init)
       if (init.settings !== undefined) return startNodes(name, root, init)
-      return startRqlited(name, started(program, init), init)
+      return startRqlited(name, started(root, program, init), init)
     },
   }
 }
 
 /** A profile is only written when the process ends by itself. */
-function started(program: string, { profileTo }: ClusterInit): RqlitedProgram {
-  const command = process.execPath
-  if (profileTo === undefined) return { command, args: [program] }
-  return { command, args: ['--cpu-prof', `--cpu-prof-dir=${profileTo}`, program], endedBy: 'SIGTERM' }
+function started(root: string, program: string, { profileTo }: ClusterInit): RqlitedProgram {
+  // As users start it, with the settings for the C library's memory.
+  if (profileTo === undefined) return { command: join(root, 'bin/rqlited'), args: [] }
+  return {
+    command: process.execPath,
+    args: ['--cpu-prof', `--cpu-prof-dir=${profileTo}`, program],
+    endedBy: 'SIGTERM',
+  }
 }

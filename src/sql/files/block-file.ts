@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto'
 import { assert } from '../../base/index.ts'
 import type { Versions } from '../engine/versions.ts'
+import { BlockHashes } from './block-hashes.ts'
 import { readPlaces } from './block-places.ts'
 import { PageStore } from './page-store.ts'
 import { BLOCK_BYTES, NO_SLOT, type Pages, SLOT_BYTES } from './pages.ts'
@@ -51,6 +52,7 @@ export interface FileSnapshot {
   read(target: Uint8Array, offset: number): number
   /**
    * SHA-256 of the {@link BLOCK_BYTES} from `position * BLOCK_BYTES` on. Bytes after the end count as zeros.
+   * Valid until the next call.
    */
   blockHash(position: number): Uint8Array
   release(): void
@@ -60,17 +62,10 @@ export interface FileSnapshot {
 export interface StoredSnapshot extends FileSnapshot {
   /** The slot of a part of the file. */
   slotAt(at: number): number
-  /** Where these bytes are. Call this when the pages are durable, see `PageStore.checkpoint`. */
-  place(position: number): BlockPlace
-}
-
-/** Where {@link BLOCK_BYTES} of a file are. */
-export interface BlockPlace {
-  readonly slots: Int32Array
-  /** The checksum of each slot. */
-  readonly sums: Uint32Array
-  /** Undefined if it has not been computed yet. */
-  readonly hash: Uint8Array | undefined
+  /** The checksum of a slot. Call this when the pages are durable, see `PageStore.checkpoint`. */
+  sumOf(slot: number): number
+  /** Like `blockHash`. Undefined if it has not been computed yet. */
+  knownHash(position: number): Uint8Array | undefined
 }
 
 /** The differences between a version of a file and the previous one. */
@@ -107,7 +102,7 @@ export class BlockFile implements UndoableFile {
   /** Number of parts. */
   #count = 0
   #size = 0
-  #hashes: (Uint8Array | undefined)[] = []
+  #hashes = new BlockHashes()
   /** Changes since the last {@link takeChange}. Undefined: everything. */
   #moved: number[] | undefined
   #isChanged = true
@@ -214,14 +209,10 @@ export class BlockFile implements UndoableFile {
         return this.#hashOf(table, position)
       },
       slotAt: (at) => table[at] ?? NO_SLOT,
-      place: (position) => {
+      sumOf: (slot) => this.#pages.sumOf(slot) ?? 0,
+      knownHash: (position) => {
         assert(isHeld, 'a snapshot is not read after its release')
-        const slots = slotsOf(table, position)
-        return {
-          slots,
-          sums: Uint32Array.from(slots, (slot) => this.#pages.sumOf(slot) ?? 0),
-          hash: this.#isCurrent(slots, position) ? this.#hashes[position] : undefined,
-        }
+        return this.#isCurrent(table, position) ? this.#hashes.get(position) : undefined
       },
       release: () => {
         if (isHeld) this.#versions.unpin(version)
@@ -238,7 +229,7 @@ export class BlockFile implements UndoableFile {
     copy.#table = this.#table.slice(0, this.#count)
     copy.#count = this.#count
     copy.#size = this.#size
-    copy.#hashes = [...this.#hashes]
+    copy.#hashes = this.#hashes.copy()
     this.#store.share(copy.#table)
     return copy
   }
@@ -265,9 +256,9 @@ export class BlockFile implements UndoableFile {
       if (slot < endSlot) continue
       this.#versions.touch()
       const block = Math.floor(at / BLOCK_SLOTS)
-      const hash = this.#hashes[block]
+      const hash = this.#hashes.get(block)
       this.#leave(at, this.#store.move(slot))
-      this.#hashes[block] = hash
+      this.#hashes.set(block, hash)
       this.#isChanged = true
       budget.left--
       budget.moved++
@@ -287,9 +278,7 @@ export class BlockFile implements UndoableFile {
         if (slot !== NO_SLOT) this.#store.adopt(slot, sum)
         this.#table[at++] = slot
       },
-      (hash) => {
-        this.#hashes[block++] = hash
-      },
+      (hash) => this.#hashes.set(block++, hash),
     )
     this.#size = size
   }
@@ -333,18 +322,20 @@ export class BlockFile implements UndoableFile {
   }
 
   #hashOf(table: Int32Array, block: number): Uint8Array {
-    const slots = slotsOf(table, block)
-    if (!this.#isCurrent(slots, block)) return this.#sha256(slots)
-    const hash = this.#hashes[block] ?? this.#sha256(slots)
-    this.#hashes[block] = hash
+    const isCurrent = this.#isCurrent(table, block)
+    const known = isCurrent ? this.#hashes.get(block) : undefined
+    if (known !== undefined) return known
+    const hash = this.#sha256(slotsOf(table, block))
+    if (isCurrent) this.#hashes.set(block, hash)
     return hash
   }
 
   /** Data in a snapshot is not overwritten: the same slots keep the same bytes. */
-  #isCurrent(slots: Int32Array, block: number): boolean {
+  #isCurrent(table: Int32Array, block: number): boolean {
     const from = block * BLOCK_SLOTS
-    const isWhole = from + slots.length === Math.min(from + BLOCK_SLOTS, this.#count)
-    return isWhole && slots.every((slot, i) => this.#table[from + i] === slot)
+    const to = Math.min(from + BLOCK_SLOTS, table.length)
+    for (let at = from; at < to; at++) if (this.#table[at] !== table[at]) return false
+    return to === Math.min(from + BLOCK_SLOTS, this.#count)
   }
 
   #sha256(slots: Int32Array): Uint8Array {
@@ -360,7 +351,6 @@ export class BlockFile implements UndoableFile {
     if (count >= this.#count) return
     for (let at = count; at < this.#count; at++) this.#leave(at, NO_SLOT)
     this.#count = count
-    this.#hashes.length = Math.min(this.#hashes.length, Math.ceil(count / BLOCK_SLOTS))
   }
 
   /** Moves a part of the file to another slot. */
@@ -374,7 +364,7 @@ export class BlockFile implements UndoableFile {
 
   #setSlot(at: number, slot: number): void {
     this.#table[at] = slot
-    this.#hashes[Math.floor(at / BLOCK_SLOTS)] = undefined
+    this.#hashes.set(Math.floor(at / BLOCK_SLOTS), undefined)
     this.#moved?.push(at)
   }
 
@@ -395,7 +385,7 @@ export class BlockFile implements UndoableFile {
    * matter.
    */
   #writable(at: number, whole: boolean): Uint8Array {
-    this.#hashes[Math.floor(at / BLOCK_SLOTS)] = undefined
+    this.#hashes.set(Math.floor(at / BLOCK_SLOTS), undefined)
     const slot = this.#table[at] as number // callers stay within the existing parts
     if (this.#store.reuse(slot)) return this.#pages.slot(slot)
     const moved = this.#store.allocate()

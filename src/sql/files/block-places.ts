@@ -1,9 +1,9 @@
 /** Where the blocks of a file are in the store, as checkpoints contain it. See snapshot-format.ts for the format. */
-import type { BlockPlace, StoredSnapshot } from './block-file.ts'
+import type { StoredSnapshot } from './block-file.ts'
+import { HASH_BYTES } from './block-hashes.ts'
 import { BLOCK_BYTES, SLOT_BYTES } from './pages.ts'
 
 export const BLOCK_PAGES = BLOCK_BYTES / SLOT_BYTES
-const HASH_BYTES = 32
 export const PLACE_BYTES = 2 * 4 * BLOCK_PAGES + HASH_BYTES
 /** Places are handed over together, because each takes little. */
 export const PLACES_PART = 64
@@ -13,21 +13,30 @@ export function* placesOf(file: StoredSnapshot): Generator<Uint8Array> {
   const blocks = Math.ceil(file.size / BLOCK_BYTES)
   for (let from = 0; from < blocks; from += PLACES_PART) {
     const count = Math.min(PLACES_PART, blocks - from)
-    const part = new DataView(new ArrayBuffer(count * PLACE_BYTES))
-    for (let i = 0; i < count; i++) putPlace(part, i * PLACE_BYTES, file.place(from + i))
-    yield new Uint8Array(part.buffer)
+    yield partOf(file, from, count)
   }
 }
 
-function putPlace(part: DataView<ArrayBuffer>, at: number, { slots, sums, hash }: BlockPlace): void {
-  for (const [i, slot] of slots.entries()) {
-    part.setInt32(at + 4 * i, slot)
-    part.setUint32(at + 4 * (BLOCK_PAGES + i), sums[i] as number)
+function partOf(file: StoredSnapshot, from: number, count: number): Uint8Array {
+  const bytes = new Uint8Array(count * PLACE_BYTES)
+  const view = new DataView(bytes.buffer)
+  const pages = Math.ceil(file.size / SLOT_BYTES)
+  for (let block = from, at = 0; at < bytes.length; block++, at += PLACE_BYTES) {
+    for (let i = 0; i < BLOCK_PAGES && block * BLOCK_PAGES + i < pages; i++) {
+      const slot = file.slotAt(block * BLOCK_PAGES + i)
+      view.setInt32(at + 4 * i, slot)
+      view.setUint32(at + 4 * (BLOCK_PAGES + i), file.sumOf(slot))
+    }
+    const hash = file.knownHash(block)
+    if (hash !== undefined) bytes.set(hash, at + PLACE_BYTES - HASH_BYTES)
   }
-  if (hash !== undefined) new Uint8Array(part.buffer).set(hash, at + PLACE_BYTES - HASH_BYTES)
+  return bytes
 }
 
-/** Reads the places of some blocks. `take` gets the parts of the file in order, then the hash of their block, if there is one. */
+/**
+ * Reads the places of some blocks: the parts of the file in order, then the hash of their block, if there is one. The hash
+ * is a view of `bytes`.
+ */
 export function readPlaces(
   bytes: Uint8Array,
   takePart: (slot: number, sum: number) => void,
@@ -38,7 +47,9 @@ export function readPlaces(
     for (let i = 0; i < BLOCK_PAGES; i++) {
       takePart(view.getInt32(at + 4 * i), view.getUint32(at + 4 * (BLOCK_PAGES + i)))
     }
-    const hash = bytes.subarray(at + PLACE_BYTES - HASH_BYTES, at + PLACE_BYTES)
-    takeHash(hash.some((byte) => byte !== 0) ? hash.slice() : undefined)
+    const end = at + PLACE_BYTES
+    let first = end - HASH_BYTES
+    while (first < end && view.getUint32(first) === 0) first += 4
+    takeHash(first < end ? bytes.subarray(end - HASH_BYTES, end) : undefined)
   }
 }

@@ -13,6 +13,7 @@ const FREE_COUNT_AT = 36
 const NUMBER_BYTES = 4
 /** How many lists of a thousand free pages are looked at in a step. */
 const TRUNKS_PER_STEP = 4
+const HASH_OF_ZEROS = sha256(new Uint8Array(BLOCK_BYTES))
 
 /** The file, with zeros in place of its free pages. */
 export function withoutFreePages(file: FileSnapshot): FileSnapshot {
@@ -36,8 +37,10 @@ export function withoutFreePages(file: FileSnapshot): FileSnapshot {
     blockHash: (position) => {
       const from = position * BLOCK_BYTES
       const firstPage = Math.floor(from / pageSize)
-      const isUntouched = !isFree.subarray(firstPage, Math.ceil((from + BLOCK_BYTES) / pageSize)).includes(1)
-      if (isUntouched) return file.blockHash(position)
+      const areFree = isFree.subarray(firstPage, Math.ceil((from + BLOCK_BYTES) / pageSize))
+      if (!areFree.includes(1)) return file.blockHash(position)
+      // Otherwise, every comparison of the replicas would hash all that was deleted.
+      if (!areFree.includes(0)) return HASH_OF_ZEROS
       const block = new Uint8Array(BLOCK_BYTES)
       read(block, from)
       return sha256(block)
