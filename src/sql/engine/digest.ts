@@ -15,14 +15,14 @@ import { type EngineState, snapshotParts } from './snapshot-format.ts'
 
 const MAGIC = 'DBSD0001'
 
-/** A step takes a millisecond or two. */
-const STEP_BYTES = 1024 * 1024
+/** Writes wait for a step, which takes about a millisecond if its pages are on disk. */
+const STEP_BYTES = 256 * 1024
 /** What a part in memory costs besides its bytes, as the number of bytes of a file that are hashed in the same time. */
 const PART_BYTES = 1024
 /** The same for each of its bytes, because outcomes are first copied together. */
 const GATHERED_BYTES = 4
 
-/** Yields after about every mebibyte, so that other work can run. Returns the digest in hex. */
+/** Yields often, so that other work can run. Returns the digest in hex. */
 export function* digestSteps(state: EngineState): Generator<undefined, string> {
   const hash = createHash('sha256').update(MAGIC)
   let done = 0

@@ -200,7 +200,7 @@ export class PageStore {
     this.#count(slot, 1)
     this.#born[slot] = this.versions.now
     this.pages.setSum(slot, sum)
-    this.pages.memory.length = Math.max(this.pages.memory.length, slab + 1)
+    if (this.pages.memory.length <= slab) this.pages.memory.length = slab + 1
   }
 
   adopted(): void {
