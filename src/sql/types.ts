@@ -365,6 +365,8 @@ export interface SqlMachine {
    * while later calls run.
    */
   snapshot(): Promise<SqlSnapshot>
+  /** Where the databases are. Undefined if they are only in memory. */
+  readonly directory?: string | undefined
   /** Whether the databases are on disk, so that there can be a {@link checkpoint}. */
   readonly hasCheckpoints: boolean
   /** Size of the pages that are only kept for the last checkpoints, or were written since. @default 0 */

@@ -137,7 +137,7 @@ export class Database implements DatabaseService {
   constructor(components: DatabaseComponents, init: DatabaseInit) {
     this.#components = components
     this.#init = init
-    this.#scratches = new Scratches(() => components.sql.rules)
+    this.#scratches = new Scratches(components.sql)
     this.#backups = new Backups({ ...components, scratches: this.#scratches }, init)
     const steps = new LoadSteps(components, init)
     this.#loads = new Loads({ ...components, steps, scratches: this.#scratches }, init)

@@ -3,7 +3,7 @@
  * threads end.
  */
 import { DebrosError } from '../../base/index.ts'
-import { createSqlScratch, type SqlScratch } from '../../sql/index.ts'
+import { createSqlScratch, type SqlMachine, type SqlScratch } from '../../sql/index.ts'
 import type { Limits } from '../consensus.ts'
 import { SCRATCHES_MAX, SCRATCHES_WAITING_MAX } from '../defaults.ts'
 import { Semaphore } from './semaphore.ts'
@@ -23,13 +23,12 @@ export class Scratches {
         retryable: true,
       }),
   })
-  readonly #rules: () => number
+  readonly #sql: Pick<SqlMachine, 'rules' | 'directory'>
   readonly #open = new Set<SqlScratch>()
   #isClosed = false
 
-  /** `rules`: those in force. */
-  constructor(rules: () => number) {
-    this.#rules = rules
+  constructor(sql: Pick<SqlMachine, 'rules' | 'directory'>) {
+    this.#sql = sql
   }
 
   /** Waits for its turn, then lends an empty scratch. The scratch ends when the signal aborts. */
@@ -39,7 +38,7 @@ export class Scratches {
       giveBack()
       throw new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
     }
-    const copy = createSqlScratch({ rules: this.#rules() })
+    const copy = createSqlScratch({ rules: this.#sql.rules, directory: this.#sql.directory })
     this.#open.add(copy)
     const end = async (): Promise<void> => {
       limits.signal?.removeEventListener('abort', onAbort)

@@ -6,9 +6,10 @@
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { CHUNK_BYTES } from '../engine/snapshot-format.ts'
 import { imageInvalid, scratchFailed, textInvalid } from '../errors.ts'
-import { BlockFile, type VfsFile } from '../files/block-file.ts'
+import { BlockFile, temporaryIn, type VfsFile } from '../files/block-file.ts'
 import { imageOf, normalizeHeader } from '../files/database-image.ts'
 import { DiskFile } from '../files/disk-file.ts'
+import { TemporaryFile } from '../files/page-disk.ts'
 import { SQL_DATABASE_BYTES_MAX } from '../limits.ts'
 import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
 import { describeMissingFeatures } from '../sqlite/missing-features.ts'
@@ -33,9 +34,12 @@ export interface TableSize {
 
 export class Scratch {
   readonly #sessions: SessionFactory
-  readonly #file = new BlockFile()
+  readonly #file: BlockFile
 
-  constructor(binary: SqliteBinary) {
+  /** `directory`: for what does not fit in a small cache. @default everything is in memory */
+  constructor(binary: SqliteBinary, directory?: string) {
+    const disk = directory === undefined ? undefined : new TemporaryFile(directory, { failsWhenFull: true })
+    this.#file = temporaryIn(disk)
     this.#sessions = new SessionFactory(binary, false, 'normal') // to dump values of any size
   }
 
@@ -44,7 +48,11 @@ export class Scratch {
     if (this.#file.size + chunk.length > SQL_DATABASE_BYTES_MAX) {
       throw imageInvalid(`it is larger than ${SQL_DATABASE_BYTES_MAX} bytes`)
     }
-    this.#file.write(chunk, this.#file.size)
+    try {
+      this.#file.write(chunk, this.#file.size)
+    } catch (error) {
+      throw failed('making a copy', error)
+    }
   }
 
   /**

@@ -9,6 +9,7 @@ import { assert } from '../../base/index.ts'
 import type { Versions } from '../engine/versions.ts'
 import { BlockHashes } from './block-hashes.ts'
 import { readPlaces } from './block-places.ts'
+import type { PageDisk } from './page-disk.ts'
 import { PageStore } from './page-store.ts'
 import { BLOCK_BYTES, NO_SLOT, type Pages, SLOT_BYTES } from './pages.ts'
 
@@ -401,7 +402,11 @@ export class BlockFile implements UndoableFile {
 
 /** A file for what SQLite does not keep in memory. `pages`: where its database is. */
 export function newTemporary({ disk }: Pages): BlockFile {
-  const file = disk?.temporary?.()
+  return temporaryIn(disk?.temporary?.())
+}
+
+/** A file of any size that takes little memory. Without a disk, all of it is in memory. */
+export function temporaryIn(file: PageDisk | undefined): BlockFile {
   return new BlockFile(new PageStore({ disk: file && { file, cacheBytes: TEMPORARY_CACHE_BYTES } }))
 }
 

@@ -226,13 +226,20 @@ export class PageFile implements DurableDisk {
 }
 
 /** Has no name, so it ends with the process at the latest, and there is none before the first write. */
-class TemporaryFile implements PageDisk {
+export class TemporaryFile implements PageDisk {
   readonly #directory: string
+  readonly #failsWhenFull: boolean
   readonly #uses = new Map<number, number>()
   #fd: number | undefined
 
-  constructor(directory: string) {
+  /** `failsWhenFull`: otherwise pages stay in memory on a full disk, because a log entry must not fail on one node. */
+  constructor(directory: string, { failsWhenFull = false } = {}) {
     this.#directory = directory
+    this.#failsWhenFull = failsWhenFull
+  }
+
+  temporary(): PageDisk {
+    return new TemporaryFile(this.#directory, { failsWhenFull: this.#failsWhenFull })
   }
 
   read(target: Uint8Array, position: number): void {
@@ -240,7 +247,12 @@ class TemporaryFile implements PageDisk {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    writeAt(this.#open(), bytes, position)
+    try {
+      writeAt(this.#open(), bytes, position)
+    } catch (error) {
+      if (!this.#failsWhenFull || !isDiskFull(error)) throw error
+      throw new EngineFailure(`the disk of ${this.#directory} has no room for a copy of the database`)
+    }
   }
 
   truncate(size: number): boolean {

@@ -10,7 +10,7 @@
 
 import { partsOf } from '../engine/load-text.ts'
 import { StatementError } from '../errors.ts'
-import { BlockFile } from '../files/block-file.ts'
+import type { BlockFile } from '../files/block-file.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import { describeMissingFeatures, type FailedStatement } from '../sqlite/missing-features.ts'
 import type { Session } from '../sqlite/session.ts'
@@ -46,7 +46,7 @@ export function inspectText(text: BlockFile, open: () => Session): InspectedText
   const words = tellingWords(text)
   if (words.size === 0) return { text }
   const skeleton = new Skeleton(open())
-  const other = words.has('writable_schema') ? new BlockFile() : undefined
+  const other = words.has('writable_schema') ? text.newTemporary() : undefined
   const dump = new ShellDump()
   for (const statement of statementsOf(partsOf(text))) {
     const sql = other === undefined ? statement : dump.converted(statement)

@@ -19,7 +19,7 @@ import type { ReaderWorkerInit } from './reader-protocol.ts'
 export type WorkerInit =
   | EngineWorkerInit
   | ReaderWorkerInit
-  | { readonly role: 'scratch'; readonly rules: number }
+  | { readonly role: 'scratch'; readonly rules: number; readonly directory: string | undefined }
   /** `path`: of the file with the pages. */
   | { readonly role: 'known-blocks'; readonly path: string }
 

@@ -41,6 +41,8 @@ export interface SqlScratch extends AsyncDisposable {
 export interface SqlScratchInit {
   /** The rules in force, which decide about the build of SQLite. @default the newest */
   readonly rules?: number
+  /** Where to keep a large copy, in a file without a name. @default it is in memory */
+  readonly directory?: string | undefined
   readonly worker?: URL
 }
 
@@ -51,8 +53,8 @@ export function createSqlScratch(init: SqlScratchInit = {}): SqlScratch {
 class ScratchThread implements SqlScratch {
   readonly #thread: AskedThread<ScratchRequest, ScratchAnswer>
 
-  constructor({ rules = NEWEST_RULES, worker }: SqlScratchInit) {
-    const thread = spawnWorker({ role: 'scratch', rules }, worker)
+  constructor({ rules = NEWEST_RULES, directory, worker }: SqlScratchInit) {
+    const thread = spawnWorker({ role: 'scratch', rules, directory }, worker)
     this.#thread = new AskedThread(thread, (cause) => scratchFailed('work on a copy', cause))
   }
 

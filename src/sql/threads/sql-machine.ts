@@ -335,6 +335,10 @@ class WorkerSqlMachine implements SqlMachine {
     return this.#readerOf(await this.#call({ kind: 'snapshot' }))
   }
 
+  get directory(): string | undefined {
+    return this.#init.cache?.directory
+  }
+
   get hasCheckpoints(): boolean {
     return this.#init.cache !== undefined
   }

@@ -64,7 +64,7 @@ if (init.role === 'engine') {
     )
   })
 } else {
-  const host = new ScratchHost(new Scratch(newest()))
+  const host = new ScratchHost(new Scratch(newest(), init.directory))
   port.on('message', (request: ScratchRequest) => {
     const response = host.handle(request)
     const chunks = 'answer' in response ? (response.answer ?? []) : []

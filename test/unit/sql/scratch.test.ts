@@ -306,3 +306,21 @@ describe('a virtual table in a file', () => {
     expect(check).toThrow('its schema is damaged')
   })
 })
+
+test('a copy with a directory - is checked, compacted and dumped without being in memory', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'debros-scratch-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const rows = 120
+  const file = stockFile(`CREATE TABLE t (v);
+    WITH RECURSIVE n(x) AS (VALUES(1) UNION ALL SELECT x + 1 FROM n WHERE x < ${rows})
+    INSERT INTO t SELECT randomblob(1000000) FROM n; CREATE TABLE small AS SELECT 'kept' AS v`)
+  const scratch = new Scratch(binary, directory)
+  const before = process.memoryUsage().arrayBuffers
+  for (let at = 0; at < file.length; at += 65_536) scratch.write(file.subarray(at, at + 65_536))
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(file.length / 2)
+  scratch.check()
+  scratch.vacuum()
+  expect(Buffer.concat([...scratch.dump(['small'])]).toString()).toContain("'kept'")
+  const sums = 'SELECT count(*), max(hex(substr(v, -8))) FROM t'
+  expect(stockRows(Buffer.concat([...scratch.read()]), sums)).toEqual(stockRows(file, sums))
+})
