@@ -116,9 +116,12 @@ export async function loadFile(
   const upload = await openUpload(path)
   const prefix = (await prepare?.(upload.kind)) ?? ''
   const suffix = upload.kind === 'sql' ? `\nPRAGMA foreign_keys=${foreignKeys(store)};` : ''
-  const text = await readText(
-    await succeeded(await send(session, 'db/load', upload, { prefix, suffix, namespace })),
-  )
+  const answer = await send(session, 'db/load', upload, { prefix, suffix, namespace })
+  if (answer.status === 413) {
+    const reason = (await readText(answer)).trim()
+    throw requestFailed(`${reason}. Nothing was changed. The node's setting http.load_limit allows more`)
+  }
+  const text = await readText(await succeeded(answer))
   const { error, results } = objectOf(parseJson(text))
   if (typeof error === 'string' && error !== '') throw requestFailed(error)
   const [first] = arrayOf(results)

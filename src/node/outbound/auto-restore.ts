@@ -28,6 +28,9 @@ const NAMES = ['num_downloads_ok', 'num_downloads_fail', 'num_downloads_skipped'
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 const SQLITE_MAGIC = Buffer.from('SQLite format 3\0')
 
+/** The limit for loads is against uploads. The operator's own backup may be as large as a database. */
+const ANY_SIZE = { bytesMax: Number.POSITIVE_INFINITY }
+
 export interface AutoRestoreComponents {
   /** Whether any database contains data, as far as this node has applied the log. */
   readonly hasData: () => Promise<boolean>
@@ -81,7 +84,7 @@ export async function restoreOnce(
     if (!isFull) await chunks[Symbol.asyncIterator]().return?.()
     // The limit is for reading. How long the cluster takes for it depends on the size.
     if (isFull) await restoreAll(chunks, { signal })
-    else await load(databaseIn(path, limit, count), { timeoutMs: config.timeoutMs, signal })
+    else await load(databaseIn(path, limit, count), { ...ANY_SIZE, timeoutMs: config.timeoutMs, signal })
     counters.add(GROUP, 'num_downloads_ok')
     logger.info({ from, took: formatDuration(Math.round(performance.now() - startedMs)) }, 'restored')
   } catch (error) {

@@ -28,12 +28,14 @@ async function restore(
   const counters = new Counters()
   declareDownloaderCounters(counters)
   let loaded: Buffer | undefined
+  let bytesMax: number | undefined
   let failure: unknown
   await restoreOnce(
     {
       isLeader: () => node.leads ?? true,
       hasData: async () => node.hasData ?? false,
-      load: async (source) => {
+      load: async (source, options) => {
+        bytesMax = options?.bytesMax
         const chunks: Uint8Array[] = []
         for await (const chunk of source) chunks.push(chunk)
         if (node.failure !== undefined) throw node.failure
@@ -51,7 +53,7 @@ async function restore(
   })
   const { num_downloads_ok, num_downloads_fail, num_downloads_skipped } = counters.toJSON()
     .downloader as Record<string, number>
-  return { loaded, failure, counts: [num_downloads_ok, num_downloads_fail, num_downloads_skipped] }
+  return { loaded, bytesMax, failure, counts: [num_downloads_ok, num_downloads_fail, num_downloads_skipped] }
 }
 
 describe('automatic restore', () => {
@@ -60,8 +62,9 @@ describe('automatic restore', () => {
     ['compressed', gzipSync(DATABASE)],
   ])('automatic restore - a database %s', async (_, bytes) => {
     await writeFile(join(directory, 'db'), bytes)
-    const { loaded, counts } = await restore()
+    const { loaded, bytesMax, counts } = await restore()
     expect(loaded?.equals(DATABASE)).toBe(true)
+    expect(bytesMax, 'whatever its size').toBe(Number.POSITIVE_INFINITY)
     expect(counts).toEqual([1, 0, 0])
   })
 
