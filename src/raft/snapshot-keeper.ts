@@ -272,6 +272,9 @@ export class SnapshotKeeper {
     this.#beganMs = this.#askedMs
     this.#isForAll = this.#replacing
     this.#replacing = false
+    // With a large database, that takes minutes.
+    if (this.#isForAll)
+      this.#components.logger.info({}, 'writing a snapshot of the whole state, which a member needs')
     this.#granting = this.#wishes.splice(0)
   }
 

@@ -22,8 +22,8 @@ const WRITE_BYTES = 2 * 1024 * 1024
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
 /** A state is worth it when as much of the log follows the last one as that had, but at least this. */
 const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
-/** After a failure. */
-const BASE_RETRY_MS = 10 * 60_000
+/** After a failure, and twice as long after each further one: an attempt may write gigabytes before it finds no room. */
+const BASE_RETRY_MS = { first: 10 * 60_000, max: 24 * 3_600_000 }
 /** How often to compare the archive with the disk. */
 const LIMIT_MS = 60_000
 
@@ -59,6 +59,7 @@ export class Archive {
   readonly #lifetime = new AbortController()
   #basing: Promise<void> | undefined
   #noBaseBeforeMs = 0
+  #baseRetryMs = BASE_RETRY_MS.first
   #takeState: (() => Promise<FullState>) | undefined
   #limit: { readonly bytes: number; readonly untilMs: number } | undefined
   #problem: string | undefined
@@ -173,9 +174,13 @@ export class Archive {
     const isLong = bytes > Math.max(BASE_AFTER_BYTES_MIN, anchor?.base?.bytes ?? 0)
     if (!isOld && !isTooLarge && !isLong) return
     this.#basing = this.#makeBase(store, take)
+      .then(() => {
+        this.#baseRetryMs = BASE_RETRY_MS.first
+      })
       .catch((error: unknown) => {
         if (this.#lifetime.signal.aborted) return
-        this.#noBaseBeforeMs = this.#now() + BASE_RETRY_MS
+        this.#noBaseBeforeMs = this.#now() + this.#baseRetryMs
+        this.#baseRetryMs = Math.min(2 * this.#baseRetryMs, BASE_RETRY_MS.max)
         this.#failed(error)
       })
       .finally(() => {
