@@ -14,19 +14,15 @@ export const CONSENSUS: readonly Bug[] = [
     title: 'a read sees less than its level promises',
     mutants: [
       {
-        what: 'a thread that falls far behind misses the oldest version',
+        what: 'a thread that falls far behind misses a change that is too large to be merged',
         edits: [
           edit(
             'src/sql/threads/backlog.ts',
-            'if (publication.isReset || isTooMuch) this.#publications = undefined',
-            `if (publication.isReset) this.#publications = undefined
-    else if (isTooMuch) this.#publications?.shift()`,
+            'if (this.#pages + change.moved.length / 2 > PAGES_MAX) return false',
+            'if (this.#pages + change.moved.length / 2 > PAGES_MAX) continue',
           ),
         ],
-        caughtBy: [
-          unit('property/sql-reader-pool', 'a thread that missed 257 versions reads the newest one'),
-          unit('property/sql-reader-pool', 'a thread that missed 600 versions reads the newest one'),
-        ],
+        caughtBy: [unit('property/sql-readers', 'a reader that has missed very many pages gets all of them')],
       },
       {
         what: 'memory is used again while a thread that looks up rows may still read it',

@@ -612,8 +612,8 @@ export const RULES: readonly Bug[] = [
         edits: [
           edit(
             'src/sql/threads/backlog.ts',
-            'if (publication.isReset || isTooMuch) this.#publications = undefined',
-            'if (publication.isReset || isTooMuch) this.#publications &&= []',
+            'if (file === undefined || isWhole) {',
+            'if (file === undefined || isWhole || true) {',
           ),
         ],
         caughtBy: [unit(POOL_TESTS, 'a thread that missed 257 versions reads the newest one')],

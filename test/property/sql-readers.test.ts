@@ -3,8 +3,9 @@
  */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { PublishedState } from '../../src/sql/engine/publication.ts'
+import { type Publication, PublishedState } from '../../src/sql/engine/publication.ts'
 import { compileSqlite, SqlEngine } from '../../src/sql/index.ts'
+import { NOTHING_STICKY } from '../../src/sql/sqlite/connection.ts'
 import { Backlog } from '../../src/sql/threads/backlog.ts'
 import { ReadEngine } from '../../src/sql/threads/read-engine.ts'
 import { runs } from '../runs.ts'
@@ -133,4 +134,16 @@ it('a reader that has missed many versions gets what differs, not the whole tabl
   world.begin(0)
   world.read(0)
   expect(world.wholes).toBe(1)
+})
+
+it('a reader that has missed very many pages gets all of them', () => {
+  const backlog = new Backlog()
+  const version = (change?: object) => {
+    const databases = [{ namespace: 'n', sticky: NOTHING_STICKY, change }]
+    return { version: 1, index: 1, isReset: change === undefined, pages: undefined, databases } as Publication
+  }
+  backlog.take(version)
+  const moved = Int32Array.from({ length: 200_000 }, (_, i) => i >> 1)
+  backlog.add(version({ isWhole: false, size: 100_000 * 4_096, schema: 1, moved }), false)
+  expect(backlog.take(version)).toEqual([version()])
 })
