@@ -148,7 +148,7 @@ export interface ClusterService {
   restore(source: AsyncIterable<Uint8Array>, options?: RestoreOptions): Promise<Restored>
   /**
    * Copies the SQL database of namespace `from` to namespace `to`, at once, whatever its size: both share what neither has
-   * changed. Keys and topics are not copied. Rejects with `LOAD_FAILED` (not-applied) if there is no such database, or `to`
+   * changed. Keys and topics are not copied. Rejects with `BRANCH_REFUSED` (not-applied) if there is no such database, or `to`
    * has one and `replace` is not set, and like other writes.
    */
   branch(from: string, to: string, options?: BranchOptions): Promise<void>

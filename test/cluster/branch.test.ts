@@ -36,7 +36,10 @@ test('a branch - has what its original had, and neither sees what changes in the
     expect.stringContaining('shop-test already has a database'),
   ])
   const missing = await debros(['branch', 'shpo', 'new', ...api])
-  expect([missing.code, missing.error]).toEqual([1, expect.stringContaining('shpo has no database')])
+  expect([missing.code, missing.error]).toEqual([
+    1,
+    'debros: namespace shpo has no database; nothing was copied',
+  ])
   expect(await debros(['branch', '--replace', 'shop', 'shop-test', ...api])).toMatchObject({ code: 0 })
   expect(await valuesIn(node, 'shop-test')).toEqual([1, 2, 3])
 

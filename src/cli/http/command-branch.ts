@@ -1,9 +1,11 @@
 /** `debros branch`: copies a database to another namespace. */
 import type { Command } from 'commander'
 import type { Io } from '../io.ts'
-import { succeeded } from '../shell/answers.ts'
+import { readText, requestFailed, succeeded } from '../shell/answers.ts'
 import { type ApiOptions, withApi } from './api-options.ts'
 import { withEndpoint } from './backup-call.ts'
+
+const REFUSED = 409
 
 const BRANCH_HELP = `
 It takes a moment, whatever the size, and disk space only for what changes later in either of them. Keys and topics are not
@@ -33,7 +35,9 @@ export function addBranchCommand(program: Command, io: Io): void {
   withApi(command).action(async (from: string, to: string, options: BranchOptions) => {
     await withEndpoint(options, io, async ({ endpoint, signal }) => {
       const query = { from, to, ...(options.replace === true && { replace: '' }) }
-      const answer = await succeeded(await endpoint.call({ method: 'POST', path: 'branch', query, signal }))
+      const answer = await endpoint.call({ method: 'POST', path: 'branch', query, signal })
+      if (answer.status === REFUSED) throw requestFailed((await readText(answer)).trim())
+      await succeeded(answer)
       answer.discard()
       io.out(`${to} is now a copy of ${from}`)
     })

@@ -86,13 +86,13 @@ export class Loads {
   /** See {@link ClusterService.branch}. */
   async branch(from: string, to: string, { replace = false, ...options }: BranchOptions): Promise<void> {
     const load = loadOf({ ...options, namespace: to })
-    if (checkNamespace(from) === load.namespace) throw loadFailed(`${from} would be a copy of itself`)
+    if (checkNamespace(from) === load.namespace) throw branchRefused(`${from} would be a copy of itself`)
     await this.#components.rules.require(SQLITE_RULES, load.limits, 'copies of databases')
     const data = encodeBranch({ from, replace })
     const { loadId, namespace } = load
     const step = { step: 'commit', loadId, namespace, offset: 0, data, content: 'branch' } as const
     const [failure] = (await this.#commit(load, step)).results
-    if (failure?.kind === 'error') throw loadFailed(failure.message)
+    if (failure?.kind === 'error') throw branchRefused(failure.message)
   }
 
   /** See {@link DatabaseService.boot}. */
@@ -226,6 +226,10 @@ function loadOf(options: LoadOptions): Load {
     limits: limitsOf(options),
     principal: principalIn(options),
   }
+}
+
+function branchRefused(why: string): DebrosError {
+  return new DebrosError('BRANCH_REFUSED', `${why}; nothing was copied`)
 }
 
 function bootRefused(why: string): DebrosError {
