@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import chromium from '@sparticuz/chromium'
+import { newClient } from 'debros/client'
 import { type Browser, type Page, chromium as playwright } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -99,4 +100,37 @@ test('a page and a program in a pipe talk, even when a node dies', async () => {
   await page.reload()
   await expect.poll(() => log.textContent(), WAIT).toContain('still there?')
   expect((await log.textContent())?.split('hello bot')).toHaveLength(2)
+})
+
+test('without a network, a page opens with what it has read, and goes on when the network is back', async () => {
+  const page = await open('emil')
+  const log = page.getByRole('log')
+  const input = page.getByLabel('Message', { exact: true })
+  for (const text of ['/create plane', '<b>gate 12</b>']) {
+    await input.fill(text)
+    await input.press('Enter')
+    await expect.poll(() => page.getByRole('navigation').textContent(), WAIT).toContain('#plane')
+  }
+  const client = newClient({
+    appName: 'anchat',
+    bootstrapPeers: cluster.nodes.map((one) => one.clientAddress),
+  })
+  onTestFinished(() => client.disconnect())
+  const kept = "SELECT count(*) FROM transcripts WHERE room = 'plane' AND is_message"
+  await expect.poll(async () => (await client.database().query(kept)).values, WAIT).toEqual([[1]])
+  await page.evaluate('navigator.serviceWorker.ready')
+
+  await page.context().setOffline(true)
+  await page.reload()
+  await expect.poll(() => log.textContent(), WAIT).toContain('<b>gate 12</b>')
+  expect(await page.title()).toBe('#plane – Anchat')
+  await input.fill('landed')
+  await input.press('Enter')
+  await expect.poll(() => log.textContent(), WAIT).toContain('Nothing was sent')
+
+  await page.context().setOffline(false)
+  await expect.poll(() => page.getByRole('status').textContent(), WAIT).toBe('')
+  await input.press('Enter')
+  await expect.poll(() => log.textContent(), WAIT).toContain('landed')
+  expect((await log.textContent())?.split('gate 12')).toHaveLength(2)
 })

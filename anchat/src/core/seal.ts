@@ -68,6 +68,11 @@ function keyOf(address: string): Uint8Array {
   return key
 }
 
+/** A key that only this wallet has, for one purpose. */
+export function ownKey({ secret }: Wallet, purpose: 'settings' | 'transcript'): Uint8Array {
+  return hkdf(sha256, secret, undefined, utf8(`anchat ${purpose}`), KEY_BYTES)
+}
+
 /** The same `context` is needed to decrypt it. */
 export function encrypt(value: unknown, key: Uint8Array, context: string): string {
   const text = utf8(JSON.stringify(value))

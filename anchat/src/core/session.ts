@@ -1,6 +1,4 @@
 /** One user at one device: the open rooms, and all commands. Independent of the user interface. */
-import { hkdf } from '@noble/hashes/hkdf.js'
-import { sha256 } from '@noble/hashes/sha2.js'
 import { DebrosError, type NetworkClient, type NetworkSubscription, type TopicMember } from 'debros/client'
 import { NetworkRoomLog } from '../network-log.ts'
 import { fromBase64, toBase64, utf8 } from './bytes.ts'
@@ -8,7 +6,7 @@ import { ChatError } from './errors.ts'
 import { Names, type Person, textOf } from './names.ts'
 import { type Bookmark, type Item, NICK_LENGTH_MAX, Room, type RoomInit } from './room.ts'
 import { Saver } from './saver.ts'
-import { decrypt, encrypt, KEY_BYTES } from './seal.ts'
+import { decrypt, encrypt, ownKey } from './seal.ts'
 import { harmless, harmlessLine } from './text.ts'
 import { isAddress, isSignedBy, safetyNumber, type Wallet } from './wallet.ts'
 
@@ -31,6 +29,8 @@ export interface Line {
   readonly kind: 'message' | 'action' | 'event' | 'notice' | 'error' | 'divider'
   /** The room in which it happened. Undefined if it is not about a room. */
   readonly room: string | undefined
+  /** Where in the room. Undefined for notices of this program. */
+  readonly place?: Item['place']
   readonly from?: Person
   readonly text: string
   readonly timeMs: number
@@ -112,7 +112,7 @@ export class Session {
 
   constructor(init: SessionInit) {
     this.#init = init
-    this.#key = hkdf(sha256, init.wallet.secret, undefined, utf8('anchat settings'), KEY_BYTES)
+    this.#key = ownKey(init.wallet, 'settings')
   }
 
   get nick(): string {
@@ -301,10 +301,10 @@ export class Session {
     this.#changed()
   }
 
-  #lineOf(room: string, { type, author, address, timeMs, body }: Item): Line | undefined {
+  #lineOf(room: string, { type, place, author, address, timeMs, body }: Item): Line | undefined {
     this.names.learn(author, body.nick)
     const from = this.names.person(author)
-    const line = { room, from, timeMs }
+    const line = { room, place, from, timeMs }
     if (type === 'message') {
       if (body.kind === 'nick') return { ...line, kind: 'event', text: `is now called ${textOf(from)}` }
       return { ...line, kind: body.kind === 'action' ? 'action' : 'message', text: harmless(body.text) }

@@ -1,9 +1,12 @@
 /** The chat as a web page: a client of the cluster like any other, over a WebSocket. */
-import { newClient } from 'debros/client'
+import { DebrosError, newClient } from 'debros/client'
 import { errorText, type Line, Session } from '../core/session.ts'
 import { newWallet, type Wallet, walletFromFile, walletToFile } from '../core/wallet.ts'
+import type { ReadRoom } from '../transcript.ts'
+import { Recorder } from './recorder.ts'
 
 const WALLET = 'anchat wallet'
+const RETRY_MS = 2_000
 const LINES_MAX = 2_000
 /** Messages of one person within this time are grouped. */
 const TOGETHER_MS = 5 * 60_000
@@ -19,11 +22,13 @@ const welcome = find<HTMLElement>('#welcome')
 const chat = find<HTMLElement>('#chat')
 const rooms = find<HTMLElement>('nav ul')
 const scroller = find<HTMLElement>('section')
+const state = find<HTMLElement>('#state')
 const log = find<HTMLElement>('ol')
 const older = find<HTMLButtonElement>('#older')
 const form = find<HTMLFormElement>('#input')
 const input = find<HTMLTextAreaElement>('textarea')
 
+/** Undefined until it has started. Meanwhile, the page shows what was read before. */
 let session: Session | undefined
 /** By room. Lines without a room are added to the current one. */
 const lines = new Map<string, Line[]>()
@@ -70,12 +75,7 @@ function hueOf(address: string): number {
 
 let shown: string | undefined
 
-function placeOf(line: Line): string {
-  return line.room ?? session?.current ?? ''
-}
-
-function add(line: Line): void {
-  const place = placeOf(line)
+function add(line: Line, place = line.room ?? session?.current ?? shown ?? ''): void {
   const all = lines.get(place) ?? []
   lines.set(place, all)
   const isAtEnd = scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight < NEAR_END
@@ -90,26 +90,39 @@ function drawRoom(): void {
   log.replaceChildren(...all.map((line, i) => elementOf(line, all[i - 1])))
 }
 
-function draw(): void {
-  if (session === undefined) return
-  const { current } = session
-  const buttons = session.rooms.map(({ name, title, unread }) => {
+function drawRooms(all: Session['rooms'], current: string | undefined, open: (name: string) => void): void {
+  const buttons = all.map(({ name, title, unread }) => {
     const button = make('button', title, ...(unread > 0 ? [' ', make('b', String(unread))] : []))
     button.type = 'button'
     if (name === current) button.setAttribute('aria-current', 'true')
     button.onclick = () => {
-      void session?.join(name)
+      open(name)
       input.focus()
     }
     return make('li', button)
   })
   rooms.replaceChildren(...buttons)
-  older.hidden = !session.hasOlder
-  document.title = current === undefined ? 'Anchat' : `${session.titleOf(current)} – Anchat`
+  const title = all.find(({ name }) => name === current)?.title
+  document.title = title === undefined ? 'Anchat' : `${title} – Anchat`
   if (shown === (current ?? '')) return
   shown = current ?? ''
   drawRoom()
   scroller.scrollTop = scroller.scrollHeight
+}
+
+function draw(): void {
+  if (session === undefined) return
+  older.hidden = !session.hasOlder
+  drawRooms(session.rooms, session.current, (name) => void session?.join(name))
+}
+
+/** Begins with the room in which somebody spoke last. */
+function drawRead(read: readonly ReadRoom[]): void {
+  for (const room of read) lines.set(room.name, [...room.lines])
+  const all = read.map(({ name, title }) => ({ name, title, unread: 0 }))
+  const open = (name: string | undefined): void => drawRooms(all, name, open)
+  const lastMs = (room: ReadRoom): number => room.lines.at(-1)?.timeMs ?? 0
+  open(read.toSorted((a, b) => lastMs(b) - lastMs(a))[0]?.name)
 }
 
 older.onclick = async () => {
@@ -126,12 +139,16 @@ form.onsubmit = async (event) => {
   event.preventDefault()
   const text = input.value
   if (text.trim() === '') return
+  if (session === undefined) {
+    say('Nothing was sent: there is no connection yet. Your text stays where it is.', 'error')
+    return
+  }
   typed.push(text)
   typedAt = typed.length
   input.value = ''
   scroller.scrollTop = scroller.scrollHeight
-  if (!(await session?.type(text))) {
-    await session?.stop()
+  if (!(await session.type(text))) {
+    await session.stop()
     location.reload()
   }
 }
@@ -170,36 +187,66 @@ async function start(wallet: Wallet, nick: string | undefined): Promise<void> {
   const client = newClient({ appName: 'anchat', ...(peers !== null && { bootstrapPeers: peers.split(',') }) })
   welcome.hidden = true
   chat.hidden = false
-  const opened = new Session({ client, wallet, nick, onLine: add, onChange: draw, showsOld: 'all' })
-  session = opened
-  add({ kind: 'notice', room: undefined, text: 'Connecting…', timeMs: Date.now() })
+  older.hidden = true
+  state.textContent = 'Connecting…'
   shown = ''
-  drawRoom()
-  await opened.start()
+  const recorder = new Recorder(client, wallet)
+  void recorder.read().then((read) => session === undefined && drawRead(read))
+
+  // These replace what was read before, all at once.
+  const early: Line[] = []
+  const onLine = (line: Line): void => {
+    if (session === undefined) return void early.push(line)
+    add(line)
+    recorder.add(line, session)
+  }
+  const onChange = (): void => {
+    if (session !== undefined) recorder.forgetLeftRooms(session)
+    draw()
+  }
+  const opened = new Session({ client, wallet, nick, onLine, onChange, showsOld: 'all' })
+  await connect(opened)
+  session = opened
   window.addEventListener('pagehide', () => void opened.stop())
+  recorder.start(opened)
+  state.textContent = ''
+  lines.clear()
+  shown = undefined
+  for (const line of early) onLine(line)
+  draw()
+
   if (opened.current === undefined) {
-    lines.clear()
-    add({
-      kind: 'notice',
-      room: undefined,
-      text: `Hello ${opened.nick}. These are the rooms:`,
-      timeMs: Date.now(),
-    })
-    drawRoom()
+    say(`Hello ${opened.nick}. These are the rooms:`)
     await opened.type('/list')
-    add({
-      kind: 'notice',
-      room: undefined,
-      text: '/join ROOM enters one, /create ROOM makes one.',
-      timeMs: Date.now(),
-    })
+    say('/join ROOM enters one, /create ROOM makes one.')
   }
   input.focus()
 }
 
-function fail(error: unknown): void {
-  add({ kind: 'error', room: undefined, text: errorText(error), timeMs: Date.now() })
+/** Tries until the network is there. */
+async function connect(opened: Session): Promise<void> {
+  for (;;) {
+    try {
+      return await opened.start()
+    } catch (error) {
+      if (!(error instanceof DebrosError) || !error.retryable) throw error
+      state.textContent = `Connecting… ${errorText(error)}`
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
+    }
+  }
 }
+
+function say(text: string, kind: Line['kind'] = 'notice'): void {
+  add({ kind, room: undefined, text, timeMs: Date.now() })
+}
+
+function fail(error: unknown): void {
+  state.textContent = ''
+  say(errorText(error), 'error')
+}
+
+// Only pages that came over https, or from this machine, can have one.
+navigator.serviceWorker?.register('offline.js').catch(console.warn)
 
 const stored = localStorage.getItem(WALLET)
 if (stored === null) {

@@ -1,0 +1,60 @@
+/** Keeps what a page shows in its wallet's transcript. The chat works without one, so failures are only logged. */
+import type { NetworkClient } from 'debros/client'
+import type { Line, Session } from '../core/session.ts'
+import type { Wallet } from '../core/wallet.ts'
+import { type ReadRoom, Transcript } from '../transcript.ts'
+
+/** Names the wallet whose transcript this browser has a copy of. */
+const OWNER = 'anchat transcript'
+
+export class Recorder {
+  readonly #client: NetworkClient
+  readonly #wallet: Wallet
+  #transcript: Promise<Transcript | undefined>
+  #rooms: readonly string[] = []
+
+  constructor(client: NetworkClient, wallet: Wallet) {
+    this.#client = client
+    this.#wallet = wallet
+    const hasCopy = localStorage.getItem(OWNER) === wallet.address
+    this.#transcript = hasCopy ? Transcript.open(client, wallet).catch(warn) : Promise.resolve(undefined)
+  }
+
+  /** What was read before. It needs no network. */
+  async read(): Promise<readonly ReadRoom[]> {
+    return (await (await this.#transcript)?.read().catch(warn)) ?? []
+  }
+
+  /** Call this once the session has started, and before the methods below. */
+  start(session: Session): void {
+    this.#transcript = this.#transcript.then((kept) => kept ?? this.#create().catch(warn))
+    void this.read().then((read) => {
+      this.#rooms = read.map(({ name }) => name)
+      this.forgetLeftRooms(session)
+    })
+  }
+
+  add(line: Line, session: Session): void {
+    const title = session.titleOf(line.room ?? '')
+    void this.#transcript.then((transcript) => transcript?.add(line, title))
+  }
+
+  forgetLeftRooms(session: Session): void {
+    const before = this.#rooms
+    this.#rooms = session.rooms.map(({ name }) => name)
+    for (const name of before.filter((one) => !this.#rooms.includes(one))) {
+      void this.#transcript.then((transcript) => transcript?.forget(name)).catch(warn)
+    }
+  }
+
+  async #create(): Promise<Transcript> {
+    await Transcript.prepare(this.#client)
+    const transcript = await Transcript.open(this.#client, this.#wallet)
+    localStorage.setItem(OWNER, this.#wallet.address)
+    return transcript
+  }
+}
+
+function warn(error: unknown): undefined {
+  console.warn('What is read is not kept on this device:', error)
+}
