@@ -16,7 +16,6 @@ const CLIENTS = [1, 16, 64, 256]
 const CLIENTS_SHORT = [1, 64]
 const KEYS = 1_000
 const WARM = { inFlight: 32, numbers: KEYS, seconds: 8, warmUpSeconds: 0 }
-const AHEAD_FROM = 16
 const NO_SLOWER: Target = { of: 'debros', statistic: 'median', at: 'least', bound: 1 }
 
 const OPERATIONS = {
@@ -31,10 +30,7 @@ export const clients: Scenario = {
   title: 'Light clients: the client protocol',
   method: `Clients of the library, each with its own connection to the leader, insert a row, put 100 bytes or get one of ${KEYS} keys (linearizable). etcd gets the same over HTTP. The library's own work shares the cores. INSERTs are compared with the HTTP API twice: asked by the generator of all systems, which costs hardly anything, and by fetch in a program like that of the clients.`,
   systems: ['debros', 'etcd'],
-  targets: [
-    'INSERTs/s against the HTTP API: >= 1',
-    `everything against etcd: >= 1 from ${AHEAD_FROM} clients on`,
-  ],
+  targets: ['INSERTs/s against the HTTP API: >= 1', 'everything against etcd: >= 1'],
   short: true,
   run,
 }
@@ -61,20 +57,16 @@ async function run(bench: Bench): Promise<Findings> {
       const label = `${OPERATIONS[operation]}, ${countOf(count)}`
       bench.note(label)
       const turns = await inTurns(bench, clusters, (cluster) => load.sample(cluster, operation, count))
-      rows.push(...rowsOf({ id: `${operation}-${count}`, label, count }, turns))
+      rows.push(...rowsOf({ id: `${operation}-${count}`, label }, turns))
     }
   }
   return { rows }
 }
 
 /** One row for the results, and one that compares them with HTTP if that was measured. */
-export function rowsOf(
-  { id, label, count }: { readonly id: string; readonly label: string; readonly count: number },
-  turns: Turns<Sample>,
-): Row[] {
+export function rowsOf({ id, label }: Pick<Row, 'id' | 'label'>, turns: Turns<Sample>): Row[] {
   const loads = new Map([...turns].map(([system, samples]) => [system, samples.map(({ load }) => load)]))
-  const target = count >= AHEAD_FROM ? { target: ratioTarget(1, ['etcd']) } : {}
-  const row = rateRow({ id, label, ...target }, loads)
+  const row = rateRow({ id, label, target: ratioTarget(1, ['etcd']) }, loads)
   return [
     row,
     ...comparison(turns, { id: `${id}-http`, label: `${label} / over HTTP`, other: 'http' }),

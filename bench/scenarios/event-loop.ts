@@ -2,8 +2,9 @@
 import { insert, pointSelect } from '../load/templates.ts'
 import type { WeightedTemplate } from '../load/types.ts'
 import type { Cluster, ClusterNode } from '../systems/types.ts'
+import { inTurns, samplesOf } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
-import { createTable, fillTable, load, warm } from './common.ts'
+import { createTable, fillTable, load, type Place, warm } from './common.ts'
 
 const ROWS = 1_000
 const CLIENTS = [64, 256]
@@ -23,51 +24,51 @@ export const eventLoop: Scenario = {
   title: 'Event loop: delay under load',
   method: 'How late the main thread gets to a 10 ms timer under load: the 99.9th percentile.',
   targets: ['p99.9 of the main thread under load: <= 10 ms'],
-  systems: ['debros'],
+  systems: ['debros', 'against'],
   short: true,
   run,
 }
 
 async function run(bench: Bench): Promise<Findings> {
-  const cluster = await bench.start('debros')
-  if (cluster === undefined) return { rows: [] }
-  await createTable(cluster)
-  await fillTable(cluster, ROWS)
-  await warm(bench, [cluster], () => Object.values(LOADS).flat())
+  const clusters = await bench.startAll()
+  for (const cluster of clusters) {
+    await createTable(cluster)
+    await fillTable(cluster, ROWS)
+  }
+  await warm(bench, clusters, () => Object.values(LOADS).flat())
   const rows: Row[] = []
   for (const [name, requests] of Object.entries(LOADS)) {
-    for (const clients of CLIENTS) rows.push(...(await measure(bench, cluster, name, clients, requests)))
+    for (const clients of CLIENTS) {
+      bench.note(`${name}, ${clients} clients`)
+      const turns = await inTurns(bench, clusters, (cluster) => sample(bench, cluster, clients, requests))
+      for (const place of ['leader', 'follower'] as const) {
+        rows.push({
+          id: `${name.replaceAll(' ', '-')}-${clients}-${place}`,
+          label: `${name}, ${clients} clients, ${place}`,
+          unit: 'ms',
+          better: 'lower',
+          samples: samplesOf(turns, (delays) => delays[place]),
+          target: TARGET,
+        })
+      }
+    }
   }
   return { rows }
 }
 
-/** A row for the leader and one for the worse of the followers. */
-async function measure(
+/** Of the followers, the worse one counts. */
+async function sample(
   bench: Bench,
   cluster: Cluster,
-  name: string,
   clients: number,
   requests: readonly WeightedTemplate[],
-): Promise<Row[]> {
-  bench.note(`${name}, ${clients} clients`)
+): Promise<Record<Place, number>> {
   const seconds = Math.max(bench.options.seconds, SECONDS_MIN)
-  const delays = { leader: [] as number[], follower: [] as number[] }
-  for (let i = 0; i < bench.options.pairs; i++) {
-    const leader = await cluster.leader()
-    await Promise.all(cluster.nodes.map(delayOf))
-    await load(bench, [leader], { clients, requests, seconds, warmUpSeconds: 0 })
-    const followers = cluster.nodes.filter((node) => node !== leader)
-    delays.leader.push(await delayOf(leader))
-    delays.follower.push(Math.max(...(await Promise.all(followers.map(delayOf)))))
-  }
-  return (['leader', 'follower'] as const).map((place) => ({
-    id: `${name.replaceAll(' ', '-')}-${clients}-${place}`,
-    label: `${name}, ${clients} clients, ${place}`,
-    unit: 'ms',
-    better: 'lower',
-    samples: { debros: delays[place] },
-    target: TARGET,
-  }))
+  const leader = await cluster.leader()
+  await Promise.all(cluster.nodes.map(delayOf))
+  await load(bench, [leader], { clients, requests, seconds, warmUpSeconds: 0 })
+  const followers = cluster.nodes.filter((node) => node !== leader)
+  return { leader: await delayOf(leader), follower: Math.max(...(await Promise.all(followers.map(delayOf)))) }
 }
 
 /** The delay in milliseconds, since the last call. */

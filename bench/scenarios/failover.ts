@@ -16,7 +16,7 @@ export const failover: Scenario = {
   method:
     'The time from the moment the leader is killed, stopped, suspended or cut off until another node acknowledges a write that began after that. At the end every acknowledged write must be on every node.',
   systems: ['debros', 'against', 'etcd', 'rqlite'],
-  targets: ['kill -9 of the leader: median <= 300 ms, p99 <= 1,000 ms', 'clean stop: <= 50 ms'],
+  targets: ['kill -9 of the leader: median <= 120 ms, p99 <= 1,000 ms', 'clean stop: <= 50 ms'],
   short: true,
   run,
 }
@@ -63,7 +63,7 @@ async function run(bench: Bench): Promise<Findings> {
     bound,
   })
   const rows = [
-    gapRow(KILL, kill, most('median', 300)),
+    gapRow(KILL, kill, most('median', 120)),
     { ...gapRow(KILL, kill, most('p99', 1_000)), id: 'kill-p99', label: `${KILL.label}, p99` },
     gapRow(STOP, stop, most('median', 50)),
     gapRow(SUSPEND, suspend),

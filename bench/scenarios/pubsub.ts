@@ -7,7 +7,7 @@ import { inTurns, samplesOf, type Turns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
 import { LIBRARY } from './clients.ts'
 import { CLIENT_WARM_UP_SECONDS, withCpu } from './common.ts'
-import { describeLoad, rateRow } from './load-rows.ts'
+import { describeLoad, rateRow, ratioTarget } from './load-rows.ts'
 
 const SUBSCRIBERS = [1, 10, 100]
 const SUBSCRIBERS_SHORT = [1, 10]
@@ -17,14 +17,18 @@ const PER_SECOND = 1_000
 /** A single process receives everything. With more than this a second, it would measure itself: half of a core. */
 const RECEIVED_MAX = 20_000
 const RECEIVED_BYTES_MAX = 50e6
-const TARGET: Target = { of: 'debros', statistic: 'median', at: 'most', bound: 5 }
+const LATENCY: Target = { of: ['nats'], statistic: 'median', at: 'most', bound: 1.5 }
+const RATE = ratioTarget(0.4, ['nats'])
 
 export const pubsub: Scenario = {
   name: 'pubsub',
   title: 'Topics',
   method: `One client publishes through the leader to subscribers on all three nodes. The time until a message arrives is measured at ${PER_SECOND} a second; for the rate, a message counts when every subscriber has it. All clients are in one process, which limits the rates with many subscribers. NATS is one server.`,
   systems: ['debros', 'nats'],
-  targets: [`p99 until a message arrives, at ${PER_SECOND}/s: <= ${TARGET.bound} ms`],
+  targets: [
+    `p99 until a message arrives, at ${PER_SECOND}/s, against NATS: <= ${LATENCY.bound}`,
+    `messages/s against NATS: >= ${RATE.bound}`,
+  ],
   short: false,
   run,
 }
@@ -46,10 +50,10 @@ async function run(bench: Bench): Promise<Findings> {
       // The target is for the full rate.
       rows.push(
         perSecond === PER_SECOND
-          ? { ...row, target: TARGET }
+          ? { ...row, target: LATENCY }
           : { ...row, label: `${row.label}, ${perSecond}/s` },
       )
-      rows.push(rateRow({ id: `rate-${id}`, label: `messages, ${what}` }, await measure({})))
+      rows.push(rateRow({ id: `rate-${id}`, label: `messages, ${what}`, target: RATE }, await measure({})))
     }
   }
   return { rows }

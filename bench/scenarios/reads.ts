@@ -8,7 +8,10 @@ import { fillWith, loadAt, type Place, warm } from './common.ts'
 import { countOf, rateRow, ratioTarget, seriesOf } from './load-rows.ts'
 
 /** A single client waits for each step in turn. With many, the cost of a read matters. */
-const CLIENTS = [1, 64]
+const CLIENTS = [1, 16, 64, 256]
+const CLIENTS_SHORT = [1, 64]
+/** Ratios to the better peer, by number of clients. */
+const TARGETS: Readonly<Record<number, number>> = { 1: 1, 16: 1.1, 64: 1.2, 256: 1.2 }
 const ROWS = 1_000
 const LEVELS: readonly Level[] = ['none', 'weak', 'linearizable']
 
@@ -16,7 +19,9 @@ export const reads: Scenario = {
   name: 'reads',
   title: 'Reads: one row by its key, over HTTP',
   method: `Each client reads one of ${ROWS} rows by primary key, and repeats (etcd: a key; serializable reads for none and weak).`,
-  targets: ['linearizable reads/s on the leader against the better of etcd and rqlite: >= 1'],
+  targets: [
+    'reads/s against the better of etcd and rqlite: >= 1 at 1 client, >= 1.1 at 16, >= 1.2 at 64 and 256',
+  ],
   systems: ['debros', 'against', 'etcd', 'rqlite'],
   short: true,
   run,
@@ -26,16 +31,19 @@ async function run(bench: Bench): Promise<Findings> {
   const clusters = await bench.startAll()
   for (const cluster of clusters) await fillWith(bench, cluster, ROWS)
   await warm(bench, clusters, (cluster) => readsOf(cluster, 'linearizable'))
-  const counts = bench.options.clients ?? CLIENTS
+  const { short } = bench.options
+  const counts = bench.options.clients ?? (short ? CLIENTS_SHORT : CLIENTS)
   const most = Math.max(...counts)
-  const byCount = new Map<number, Row[]>()
-  for (const clients of counts) {
-    byCount.set(clients, await readLevels(bench, clusters, { place: 'leader', clients }))
+  const rows: Row[] = []
+  for (const place of ['leader', 'follower'] as const) {
+    for (const clients of short && place === 'follower' ? [most] : counts) {
+      for (const level of LEVELS) rows.push(await read(bench, clusters, { place, clients }, level))
+    }
   }
-  const leader = byCount.get(most) as Row[]
-  const follower = await readLevels(bench, clusters, { place: 'follower', clients: most })
+  const busiest = (place: Place): Row[] =>
+    rows.filter(({ id }) => id.startsWith(place) && id.endsWith(`-${most}`))
   return {
-    rows: [...[...byCount.values()].flat(), ...follower],
+    rows,
     plots: [
       {
         name: 'reads',
@@ -43,7 +51,10 @@ async function run(bench: Bench): Promise<Findings> {
         kind: 'bars',
         x: { label: 'read level' },
         y: { label: 'reads/s' },
-        series: [...seriesOf(leader, LEVELS), ...seriesOf(follower, LEVELS, ' (follower)')],
+        series: [
+          ...seriesOf(busiest('leader'), LEVELS),
+          ...seriesOf(busiest('follower'), LEVELS, ' (follower)'),
+        ],
       },
     ],
   }
@@ -52,12 +63,6 @@ async function run(bench: Bench): Promise<Findings> {
 interface Readers {
   readonly place: Place
   readonly clients: number
-}
-
-async function readLevels(bench: Bench, clusters: readonly Cluster[], readers: Readers): Promise<Row[]> {
-  const rows: Row[] = []
-  for (const level of LEVELS) rows.push(await read(bench, clusters, readers, level))
-  return rows
 }
 
 function readsOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
@@ -77,6 +82,6 @@ async function read(
     loadAt(bench, cluster, place, { clients, requests: readsOf(cluster, level) }),
   )
   const init = { id: `${place}-${level}-${clients}`, label }
-  const isTarget = place === 'leader' && level === 'linearizable' && CLIENTS.includes(clients)
-  return rateRow({ ...init, ...(isTarget && { target: ratioTarget(1) }) }, turns)
+  const bound = TARGETS[clients]
+  return rateRow({ ...init, ...(bound !== undefined && { target: ratioTarget(bound) }) }, turns)
 }

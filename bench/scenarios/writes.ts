@@ -14,8 +14,8 @@ const FOLLOWER_CLIENTS = 64
 
 /** Ratios to the better peer, by number of clients. */
 const TARGETS: Readonly<Record<Place, Readonly<Record<number, number>>>> = {
-  leader: { 1: 0.75, 16: 1.2, 64: 1.4, 256: 1.4 },
-  follower: { [FOLLOWER_CLIENTS]: 1 },
+  leader: { 1: 1, 16: 1.2, 64: 1.4, 256: 1.4 },
+  follower: { 1: 0.9, 16: 1.1, 64: 1.2, 256: 1.2 },
 }
 
 export const writes: Scenario = {
@@ -24,7 +24,7 @@ export const writes: Scenario = {
   method:
     'Each client inserts a row of about 110 bytes (etcd: puts as much), waits for the answer, and repeats.',
   targets: [
-    'INSERTs/s against the better of etcd and rqlite: >= 0.75 at 1 client, >= 1.2 at 16, >= 1.4 at 64 and 256; through a follower >= 1 at 64',
+    'INSERTs/s against the better of etcd and rqlite: >= 1 at 1 client, >= 1.2 at 16, >= 1.4 at 64 and 256; through a follower >= 0.9, 1.1 and 1.2',
   ],
   systems: ['debros', 'against', 'etcd', 'rqlite'],
   short: true,

@@ -68,25 +68,25 @@ test('load - a system that answers nothing is reported, and the run continues', 
   expect(text).toBe('nothing was answered, FAILED: 7 x HTTP 503')
 })
 
-test('reads - by one client and by many at every level, linearizable ones with a target', async () => {
+test('reads - by one client and by many at every level, with their targets', async () => {
   expect(rowsOf(await reads.run(benchWith(SHORTEST)))).toEqual([
-    'none, 1 client, leader',
-    'weak, 1 client, leader',
+    'none, 1 client, leader: >= 1 x better peer',
+    'weak, 1 client, leader: >= 1 x better peer',
     'linearizable, 1 client, leader: >= 1 x better peer',
-    'none, 64 clients, leader',
-    'weak, 64 clients, leader',
-    'linearizable, 64 clients, leader: >= 1 x better peer',
-    'none, 64 clients, follower',
-    'weak, 64 clients, follower',
-    'linearizable, 64 clients, follower',
+    'none, 64 clients, leader: >= 1.2 x better peer',
+    'weak, 64 clients, leader: >= 1.2 x better peer',
+    'linearizable, 64 clients, leader: >= 1.2 x better peer',
+    'none, 64 clients, follower: >= 1.2 x better peer',
+    'weak, 64 clients, follower: >= 1.2 x better peer',
+    'linearizable, 64 clients, follower: >= 1.2 x better peer',
   ])
 })
 
 test('writes - by as many clients as were asked for, with their targets', async () => {
   expect(rowsOf(await writes.run(benchWith({ ...SHORTEST, clients: [1, 64] })))).toEqual([
-    '1 client, leader: >= 0.75 x better peer',
+    '1 client, leader: >= 1 x better peer',
     '64 clients, leader: >= 1.4 x better peer',
-    '64 clients, follower: >= 1 x better peer',
+    '64 clients, follower: >= 1.2 x better peer',
   ])
 })
 
@@ -100,7 +100,7 @@ test('clients - are compared with etcd, and with HTTP where that does the same',
     ['debros' as const, [{ load: load(300), http: load(200) }]],
     ['etcd' as const, [{ load: load(100) }]],
   ])
-  const rows = clientRowsOf({ id: 'sql-insert-16', label: 'INSERTs, 16 clients', count: 16 }, turns)
+  const rows = clientRowsOf({ id: 'sql-insert-16', label: 'INSERTs, 16 clients' }, turns)
   expect(rowsOf({ rows })).toEqual([
     'INSERTs, 16 clients: >= 1 x etcd',
     'INSERTs, 16 clients / over HTTP: >= 1',
