@@ -25,7 +25,7 @@ export interface ArchiveStatus {
   readonly bytesMax: number | undefined
   /** How long the oldest entry waits that is applied, but not in the archive. 0 if there is none. */
   readonly behindMs: number
-  /** Why the last entries are missing. Undefined if they are not. */
+  /** Why the last entries or a new state are missing. Undefined if they are not. */
   readonly problem: string | undefined
 }
 

@@ -21,6 +21,12 @@ export interface ArchiveFiles {
   readonly logs: readonly LogFile[]
 }
 
+export interface Limits {
+  /** Moments before this time are not needed. */
+  readonly sinceMs: number
+  readonly bytesMax: number
+}
+
 /** Oldest first. */
 export function anchorsOf({ bases, logs }: ArchiveFiles): Anchor[] {
   const anchors: Anchor[] = []
@@ -69,7 +75,7 @@ export function sizeOf({ bases, logs }: ArchiveFiles): number {
  */
 export function outdated(
   files: ArchiveFiles,
-  { sinceMs, bytesMax }: { readonly sinceMs: number; readonly bytesMax: number },
+  { sinceMs, bytesMax }: Limits,
 ): readonly (BaseFile | LogFile)[] {
   const anchors = anchorsOf(files)
   let rest = files
@@ -84,6 +90,23 @@ export function outdated(
   }
   const kept = new Set<BaseFile | LogFile>([...rest.bases, ...rest.logs])
   return [...files.bases, ...files.logs].filter((file) => !kept.has(file))
+}
+
+/**
+ * What has to go beyond {@link outdated} while no new state can be made. If the archive is too large, that includes the
+ * newest anchor. The last entries stay, for copies elsewhere, but leave room for a state.
+ */
+export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Limits): readonly (BaseFile | LogFile)[] {
+  if (anchorsOf(files).length > 0 && sizeOf(files) <= bytesMax) return []
+  const { bases, logs } = files
+  let bytes = sizeOf({ bases: [], logs })
+  const dropped: (BaseFile | LogFile)[] = [...bases]
+  for (const log of logs.slice(0, -1)) {
+    if (bytes <= bytesMax / 2 && (log.times?.[1] ?? 0) > sinceMs) break
+    dropped.push(log)
+    bytes -= log.bytes
+  }
+  return dropped
 }
 
 /** How many bytes of entries follow the last anchor. Infinite if there is none, or if it does not lead to the end. */

@@ -5,7 +5,15 @@ import { join } from 'node:path'
 import type { FoundMoment } from '../../api/index.ts'
 import { paced } from '../../base/index.ts'
 import type { Entry } from '../../raft/index.ts'
-import { type ArchiveFiles, anchorFor, logsBetween, outdated, sizeOf } from './anchors.ts'
+import {
+  type ArchiveFiles,
+  anchorFor,
+  type Limits,
+  logsBetween,
+  outdated,
+  sizeOf,
+  surplus,
+} from './anchors.ts'
 import { type BaseFile, type LogFile, nameOf, PART, readArchiveFile, writeWhole } from './archive-file.ts'
 import { ArchiveLog } from './archive-log.ts'
 import { type ArchiveAbout, type Frame, readFrames } from './frames.ts'
@@ -109,8 +117,13 @@ export class ArchiveStore {
   }
 
   /** Deletes what is not needed to reach the moments since then, or what is too much. */
-  async prune(sinceMs: number, bytesMax: number): Promise<void> {
-    await this.#remove(outdated(this.files, { sinceMs, bytesMax }))
+  async prune(limits: Limits): Promise<void> {
+    await this.#remove(outdated(this.files, limits))
+  }
+
+  /** Keeps the limits even if no moment can be reached afterwards. */
+  async enforce(limits: Limits): Promise<void> {
+    await this.#remove(surplus(this.files, limits))
   }
 
   async #remove(files: readonly (BaseFile | LogFile)[]): Promise<void> {

@@ -63,6 +63,8 @@ export class Archive {
   #takeState: (() => Promise<FullState>) | undefined
   #limit: { readonly bytes: number; readonly untilMs: number } | undefined
   #problem: string | undefined
+  /** Why the last attempt to make a state failed. */
+  #baseProblem: string | undefined
 
   constructor(components: ArchiveComponents, init: ArchiveInit) {
     this.#components = components
@@ -148,14 +150,17 @@ export class Archive {
     if (this.#limit === undefined || this.#limit.untilMs < this.#now()) {
       this.#limit = { bytes: await this.#bytesMax(store), untilMs: this.#now() + LIMIT_MS }
     }
-    await store.prune(this.#now() - keepMs, this.#limit.bytes)
+    const limits = { sinceMs: this.#now() - keepMs, bytesMax: this.#limit.bytes }
+    await store.prune(limits)
+    // Usually, the next state makes room.
+    if (this.#baseProblem !== undefined && this.#basing === undefined) await store.enforce(limits)
   }
 
-  /** It takes at most half of what is free, so that the log always has room. */
+  /** It leaves at least as much free as it takes, so that the log always has room. */
   async #bytesMax(store: ArchiveStore): Promise<number> {
     const { bsize, blocks, bavail } = await statfs(this.#init.directory)
     const share = (blocks * bsize * this.#init.diskPercent) / 100
-    return Math.floor(Math.min(share, store.bytes + (bavail * bsize) / 2))
+    return Math.floor(Math.min(share, (store.bytes + bavail * bsize) / 2))
   }
 
   /** A new state makes it possible to delete older ones, and to restore what comes after a gap. */
@@ -176,12 +181,14 @@ export class Archive {
     this.#basing = this.#makeBase(store, take)
       .then(() => {
         this.#baseRetryMs = BASE_RETRY_MS.first
+        this.#baseProblem = undefined
       })
       .catch((error: unknown) => {
         if (this.#lifetime.signal.aborted) return
         this.#noBaseBeforeMs = this.#now() + this.#baseRetryMs
         this.#baseRetryMs = Math.min(2 * this.#baseRetryMs, BASE_RETRY_MS.max)
-        this.#failed(error)
+        this.#baseProblem = errorMessage(error)
+        this.#components.logger.warn({ error: this.#baseProblem }, 'the archive has no new state')
       })
       .finally(() => {
         this.#basing = undefined
@@ -240,7 +247,7 @@ export class Archive {
       bytes: this.#store?.bytes ?? 0,
       bytesMax: this.#limit?.bytes,
       behindMs: sinceMs === undefined ? 0 : Math.max(0, this.#now() - sinceMs),
-      problem: this.#problem,
+      problem: this.#problem ?? this.#baseProblem,
     }
   }
 

@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto'
 import { appendFileSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import type { Archive } from '../../../../src/node/archive/archive.ts'
 import { archivedMachine, archiveStored } from '../../../../src/node/archive/archived-machine.ts'
@@ -118,6 +120,31 @@ test('archive - drops what is older than wanted, once a newer state leads to the
   await archive.sync()
   expect(await wayTo(archive, 4)).toBeUndefined()
   expect(await wayTo(archive, 7)).toMatchObject({ state: 'state 6', indexes: [7] })
+})
+
+test('archive - stays within its share of the disk if a state does not fit, and says so', async () => {
+  const MB = 1024 * 1024
+  let [nowMs, index, stateBytes] = [START_MS, 0, 30 * MB]
+  const archive = archiveIn({ now: () => nowMs, bytesMax: 40 * MB })
+  archive.takeStates(async () => ({ index, chunks: Readable.from([randomBytes(stateBytes)]), release() {} }))
+  const write = async (): Promise<void> => {
+    archive.applied([entryOf(++index, { sql: randomBytes(8 * MB).toString('base64') })])
+    await archive.sync()
+  }
+  while (index < 6) await write()
+  await expect.poll(() => archive.status.problem).toContain('database.archive_disk')
+  while (index < 16) {
+    await write()
+    expect(archive.status.bytes).toBeLessThan(40 * MB)
+  }
+  expect(archive.status).toMatchObject({ spans: [], problem: expect.stringContaining('archive_disk') })
+
+  stateBytes = MB
+  nowMs += DAY_MS
+  await write()
+  await expect.poll(() => archive.status.problem).toBeUndefined()
+  await write()
+  expect(await wayTo(archive, 18)).toMatchObject({ indexes: [18] })
 })
 
 test('archive - small parts are put together when a file is complete', async () => {

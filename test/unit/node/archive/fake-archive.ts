@@ -1,5 +1,5 @@
 /** Archives of entries without meaning, for tests. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
@@ -15,13 +15,14 @@ export interface EntryOptions {
   readonly timeMs?: number
   readonly term?: number
   readonly size?: number
+  readonly sql?: string
 }
 
 /** One of them is proposed every second. */
 export function entryOf(index: number, options: EntryOptions = {}): Entry {
   const { timeMs = START_MS + index * 1_000, term = 1, size = 10 } = options
   const request = { id: String(index).padStart(16, '0'), since: 0, timeMs }
-  const statements = [{ sql: 'x'.repeat(size), positional: [], named: {} }]
+  const statements = [{ sql: options.sql ?? 'x'.repeat(size), positional: [], named: {} }]
   const sql = {
     namespace: 'default',
     mode: 'execute',
@@ -57,14 +58,18 @@ export interface ArchiveOptions {
   readonly directory?: string
   readonly now?: () => number
   readonly cluster?: string
+  readonly bytesMax?: number
 }
 
-export function archiveIn({ directory = temporary(), now = Date.now, cluster = 'c' }: ArchiveOptions = {}) {
+export function archiveIn(options: ArchiveOptions = {}) {
+  const { directory = temporary(), now = Date.now, cluster = 'c', bytesMax } = options
+  const { bsize, blocks } = statfsSync(tmpdir())
+  const diskPercent = bytesMax === undefined ? 90 : (100 * bytesMax) / (bsize * blocks)
   const archive = new Archive(
     { logger: silentLogger, now },
     {
       ...{ directory, cluster: { id: cluster, ancestors: [] }, foreignKeys: false },
-      ...{ keepMs: 7 * DAY_MS, diskPercent: 90 },
+      ...{ keepMs: 7 * DAY_MS, diskPercent },
     },
   )
   onTestFinished(() => archive.stop())
