@@ -1,10 +1,13 @@
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /** How much the heap may grow, in percent of what the last full collection left. */
-const HEAP_GROWTH_PERCENT = 200
+const GROWTH_PERCENT = { min: 30, max: 200 }
+/** A large heap grows by about this much. Otherwise garbage takes more than a gigabyte while large files are loaded. */
+const GROWTH_BYTES = 300e6
+const ADJUST_MS = 1_000
 
 /**
- * Lets the heap grow to three times its size before the next full collection.
+ * Lets a small heap grow to three times its size before the next full collection.
  *
  * By default V8 derives that factor from how fast the program allocates. It ignores buffers there but counts
  * them towards the limit, and most of a node's data is in buffers. During bulk writes, it collected a heap of
@@ -15,7 +18,16 @@ const HEAP_GROWTH_PERCENT = 200
  * full collection: several a second, and useless, since buffers are not what is marked.
  */
 export function growHeapBeforeCollecting(): void {
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
+  let percent = 0
+  const adjust = (): void => {
+    const { used_heap_size, external_memory } = getHeapStatistics()
+    const wanted = Math.round((100 * GROWTH_BYTES) / (used_heap_size + external_memory))
+    const next = Math.min(GROWTH_PERCENT.max, Math.max(GROWTH_PERCENT.min, wanted))
+    if (next !== percent) setFlagsFromString(`--heap-growing-percent=${next}`)
+    percent = next
+  }
+  adjust()
+  setInterval(adjust, ADJUST_MS).unref()
   // Older versions of Node do not know this flag and print an error.
   if (Number.parseInt(process.versions.node, 10) >= 24)
     setFlagsFromString('--external-memory-accounted-in-global-limit')

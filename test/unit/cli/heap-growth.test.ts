@@ -22,6 +22,19 @@ test('heap growth - what the program allocates besides buffers does not matter',
   expect(factors.slice(-4)).toEqual(['3.0', '3.0', '3.0', '3.0'])
 })
 
+test('heap growth - is less while there are many buffers', async () => {
+  const program = `
+    const { growHeapBeforeCollecting } = await import(${JSON.stringify(MODULE)})
+    growHeapBeforeCollecting()
+    const kept = new Uint8Array(590e6)
+    await new Promise((resolve) => setTimeout(resolve, 1_100))
+    gc()
+    console.log(kept.length)`
+  const flags = ['--no-warnings', '--expose-gc', '--trace-gc-verbose', '--input-type=module']
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program])
+  expect([...stdout.matchAll(/\[HeapController\] factor ([\d.]+)/g)].at(-1)?.[1]).toBe('1.5')
+})
+
 test('heap growth - short-lived buffers do not trigger full collections', async () => {
   const program = `
     const { growHeapBeforeCollecting } = await import(${JSON.stringify(MODULE)})
