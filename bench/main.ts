@@ -7,7 +7,7 @@ import { renderProfiles } from './report/profile.ts'
 import { type Destination, outOfDate, publish } from './report/publish.ts'
 import { mergeScenarios, readReport } from './report/store.ts'
 import { renderScenario, renderTargets } from './report/table.ts'
-import type { Report, ScenarioReport } from './report/types.ts'
+import type { ScenarioReport } from './report/types.ts'
 import { runScenario } from './run.ts'
 import { SCENARIOS } from './scenarios/index.ts'
 import { fetchEtcd } from './systems/fetch-etcd.ts'
@@ -63,7 +63,7 @@ async function main(): Promise<void> {
     // Profiles show where the time goes, but change how much of it there is.
     if (command.profile !== undefined) return
     const kept = mergeScenarios(readReport(to.results), [report], names)
-    publish(kept, reportedIn(kept), to)
+    publish(kept, SCENARIOS, to)
   })
   console.log(command.json ? JSON.stringify(measured, undefined, 2) : renderTargets(measured))
   if (command.profile !== undefined) console.log(renderProfiles(command.profile))
@@ -75,17 +75,13 @@ function report(command: BenchCommand): void {
   const at = destinationOf(command)
   const kept = readReport(at.results)
   if (!command.check) {
-    publish(kept, reportedIn(kept), at)
+    publish(kept, SCENARIOS, at)
     return
   }
-  const stale = outOfDate(kept, reportedIn(kept), at)
+  const stale = outOfDate(kept, SCENARIOS, at)
   if (stale.length === 0) return
   console.error(`out of date: ${stale.join(', ')}\nrun: npm run bench -- report`)
   process.exitCode = 1
-}
-
-function reportedIn({ scenarios }: Report): readonly Scenario[] {
-  return SCENARIOS.filter(({ name, isNew }) => !isNew || scenarios.some((kept) => kept.name === name))
 }
 
 function destinationOf({ out }: BenchCommand): Destination {

@@ -19,8 +19,6 @@ export interface Scenario {
   readonly targets?: readonly string[]
   /** Whether it is part of the short run of `make bench`. */
   readonly short: boolean
-  /** Omit it from the report until it has been measured. @default false */
-  readonly isNew?: boolean
   run(bench: Bench): Promise<Findings>
 }
 

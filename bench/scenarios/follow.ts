@@ -20,7 +20,6 @@ export const follow: Scenario = {
   systems: ['debros', 'against'],
   targets: [`p99 from commit to event, at ${PER_SECOND}/s: <= ${TARGET.bound} ms`],
   short: false,
-  isNew: true,
   run,
 }
 

@@ -23,7 +23,6 @@ export const rules: Scenario = {
   systems: ['debros'],
   targets: [`everything: <= ${COST_MAX} times as long`],
   short: false,
-  isNew: true,
   run,
 }
 

@@ -22,7 +22,6 @@ export const wakeUps: Scenario = {
     'One client sends requests to the leader, one after the other. Linux counts how often each thread goes to sleep, also for the disk; what idle nodes do is subtracted. V8Worker threads compile and collect garbage, libuv-worker threads write the log.',
   systems: ['debros', 'against', 'etcd', 'rqlite'],
   short: false,
-  isNew: true,
   run,
 }
 
