@@ -74,3 +74,19 @@ test('discovery - a bootstrap peer is connected again once it is back', async ()
     other.host.connection(node.peer.peerId)?.abort(new Error('lost'))
   }
 })
+
+test('discovery - keeps a second connection to a seed if somebody uses it', async () => {
+  await using cleanup = new Cleanup()
+  const seed = await startNode(cleanup)
+  await seed.host.libp2p.handle('/idle', () => {})
+  const seeds = []
+  const node = await startNode(cleanup, { seeds: async () => seeds })
+  const first = await node.host.connect(seed.peer, { signal: AbortSignal.timeout(60_000) })
+  const second = await node.host.libp2p.dial(first.remoteAddr, { force: true })
+  await second.newStream('/idle')
+  const dialed = vi.spyOn(node.host, 'connectAddress').mockResolvedValue(second)
+  seeds.push(seed.peer.address)
+  node.members.replace([{ id: 'away', peerId: (await createIdentity()).peerId, address: '127.0.0.1:1' }])
+  await until(() => dialed.mock.settledResults.some(({ type }) => type === 'fulfilled'))
+  expect(second.status).toBe('open')
+})
