@@ -104,9 +104,9 @@ export const PUBSUB_ROUTES: readonly Route[] = [
     query: { kept: z.boolean().describe('Also list kept topics without subscribers') },
     replies: { 200: z.object({ topics: z.array(z.string()) }) },
     handle: async ({ services, options, query }) => {
-      return json({
-        topics: await services.pubsub.topics({ ...options, kept: query.get('kept') === 'true' }),
-      })
+      const kept = query.get('kept') ?? 'false'
+      if (kept !== 'true' && kept !== 'false') throw invalidRequest("'kept' must be true or false")
+      return json({ topics: await services.pubsub.topics({ ...options, kept: kept === 'true' }) })
     },
   }),
   get('/v1/pubsub/presence', {

@@ -59,6 +59,7 @@ describe('gateway - topics', () => {
     const junk = await publish({ topic: 'a', data_base64: '*' })
     expect(junk).toMatchObject({ status: 400, json: { error: 'invalid base64 data' } })
     expect((await ask('GET', '/v1/pubsub/topics')).json).toEqual({ topics: [] })
+    expect((await ask('GET', '/v1/pubsub/topics?kept=yes')).status).toBe(400)
     const presence = await ask('GET', '/v1/pubsub/presence?topic=empty')
     expect(presence.json).toEqual({ topic: 'empty', members: [], count: 0 })
     expect(await ask('GET', '/v1/pubsub/ws')).toMatchObject({
