@@ -1,4 +1,5 @@
 /** Runs one seed: sends the same requests to the cluster, over HTTP and through any node, and to the oracle. */
+import { KEPT } from '../../../../src/base/index.ts'
 import type { ApiCluster } from '../harness/cluster.ts'
 import type { Answer } from '../harness/http.ts'
 import { type GeneratedRequest, RequestGenerator } from './generator.ts'
@@ -75,7 +76,9 @@ async function ask(
     ...(transaction ? ['transaction'] : []),
     ...(endpoint === 'execute' ? [] : [`level=${level}`]),
   ]
-  return withoutTypes(await api[endpoint](`[${statements.map(jsonOf).join()}]`, parameters.join('&')))
+  const answer = await api[endpoint](`[${statements.map(jsonOf).join()}]`, parameters.join('&'))
+  // SQLite's own errors do not say that.
+  return withoutTypes(answer).replaceAll(KEPT, '')
 }
 
 /** Compares every table in every replica with the oracle's, or with the first replica if there is no oracle. */
