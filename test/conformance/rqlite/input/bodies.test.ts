@@ -6,14 +6,14 @@ import { residentMiB } from '../harness/memory.ts'
 
 const suite = useCluster()
 const MIB = 1024 * 1024
-/** The memory limit of a node under such load. An idle node uses about 150 MiB. */
-const RESIDENT_MIB_MAX = 1_200
+/** What a node may keep after such load, once its garbage is collected. An idle node uses about 150 MiB. */
+const RESIDENT_MIB_MAX = 800
 
 async function expectUnharmed(): Promise<void> {
   for (const node of suite.cluster.nodes) {
     expect(await node.query(['SELECT 1'], 'level=linearizable')).toContain('[[1]]')
-    const resident = await residentMiB(suite.cluster.process(node))
-    if (resident !== undefined) expect(resident, `${node.url} in MiB`).toBeLessThan(RESIDENT_MIB_MAX)
+    const resident = async (): Promise<number> => (await residentMiB(suite.cluster.process(node))) ?? 0
+    await expect.poll(resident, { message: `${node.url} in MiB` }).toBeLessThan(RESIDENT_MIB_MAX)
   }
 }
 
