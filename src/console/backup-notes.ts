@@ -78,7 +78,7 @@ function unpreparedLeader(answering: readonly Answering[]): Finding[] {
 function archive({ id, found }: Answering): Finding[] {
   const { behindMs = 0, problem = '' } = found.archive ?? {}
   if (problem === '' && behindMs < ARCHIVE_BEHIND_MS) return []
-  const why = problem === '' ? `they wait for ${formatAge(behindMs)}` : problem
+  const why = problem === '' ? `they have waited for ${formatAge(behindMs)}` : problem
   return [
     {
       kind: 'archive',

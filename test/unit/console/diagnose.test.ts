@@ -86,7 +86,9 @@ test('doctor - a backup that is late, a leader that makes none, and an archive t
   const archive = (about: object) =>
     diagnose([member('a', {}, { archive: { fromMs: 1, behindMs: 0, problem: '', ...about } })])
   expect(archive({ behindMs: 2_500 })).toEqual([])
-  expect(archive({ behindMs: 2 * HOUR_MS })[0]?.problem).toMatch(/archive of a, .*: they wait for 2 hours$/)
+  expect(archive({ behindMs: 2 * HOUR_MS })[0]?.problem).toMatch(
+    /archive of a is not up to date.*: they have waited for 2 hours$/,
+  )
   expect(archive({ problem: 'ENOSPC' })[0]?.problem).toMatch(/: ENOSPC$/)
 })
 
