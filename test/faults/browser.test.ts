@@ -162,18 +162,19 @@ test('people - see their own notes and those shared with them, as they change, a
   await expect.poll(() => notesOf(ben), SOON).toEqual(['Buy milk', "Ben's diary", 'Buy tea'])
   await anna.getByRole('listitem').filter({ hasText: 'Buy tea' }).getByRole('button').click()
   await expect.poll(() => notesOf(ben), SOON).toEqual(['Buy milk', "Ben's diary"])
-  expect(await notesOf(anna)).toEqual(['Buy milk', "Anna's diary"])
+  await expect.poll(() => notesOf(anna), SOON).toEqual(['Buy milk', "Anna's diary"])
 })
 
 test('on a plane - the page opens, shows the notes and takes new ones, which are sent after landing', async () => {
   const emma = await logIn('emma')
   const context = emma.context()
   await add(emma, 'Before the flight')
-  await expect.poll(() => emma.evaluate(() => caches.has('notes')), SOON).toBe(true)
+  const isKept = async () => (await navigator.serviceWorker.ready) && (await caches.match('/')) !== undefined
+  await expect.poll(() => emma.evaluate(isKept), SOON).toBe(true)
   await context.setOffline(true)
   await emma.goto(origin)
   await expect.poll(() => emma.getByRole('status').textContent(), SOON).toMatch('offline')
-  expect(await notesOf(emma)).toEqual(['Before the flight'])
+  await expect.poll(() => notesOf(emma), SOON).toEqual(['Before the flight'])
   await add(emma, 'In the air')
   await add(emma, 'Spam')
   await emma.reload()
