@@ -24,9 +24,9 @@ export function formatMedian(samples: readonly number[] | undefined, unit: strin
 }
 
 export function formatRatio(row: Pick<Row, 'samples'>, peer: SystemName, after = ''): string {
-  // Ratios to 0 are meaningless.
-  const ratios = pairRatios(row, peer).filter(Number.isFinite)
-  if (ratios.length === 0) return '-'
+  const ratios = pairRatios(row, peer)
+  // Ratios to 0 are meaningless, and the remaining ones would tell of the peer's worst samples only.
+  if (ratios.length === 0 || !ratios.every(Number.isFinite)) return '-'
   const { median, low, high } = summarize(ratios)
   const text = `${median.toFixed(2)}${after}`
   return ratios.length === 1 ? text : `${text} (${low.toFixed(2)}-${high.toFixed(2)})`

@@ -14,7 +14,8 @@ const RATIO_TARGET: Target = { of: 'debros', statistic: 'median', at: 'most', bo
 
 const SIZES = {
   rows: [1e3, 1e4, 1e5, 1e6, 1e7],
-  log: [1e3, 1e4, 1e5, 1e6],
+  // Before a million of these inserts, a node takes a snapshot for its changed pages, whatever its settings.
+  log: [1e3, 1e4, 1e5, 3e5],
   nodes: [3, 5, 7],
   namespaces: [1, 10, 100, 1_000],
 }
@@ -102,11 +103,19 @@ async function withLog(bench: Bench, lengths: readonly number[]): Promise<Cost[]
   const found: Cost[] = []
   for (const length of lengths) {
     bench.note(`${length} entries in the log`)
-    while ((await logLength(cluster)) < length) await inserts(bench, cluster)
+    await extendLog(bench, cluster, length)
     found.push(await costs(bench, length, 1, () => inserts(bench, cluster)))
   }
   await cluster.close()
   return found
+}
+
+async function extendLog(bench: Bench, cluster: Cluster, length: number): Promise<void> {
+  for (let before = 0, now = await logLength(cluster); now < length; now = await logLength(cluster)) {
+    if (now <= before) throw new Error(`the log stopped growing at ${before} of ${length} entries`)
+    before = now
+    await inserts(bench, cluster)
+  }
 }
 
 async function logLength(cluster: Cluster): Promise<number> {

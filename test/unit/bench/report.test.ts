@@ -4,7 +4,7 @@ import { renderDocument } from '../../../bench/report/document.ts'
 import { peersOnly } from '../../../bench/report/peers-only.ts'
 import { mergeScenarios, renderReport } from '../../../bench/report/store.ts'
 import { renderScenario } from '../../../bench/report/table.ts'
-import { formatJudgement, formatNumber, formatSamples } from '../../../bench/report/text.ts'
+import { formatJudgement, formatNumber, formatRatio, formatSamples } from '../../../bench/report/text.ts'
 import type { Report, ScenarioReport } from '../../../bench/report/types.ts'
 import type { Scenario } from '../../../bench/types.ts'
 
@@ -168,4 +168,11 @@ describe('reports', () => {
       ['reads', 10],
     ])
   })
+})
+
+test('ratio - there is none if a sample of the peer is 0', () => {
+  expect(formatRatio({ samples: { debros: [0, 86, 0], rqlite: [0, 7, 0] } }, 'rqlite')).toBe('-')
+  expect(formatRatio({ samples: { debros: [0, 6, 4], rqlite: [1, 2, 2] } }, 'rqlite')).toBe(
+    '2.00 (0.00-3.00)',
+  )
 })
