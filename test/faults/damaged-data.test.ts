@@ -21,6 +21,8 @@ async function clusterWithOneDown(raft: Partial<RaftSettings>, logger: Logger = 
   await execute(cluster, 0, 'CREATE TABLE t (v INTEGER PRIMARY KEY)')
   for (let value = 0; value < 30; value++) await execute(cluster, 0, `INSERT INTO t VALUES (${value})`)
   await cluster.converged()
+  // Until the log has noted a snapshot, a start replays everything and reads neither snapshot nor pages.
+  if (raft.snapshotEntries !== undefined) await nodeAt(cluster, 1).cluster.snapshot({})
   const { lastLogIndex } = (await nodeAt(cluster, 1).cluster.status()).raft
   await cluster.kill(1)
   return { cluster, dataDir: join(directory, 'node2'), lastLogIndex }
