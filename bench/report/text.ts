@@ -25,7 +25,7 @@ export function formatMedian(samples: readonly number[] | undefined, unit: strin
 
 export function formatRatio(row: Pick<Row, 'samples'>, peer: SystemName, after = ''): string {
   const ratios = pairRatios(row, peer)
-  // Ratios to 0 are meaningless, and the remaining ones would tell of the peer's worst samples only.
+  // Ratios to 0 are meaningless, and leaving them out would keep only the peer's worst samples.
   if (ratios.length === 0 || !ratios.every(Number.isFinite)) return '-'
   const { median, low, high } = summarize(ratios)
   const text = `${median.toFixed(2)}${after}`

@@ -205,7 +205,7 @@ export class Discovery {
     const peerId = connection.remotePeer.toString()
     this.#answered.set(address, peerId)
     const isSecond = host.libp2p.getConnections(connection.remotePeer).length > 1
-    // Others use the newest connection, and may have begun to while it was verified.
+    // Callers pick the newest connection, so one may have opened a stream on it during the check.
     if (isSecond && connection.streams.length === 0)
       connection.abort(new Error('there is another connection'))
     await this.#exchange.ask({ peerId, address }, signal)

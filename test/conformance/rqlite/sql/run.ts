@@ -77,7 +77,7 @@ async function ask(
     ...(endpoint === 'execute' ? [] : [`level=${level}`]),
   ]
   const answer = await api[endpoint](`[${statements.map(jsonOf).join()}]`, parameters.join('&'))
-  // SQLite's own errors do not say that.
+  // The oracle's errors lack our note about changes that remain.
   return withoutTypes(answer).replaceAll(KEPT, '')
 }
 
