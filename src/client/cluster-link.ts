@@ -253,9 +253,9 @@ export class ClusterLink {
       signal?.throwIfAborted()
       const place = this.#place
       const presented = this.#init.greeting()
+      const leftMs = Math.min(patienceMs, deadlineMs - performance.now())
       try {
         place.heartbeat.begin()
-        const leftMs = Math.min(patienceMs, deadlineMs - performance.now())
         // An earlier credential must not replace the one presented since.
         const request = isGreeting ? presented : call.request
         return await attempt(place.caller, within({ ...call, method, request }, leftMs), presented)
@@ -267,7 +267,9 @@ export class ClusterLink {
           method = call.repeatAs
           doubt ??= error
         }
-        latest.set(place, error)
+        // A repetition that had only the rest of the time says less about a node than its earlier answer.
+        const isCutShort = error.code === 'PEER_CALL_TIMEOUT' && leftMs < timeoutMs / 2
+        if (!isCutShort || !latest.has(place)) latest.set(place, error)
         const isUnreachable = error.code === 'PEER_UNREACHABLE'
         if (isUnreachable && error.cause !== undefined) refusals.set(place, error.cause)
         const mistake = wrongAddress(error)

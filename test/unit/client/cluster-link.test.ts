@@ -60,6 +60,16 @@ const noLeader: Node = () => {
   throw new DebrosError('RAFT_NO_LEADER', 'no leader', { retryable: true })
 }
 
+function fakeTime() {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
+}
+
+/** Advances the fake time, and lets the streams deliver. */
+async function pass(ms: number) {
+  await vi.advanceTimersByTimeAsync(ms)
+  for (let i = 0; i < 5; i += 1) await new Promise((resolve) => setImmediate(resolve))
+}
+
 afterEach(() => vi.useRealTimers())
 
 test('client link - a write is repeated under its id at the next node', async () => {
@@ -108,6 +118,27 @@ test('client link - a node that answered explains a failure better than others t
   }
 })
 
+test.each([
+  { call: read, outcome: 'not-applied' },
+  { call: write, outcome: 'unknown' },
+])(
+  'client link - an answer explains more than a repetition that ran out of time',
+  async ({ call, outcome }) => {
+    fakeTime()
+    const { link, calls } = linkTo({
+      a: async (incoming, end) => {
+        if (calls.length > 1) return await new Promise(() => {})
+        await new Promise((resolve) => setTimeout(resolve, 1_500))
+        return await noLeader(incoming, end)
+      },
+    })
+    const failed = link.call({ ...call, timeoutMs: 2_000 }).catch((error: unknown) => error)
+    for (let ms = 0; ms < 3_000; ms += 100) await pass(100)
+    expect(await failed).toMatchObject({ code: 'RAFT_NO_LEADER', outcome })
+    expect(calls).toHaveLength(2)
+  },
+)
+
 test('client link - a caller that does not wait for a leader learns at once that there is none', async () => {
   const impatient = { waitsForLeader: false, timeoutMs: 60_000 }
   const { link, calls } = linkTo({ a: noLeader, b: noLeader, c: noLeader })
@@ -139,7 +170,7 @@ test.each(['AUTH_INVALID', 'NOT_AUTHORIZED'])(
 )
 
 test('client link - a node that has gone silent is given up, one that works for long is not', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
+  fakeTime()
   const silent: Node = (_call, end) => {
     end.stall(true)
     return new Promise(() => {})
@@ -153,10 +184,7 @@ test('client link - a node that has gone silent is given up, one that works for 
   let answeredMs = 0
   void answer.then(() => (answeredMs = performance.now()))
   const startMs = performance.now()
-  while (answeredMs === 0 && performance.now() - startMs < 60_000) {
-    await vi.advanceTimersByTimeAsync(100)
-    for (let i = 0; i < 5; i += 1) await new Promise((resolve) => setImmediate(resolve))
-  }
+  while (answeredMs === 0 && performance.now() - startMs < 60_000) await pass(100)
   expect(await answer).toEqual(ANSWER)
   expect(answeredMs - startMs).toBeLessThan(30_000)
   expect(calls.map(([address]) => address)).toEqual(['a', 'b'])
