@@ -2,7 +2,7 @@
 import { isNamespacedKey, splitStoredKey, textOf } from './keys.ts'
 import { readState, type StateView } from './state-view.ts'
 import { deadlineOf, entryOf } from './stored-value.ts'
-import { decodeHead } from './streams/stream-head.ts'
+import { decodeHead, firstOffset } from './streams/stream-head.ts'
 import { isHeadKey, streamOfHead, streamOfRecord } from './streams/stream-keys.ts'
 import { decodeContent } from './streams/stream-record.ts'
 import type { KvContent } from './types.ts'
@@ -25,7 +25,9 @@ function contentOf(storedKey: Uint8Array, content: Uint8Array, nowMs: number): K
     return { kind: 'key', namespace, key, value, ttlMs }
   }
   if (isHeadKey(textOf(storedKey))) {
-    return { kind: 'stream', stream: streamOfHead(storedKey), limits: decodeHead(value).limits }
+    const head = decodeHead(value)
+    const { limits, since } = head
+    return { kind: 'stream', stream: streamOfHead(storedKey), limits, since, first: firstOffset(head) }
   }
   const stream = streamOfRecord(storedKey)
   return stream && { kind: 'record', stream, ...decodeContent(value) }

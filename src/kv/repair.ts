@@ -84,7 +84,7 @@ export class RepairingKvMachine implements KvMachine {
   readonly streams: KvStreams = {
     has: (stream) => this.#machine.streams.has(stream),
     names: (namespace) => this.#machine.streams.names(namespace),
-    size: () => this.#machine.streams.size(),
+    size: (prefix) => this.#machine.streams.size(prefix),
     read: (stream, query) => this.#read(() => this.#machine.streams.read(stream, query)),
     watch: (stream, wake) => this.#machine.streams.watch(stream, wake),
   }

@@ -2,7 +2,7 @@
 import type { RequestOutcome, RequestTag } from '../base/index.ts'
 import type { KvOperation } from '../kv-operations/index.ts'
 import type { KvClock, KvStamp } from './log-clock.ts'
-import type { KvStreams, StreamCommand, StreamLimits, StreamName } from './streams/types.ts'
+import type { KvStreams, StreamCommand, StreamLimits, StreamName, StreamPage } from './streams/types.ts'
 
 export interface KvEntry {
   readonly key: Uint8Array
@@ -186,7 +186,10 @@ export type KvContent =
       /** What is left of its lifetime, at least a millisecond. Undefined if it does not expire. */
       readonly ttlMs: number | undefined
     }
-  | { readonly kind: 'stream'; readonly stream: StreamName; readonly limits: StreamLimits }
+  | ({ readonly kind: 'stream'; readonly stream: StreamName } & Pick<
+      StreamPage,
+      'limits' | 'since' | 'first'
+    >)
   /** After its stream, oldest first. */
   | {
       readonly kind: 'record'

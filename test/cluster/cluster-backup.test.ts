@@ -104,6 +104,52 @@ test('cluster backup - what was revoked since stays revoked, and other namespace
   await expect(node.identity.authenticate({ kind: 'key', text }, '127.0.0.1')).rejects.toThrow('revoked')
 })
 
+test.each(['another', 'the same'])(
+  'cluster backup - subscribers continue from old cursors in %s cluster',
+  async (where) => {
+    await using cluster = await startCluster({ nodes: 1 })
+    const { node } = cluster.nodes[0]!
+    const cursors: string[] = []
+    const publish = async (at, text: string) => {
+      await at.pubsub.publish('news', bytes(text))
+      cursors.push((await at.pubsub.history('news', { limit: 1 })).messages[0].cursor)
+    }
+    await node.pubsub.keep('news', { count: 3 })
+    for (const text of '01234') await publish(node, text)
+    const file = await backupOf(node)
+    await publish(node, '5')
+    await using other = await startCluster({ nodes: 1 })
+    const next = where === 'another' ? other.nodes[0]!.node : node
+    await next.cluster.restore(once(file), { replace: true })
+
+    /** What a subscriber gets that has seen the message with this number. */
+    const after = async (seen: number) => {
+      const events = []
+      for await (const event of await next.pubsub.subscribe('news', { from: cursors[seen]! })) {
+        if (event.type === 'live') break
+        events.push(event.type === 'message' ? String(Buffer.from(event.data)) : event.type)
+      }
+      return events
+    }
+    expect(await after(0)).toEqual(['reset', '2', '3', '4'])
+    expect(await after(1)).toEqual(['2', '3', '4'])
+    expect(await after(3)).toEqual(['4'])
+    expect(await after(4)).toEqual([])
+    expect((await after(5))[0]).toBe('reset')
+    const { messages } = await next.pubsub.history('news', { before: cursors[4]! })
+    expect(messages.map(({ data }) => String(Buffer.from(data)))).toEqual(['2', '3'])
+
+    await publish(next, 'a')
+    expect(await after(1)).toEqual(['reset', '3', '4', 'a'])
+    expect(await after(2)).toEqual(['3', '4', 'a'])
+    expect(await after(4)).toEqual(['a'])
+    await next.pubsub.keep('news', undefined)
+    await next.pubsub.keep('news', { count: 3 })
+    for (const text of 'xyz') await publish(next, text)
+    expect((await after(3))[0]).toBe('reset')
+  },
+)
+
 test('cluster backup - an interrupted restore says so, and can be repeated', async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!

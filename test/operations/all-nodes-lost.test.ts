@@ -111,9 +111,13 @@ test('all nodes lost - new ones have everything from the backup, for clients, AP
   const owner = clientOf(cluster, 'wallets', { apiKey: walletKey })
   expect(await owner.keys().whoAmI()).toMatchObject({ kind: 'wallet', name: wallet.address })
 
-  // The log is another one, so followers are told that their cursors have no meaning there.
-  const replay = await shop.pubsub().subscribe('news', { from: cursor })
-  const types = []
-  for await (const { type } of replay) if (types.push(type) === 2) break
-  expect(types).toEqual(['reset', 'live'])
+  // A subscriber that had only seen the first message gets the others.
+  const { messages } = await shop.pubsub().history('news')
+  const missed = []
+  for await (const event of await shop.pubsub().subscribe('news', { from: cursor })) {
+    if (event.type === 'live') break
+    missed.push(event)
+  }
+  expect(missed).not.toHaveLength(0)
+  expect(missed).toMatchObject(messages.slice(1))
 })

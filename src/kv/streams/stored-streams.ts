@@ -6,7 +6,7 @@ import type { TouchedKey } from '../touched-key.ts'
 import { KnownHeads } from './known-heads.ts'
 import { readStream } from './read-stream.ts'
 import { RecentRecords, type StreamChange } from './recent-records.ts'
-import { headKey, isHeadKey, streamOfHead } from './stream-keys.ts'
+import { headKey, isHeadKey, isHeadOf, streamOfHead } from './stream-keys.ts'
 import type { KvStreams, StreamName, StreamPage, StreamQuery } from './types.ts'
 
 /** The parts of the machine that reads of streams need. */
@@ -41,8 +41,9 @@ export class StoredStreams implements KvStreams {
     return keys.map((key) => streamOfHead(Buffer.from(key, 'latin1')).name)
   }
 
-  size(): number {
-    return this.#heads.size
+  size(prefix?: string): number {
+    if (prefix === undefined) return this.#heads.size
+    return [...this.#heads].filter((key) => isHeadOf(key, prefix)).length
   }
 
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined> {

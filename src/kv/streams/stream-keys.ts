@@ -22,6 +22,11 @@ export function isHeadKey(storedKey: string): boolean {
   return storedKey.startsWith(HEADS)
 }
 
+/** Whether a head's key, as text, belongs to a stream whose name begins with these ASCII characters. */
+export function isHeadOf(storedKey: string, prefix: string): boolean {
+  return storedKey.startsWith(prefix, storedKey.indexOf(':', HEADS.length) + 1)
+}
+
 /** The stream to which a head's key belongs. */
 export function streamOfHead(storedKey: Uint8Array): StreamName {
   const text = new TextDecoder().decode(storedKey.subarray(HEADS.length))

@@ -82,8 +82,8 @@ export interface KvStreams {
   has(stream: StreamName): boolean
   /** The names of a namespace's streams, in no order. */
   names(namespace: string): readonly string[]
-  /** The number of streams in all namespaces. */
-  size(): number
+  /** The number of streams in all namespaces. With a prefix of their names, it has to look at each. */
+  size(prefix?: string): number
   /** Undefined if the stream does not exist. */
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined>
   /**

@@ -99,9 +99,12 @@ function lineOf(content: KvContent): BackupLine | undefined {
   }
   const { namespace, name } = content.stream
   const topic = topicOf(name)
-  // Other streams are histories of keys, for those who follow them.
+  // Other streams only serve followers of this cluster.
   if (topic === undefined) return undefined
   const part = { kind: 'topics', namespace } as const
-  if (content.kind === 'stream') return { part, content: { topic, keep: content.limits } }
+  if (content.kind === 'stream') {
+    const { limits: keep, since, first } = content
+    return { part, content: { topic, keep, since, first } }
+  }
   return { part, content: { topic, publishedMs: content.timeMs, data: bytesToJson(content.data) } }
 }

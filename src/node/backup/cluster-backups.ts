@@ -49,7 +49,7 @@ export interface ClusterBackupsComponents extends CaptureComponents {
   readonly sql: Pick<SqlMachine, 'stats' | 'query' | 'snapshotDatabase'>
   readonly database: Pick<DatabaseService, 'load' | 'examine'>
   readonly storage: Pick<StorageService, 'list' | 'batch'>
-  readonly kept: Pick<KeptTopics, 'pages' | 'replace' | 'addOld'>
+  readonly kept: Pick<KeptTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
   readonly access: AccessCopy
   readonly logger: Logger
 }

@@ -7,6 +7,7 @@ import { checkTopic } from '../../pubsub/index.ts'
 import type { SqlValue } from '../../sql/index.ts'
 import { type AccessRow, isAccessTable } from '../identity/access-copy.ts'
 import type { OldMessage } from '../pubsub/kept-topics.ts'
+import type { TopicOrigin } from '../pubsub/topic-origin.ts'
 
 export interface RestorePlan {
   /** Whether the backup has a database for each of its namespaces. */
@@ -89,16 +90,33 @@ export function putOf({ key, value, ttlMs }: Record<string, unknown>): Put {
   return ttlMs === undefined ? put : { ...put, ttlMs: Number(ttlMs) }
 }
 
-export type TopicLine = { readonly topic: string; readonly keep: StreamLimits } | OldMessage
+interface KeptLine {
+  readonly topic: string
+  readonly keep: StreamLimits
+  /** Undefined in a file that somebody has written themselves. */
+  readonly start: Pick<TopicOrigin, 'since' | 'first'> | undefined
+}
 
-export function topicLineOf({ topic, keep, publishedMs, data }: Record<string, unknown>): TopicLine {
+export type TopicLine = KeptLine | OldMessage
+
+export function topicLineOf({
+  topic,
+  keep,
+  since,
+  first,
+  publishedMs,
+  data,
+}: Record<string, unknown>): TopicLine {
   if (typeof topic !== 'string') throw invalidBackup('it has a topic without a name')
   checkTopic(topic)
   if (typeof keep === 'object' && keep !== null) {
     const { count, ageMs, bytes } = keep as Partial<StreamLimits>
     const limits = [count, bytes, ...(ageMs === undefined ? [] : [ageMs])]
+    const start = [since, first].every(Number.isSafeInteger)
+      ? { since: Number(since), first: Number(first) }
+      : undefined
     if (limits.every((limit) => Number.isSafeInteger(limit) && Number(limit) > 0))
-      return { topic, keep: { count: Number(count), ageMs, bytes: Number(bytes) } }
+      return { topic, keep: { count: Number(count), ageMs, bytes: Number(bytes) }, start }
   }
   const bytes = bytesFromJson(data)
   if (bytes !== undefined && Number.isSafeInteger(publishedMs))

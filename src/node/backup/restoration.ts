@@ -4,8 +4,10 @@ import { type BackupFile, linesIn, type OpenedBackup, partOf } from '../../backu
 import { DebrosError } from '../../base/index.ts'
 import { emptyDatabase, type SqlMachine } from '../../sql/index.ts'
 import type { Limits } from '../consensus.ts'
+import { logName } from '../following/cursor.ts'
 import type { AccessCopy } from '../identity/access-copy.ts'
 import type { KeptTopics, OldMessage } from '../pubsub/kept-topics.ts'
+import type { TopicOrigin } from '../pubsub/topic-origin.ts'
 import { putOf, type RestorePlan, topicLineOf } from './plan.ts'
 import { replaceKeys } from './restore-keys.ts'
 
@@ -18,7 +20,7 @@ const MESSAGE_BYTES_AT_ONCE = 640 * 1024
 export interface RestorationComponents {
   readonly database: Pick<DatabaseService, 'load'>
   readonly storage: Pick<StorageService, 'list' | 'batch'>
-  readonly kept: Pick<KeptTopics, 'pages' | 'replace' | 'addOld'>
+  readonly kept: Pick<KeptTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
   readonly sql: Pick<SqlMachine, 'stats'>
   readonly access: AccessCopy
 }
@@ -55,7 +57,7 @@ export class Restoration {
       else if (kind === 'keys') {
         const puts = linesOf(rest, putOf)
         this.keys += await replaceKeys(this.#components.storage, { namespace: name, puts }, this.#limits)
-      } else await this.#restoreTopics(name, linesOf(rest, topicLineOf))
+      } else await this.#restoreTopics(name, linesOf(rest, topicLineOf), about)
       this.done.push(`${WHAT[kind]} of ${name}`)
     }
   }
@@ -106,8 +108,11 @@ export class Restoration {
   async #restoreTopics(
     namespace: string,
     lines: AsyncIterable<ReturnType<typeof topicLineOf>>,
+    { cluster, index }: OpenedBackup['about'],
   ): Promise<void> {
     const { kept } = this.#components
+    const source = { log: logName(cluster.id), through: index, messages: 0 }
+    const origins = new Map<string, TopicOrigin>()
     let groups: OldMessage[][] = []
     let bytes = 0
     let count = 0
@@ -121,8 +126,11 @@ export class Restoration {
     for await (const line of lines) {
       if ('keep' in line) {
         await kept.replace({ namespace, topic: line.topic }, line.keep, this.#limits)
+        if (line.start !== undefined) origins.set(line.topic, { ...source, ...line.start })
         continue
       }
+      const origin = origins.get(line.topic)
+      if (origin !== undefined) origins.set(line.topic, { ...origin, messages: origin.messages + 1 })
       if (count === MESSAGES_AT_ONCE || bytes + line.data.length > MESSAGE_BYTES_AT_ONCE) await write()
       const last = groups.at(-1)
       if (last?.[0]?.publishedMs === line.publishedMs) last.push(line)
@@ -131,6 +139,7 @@ export class Restoration {
       count++
     }
     await write()
+    await kept.noteOrigins(namespace, origins, this.#limits)
   }
 }
 

@@ -37,7 +37,8 @@ import { freshRequestId, namedRequestId } from '../services/requests.ts'
 import type { Router } from '../services/router.ts'
 import { keyToWire } from '../services/storage-service.ts'
 import { firstWanted, KeptPages, messageOf, streamName, streamOf, type TopicName } from './kept-pages.ts'
-import { parseCursor } from './topic-cursor.ts'
+import { parseCursor, type TopicPosition } from './topic-cursor.ts'
+import { forgetOrigin, noteOrigin, restoredPosition, type TopicOrigin } from './topic-origin.ts'
 
 const METHOD = 'topics/write'
 const { keptTopicsMax, keptMessagesMax, keptBytesMax, keptBytesDefault } = PUBSUB_LIMITS
@@ -142,13 +143,16 @@ export class KeptTopics {
   ): Promise<void> {
     const { streams } = this.#components.kv
     const limits = memory && limitsFrom(memory)
-    if (limits !== undefined && !this.has(name) && streams.size() >= keptTopicsMax) {
+    const isFull = (): boolean =>
+      streams.size() >= keptTopicsMax && streams.size(streamName('')) >= keptTopicsMax
+    if (limits !== undefined && !this.has(name) && isFull()) {
       throw new DebrosError('PUBSUB_LIMIT_REACHED', `${keptTopicsMax} topics are already kept`, {
         retryable: true,
       })
     }
-    const operation = { kind: 'keep', stream: streamName(name.topic), limits } as const
-    await this.#write({ namespace: name.namespace, operations: [operation] }, options)
+    const operations: StreamOperation[] = [{ kind: 'keep', stream: streamName(name.topic), limits }]
+    if (limits === undefined) operations.push(forgetOrigin(name.topic))
+    await this.#write({ namespace: name.namespace, operations }, options)
     // From now on, messages published through this node are kept.
     await this.catchUp(options)
   }
@@ -166,8 +170,9 @@ export class KeptTopics {
     if (!Number.isInteger(limit) || limit < 1 || limit > historyMessagesMax) {
       throw invalid(`\`limit\` must be a whole number from 1 to ${historyMessagesMax}`)
     }
-    const position = before === undefined ? undefined : parseCursor(before)
+    const given = before === undefined ? undefined : parseCursor(before)
     await this.catchUp(options)
+    const position = given && ((await this.restoredPosition(name, given, options)) ?? given)
     return await retryDuringRepair(async () => {
       const offset = position && (await this.#offsetOf(name, position))
       const page = await this.#components.kv.streams.read(streamOf(name), {
@@ -186,6 +191,16 @@ export class KeptTopics {
     }, limitsOf(options))
   }
 
+  /** The place of a cursor from before a restore, or undefined. Call {@link catchUp} first. */
+  async restoredPosition(
+    name: TopicName,
+    cursor: TopicPosition,
+    options: CallOptions,
+  ): Promise<StreamPosition | undefined> {
+    const { streams } = this.#components.kv
+    return await retryDuringRepair(() => restoredPosition(streams, name, cursor), limitsOf(options))
+  }
+
   /** The offset of the message at a position, or of the first one after it. */
   async #offsetOf(name: TopicName, { index, offset }: StreamPosition): Promise<number | undefined> {
     if (offset !== undefined) return offset
@@ -197,7 +212,7 @@ export class KeptTopics {
   /** Replaces a topic by an empty one, or deletes it. */
   async replace({ namespace, topic }: TopicName, limits: StreamLimits | undefined, options: CallOptions) {
     const stream = streamName(topic)
-    const operations: StreamOperation[] = [{ kind: 'keep', stream, limits: undefined }]
+    const operations: StreamOperation[] = [{ kind: 'keep', stream, limits: undefined }, forgetOrigin(topic)]
     if (limits !== undefined) operations.push({ kind: 'keep', stream, limits })
     await this.#write({ namespace, operations }, options)
   }
@@ -223,6 +238,22 @@ export class KeptTopics {
     // The log takes them in the order in which they are proposed, so there is no need to wait for each.
     const since = this.#components.consensus.commitIndex
     await Promise.all(writes.map((write) => this.#propose(write, { id: freshRequestId(), since }, limits)))
+  }
+
+  /** Call this when the messages of these topics have been restored. */
+  async noteOrigins(
+    namespace: string,
+    origins: ReadonlyMap<string, TopicOrigin>,
+    options: CallOptions,
+  ): Promise<void> {
+    const { streams } = this.#components.kv
+    await this.catchUp(options)
+    for (const [topic, origin] of origins) {
+      const read = () => streams.read(streamOf({ namespace, topic }), { limit: 1, bytesMax: 1 })
+      // A message that somebody has published meanwhile may have shifted the others.
+      if ((await retryDuringRepair(read, limitsOf(options)))?.next !== origin.messages + 1) continue
+      await this.#write({ namespace, operations: [noteOrigin(topic, origin)] }, options)
+    }
   }
 
   async #write(command: StreamCommand, options: PublishOptions, publishedMs?: number): Promise<KvAnswer> {

@@ -102,7 +102,7 @@ export class PubSub implements NodePubSub {
     let start: Omit<KeptSubscriptionInit, 'name'> = { from: { index: appliedIndex }, liveAt: undefined }
     if (from !== undefined) {
       try {
-        start = await this.#replay(position, options)
+        start = await this.#replay({ namespace, topic }, position, options)
       } catch (error) {
         await live.close()
         throw error
@@ -127,11 +127,14 @@ export class PubSub implements NodePubSub {
 
   /** Begins in the past, and becomes live once it has delivered everything acknowledged before the call. */
   async #replay(
+    name: KeptSubscriptionInit['name'],
     from: TopicPosition | undefined,
     options: CallOptions,
   ): Promise<Omit<KeptSubscriptionInit, 'name'>> {
     const index = await this.#kept.catchUp(options)
     const liveAt = this.#kept.pages.appliedIndex
+    const restored = from && (await this.#kept.restoredPosition(name, from, options))
+    if (restored !== undefined) return { from: restored, liveAt }
     const isOther = from?.log !== undefined && from.log !== this.#kept.log
     if (from === undefined || (from.index <= index && !isOther)) return { from, liveAt }
     const message = 'the cluster was restored to an earlier state, or the cursor is from another one'

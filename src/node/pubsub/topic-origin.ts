@@ -1,0 +1,52 @@
+/**
+ * Where the messages of a restored topic came from. A restore gives them new cursors, so subscribers that still have
+ * the old ones need these to continue. An origin is the only record of a stream beside the topic's.
+ */
+import type { KvStreams, StreamOperation, StreamPosition } from '../../kv/index.ts'
+import type { TopicName } from './kept-pages.ts'
+import type { TopicPosition } from './topic-cursor.ts'
+
+export interface TopicOrigin {
+  /** The name of the log of which the backup was taken, and the index at which it was. */
+  readonly log: string
+  readonly through: number
+  /** The topic had every message after this index. */
+  readonly since: number
+  /** The offset that the first message had. It is 1 now. */
+  readonly first: number
+  readonly messages: number
+}
+
+const LIMITS = { count: 1, bytes: 1024 }
+
+export function noteOrigin(topic: string, origin: TopicOrigin): StreamOperation {
+  const data = Buffer.from(JSON.stringify(origin))
+  return { kind: 'append', stream: streamName(topic), data, orKeep: LIMITS }
+}
+
+export function forgetOrigin(topic: string): StreamOperation {
+  return { kind: 'keep', stream: streamName(topic), limits: undefined }
+}
+
+/** The place of a cursor from before a restore. Undefined for other cursors, and those that are newer than the backup. */
+export async function restoredPosition(
+  streams: KvStreams,
+  { namespace, topic }: TopicName,
+  { log, index, offset }: TopicPosition,
+): Promise<StreamPosition | undefined> {
+  const stream = { namespace, name: streamName(topic) }
+  if (offset === undefined || !streams.has(stream)) return undefined
+  const record = (await streams.read(stream, { limit: 1, bytesMax: LIMITS.bytes }))?.records[0]
+  if (record === undefined) return undefined
+  const origin = JSON.parse(Buffer.from(record.data).toString()) as TopicOrigin
+  const seen = offset - origin.first + 1
+  if (log !== origin.log || index > origin.through) return undefined
+  // Messages after the cursor were gone before the backup. Readers notice that by an index before the topic's.
+  if (index < origin.since || seen < 0) return { index: 0 }
+  // Likewise if the topic has been deleted since the origin was noted, or has dropped newer messages.
+  return seen > origin.messages ? undefined : { index: record.index, offset: seen }
+}
+
+function streamName(topic: string): string {
+  return `origin:${topic}`
+}
