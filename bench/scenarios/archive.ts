@@ -1,6 +1,6 @@
 /** What the archive, from which every moment can be restored, costs writers. */
 import { insert } from '../load/templates.ts'
-import { alternate } from '../turns.ts'
+import type { LoadResult } from '../load/types.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
 import { createTable, loadAt, warm } from './common.ts'
 import { countOf } from './load-rows.ts'
@@ -13,9 +13,9 @@ export const archive: Scenario = {
   name: 'archive',
   title: 'The archive',
   method:
-    'The load of "Writes" on a cluster with the archive and one with `--archive-keep 0`, in turns. The number says how many times as long a write takes with it.',
+    'The load of "Writes" on a cluster with the archive and one with `--archive-keep 0`. Both get it at the same time, because the machine\'s speed changes from turn to turn by more than the archive costs. The numbers say how many times as long a write takes with the archive, and how many times as much processor time, which includes the work in the background.',
   systems: ['debros'],
-  targets: [`writes: <= ${COST_MAX} times as long`],
+  targets: [`everything: <= ${COST_MAX} times`],
   short: false,
   run,
 }
@@ -30,14 +30,27 @@ async function run(bench: Bench): Promise<Findings> {
   const rows: Row[] = []
   for (const clients of bench.options.clients ?? CLIENTS) {
     bench.note(countOf(clients))
-    const [kept = [], without = []] = await alternate(bench, clusters, (cluster) =>
-      loadAt(bench, cluster, 'leader', { clients, requests: INSERTS }),
-    )
-    rows.push({
-      ...{ id: `writes-${clients}`, label: `writes, ${countOf(clients)}`, unit: '', better: 'lower' },
-      samples: { debros: kept.map(({ perSecond }, i) => (without[i]?.perSecond ?? 0) / perSecond) },
-      target: { of: 'debros', statistic: 'median', at: 'most', bound: COST_MAX },
-    })
+    const plan = { clients, requests: INSERTS }
+    const pairs: (readonly [kept: LoadResult, without: LoadResult])[] = []
+    for (let i = 0; i < bench.options.pairs; i++) {
+      pairs.push(
+        await Promise.all([
+          loadAt(bench, keeping, 'leader', plan),
+          loadAt(bench, forgetting, 'leader', plan),
+        ]),
+      )
+    }
+    const times = pairs.map(([kept, without]) => without.perSecond / kept.perSecond)
+    rows.push(costRow(`writes-${clients}`, `time, ${countOf(clients)}`, times))
+    // Unknown without /proc.
+    const cpu = pairs.map(([kept, without]) => Number(kept.cpuMicroseconds) / Number(without.cpuMicroseconds))
+    if (cpu.every(Number.isFinite))
+      rows.push(costRow(`cpu-${clients}`, `processor time, ${countOf(clients)}`, cpu))
   }
   return { rows }
+}
+
+function costRow(id: string, label: string, debros: readonly number[]): Row {
+  const target = { of: 'debros', statistic: 'median', at: 'most', bound: COST_MAX } as const
+  return { id, label, unit: '', better: 'lower', samples: { debros }, target }
 }

@@ -13,13 +13,14 @@ import { countOf } from './load-rows.ts'
 const CLIENTS = [1, 16, 64]
 const ROWS = 1_000
 const COST_MAX = 1.3
+const LIMITED = { caller: 'anna' }
 const OPERATIONS = { 'sql-get': 'reads by key', 'sql-insert': 'INSERTs' } as const
 type Operation = keyof typeof OPERATIONS
 
 export const rules: Scenario = {
   name: 'rules',
   title: 'Rules for rows',
-  method: `Clients of the library read one of ${ROWS} rows by its key, or insert one, first without and then with a rule for the table. The number says how many times as long it takes with the rule.`,
+  method: `Clients of the library read one of ${ROWS} rows by its key, or insert one, in turns without and with a rule for the table. The number says how many times as long it takes with the rule.`,
   systems: ['debros'],
   targets: [`everything: <= ${COST_MAX} times as long`],
   short: false,
@@ -40,10 +41,15 @@ async function run(bench: Bench): Promise<Findings> {
     for (const count of bench.options.clients ?? CLIENTS) {
       const label = `${OPERATIONS[operation]}, ${countOf(count)}`
       bench.note(label)
+      let isRuleFirst = true
       const turns = await inTurns(bench, clusters, async (cluster) => {
-        const without = await loadOf(bench, cluster, { operation, inFlight: count })
-        const limited = await loadOf(bench, cluster, { operation, inFlight: count, caller: 'anna' })
-        return without.perSecond / limited.perSecond
+        const rate = async (who: Pick<ClientsPlan, 'caller'>): Promise<number> =>
+          (await loadOf(bench, cluster, { operation, inFlight: count, ...who })).perSecond
+        // The second load finds a longer table and log, so each is the second in turn.
+        isRuleFirst = !isRuleFirst
+        const first = await rate(isRuleFirst ? LIMITED : {})
+        const second = await rate(isRuleFirst ? {} : LIMITED)
+        return isRuleFirst ? second / first : first / second
       })
       const target = { of: 'debros', statistic: 'median', at: 'most', bound: COST_MAX } as const
       const samples = samplesOf(turns, (cost) => cost)

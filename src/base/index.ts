@@ -49,7 +49,6 @@ export { Linked, LinkedList } from './linked-list.ts'
 export { type Logger, silentLogger } from './logger.ts'
 export { checkNamespace, DEFAULT_NAMESPACE, isNamespace, SYSTEM_NAMESPACE } from './namespace.ts'
 export {
-  decodeRememberedOutcome,
   type EncodedOutcome,
   encodeRememberedOutcome,
   firstOutcome,

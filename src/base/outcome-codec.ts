@@ -41,16 +41,6 @@ export function encodeRememberedOutcome(remembered: RememberedOutcome): Uint8Arr
   return bytes
 }
 
-/** Reads one outcome from the beginning of `bytes`. Undefined if it is incomplete. */
-export function decodeRememberedOutcome(
-  bytes: Uint8Array,
-): { readonly remembered: RememberedOutcome; readonly byteLength: number } | undefined {
-  if (bytes.byteLength < OUTCOME_HEADER_BYTES) return undefined
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const byteLength = encodedBytesAt(view, 0)
-  return bytes.byteLength < byteLength ? undefined : { remembered: readOutcome(view, 0), byteLength }
-}
-
 /** The first outcome in `bytes`, without copying it. Undefined if it is incomplete. */
 export function firstOutcome(bytes: Uint8Array): EncodedOutcome | undefined {
   if (bytes.byteLength < OUTCOME_HEADER_BYTES) return undefined

@@ -114,7 +114,10 @@ describe('sql files', () => {
         { maxLength: 5 },
       ),
     })
-    const history = fc.record({ forgottenThrough: index, outcomes: fc.array(outcome, { maxLength: 5 }) })
+    const history = fc.record({
+      forgottenThrough: index,
+      outcomes: fc.uniqueArray(outcome, { maxLength: 5, selector: ({ id }) => id }),
+    })
     fc.assert(
       fc.property(
         databases,
@@ -152,7 +155,8 @@ describe('sql files', () => {
             at += length
           }
           const { databases: restored, history: restoredHistory, changes: restoredChanges } = reader.finish()
-          expect(restoredHistory).toEqual(remembered)
+          expect(restoredHistory.forgottenThrough).toBe(remembered.forgottenThrough)
+          expect([...restoredHistory.outcomes.entries()]).toEqual(remembered.outcomes)
           expect(restoredChanges).toEqual(changes)
           expect([...restored.keys()]).toEqual(captured.map(({ name }) => name))
           for (const { name, sticky, file } of captured) {

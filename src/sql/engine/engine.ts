@@ -403,7 +403,7 @@ export class SqlEngine {
   clear(): boolean {
     if (this.#failure !== undefined) return false
     this.#databases.clear()
-    this.#history.restore({ forgottenThrough: 0, outcomes: [] })
+    this.#history.clear()
     this.#loads.restore([])
     this.#captures.restore({ changes: NO_CHANGES, rowHistories: [] })
     return true

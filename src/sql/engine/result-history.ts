@@ -62,7 +62,11 @@ export class ResultHistory {
     return { forgottenThrough: this.#history.forgottenThrough, outcomes: this.#history.entries() }
   }
 
+  clear(): void {
+    this.#history.clear()
+  }
+
   restore({ forgottenThrough, outcomes }: RestoredHistory): void {
-    this.#history.replace(outcomes, forgottenThrough)
+    this.#history.takeOver(outcomes, forgottenThrough)
   }
 }

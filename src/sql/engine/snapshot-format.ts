@@ -42,7 +42,7 @@
  *           32  SHA-256 of the bytes, or zeros if it was not computed yet
  */
 import { crc32 } from 'node:zlib'
-import type { EncodedOutcomes, RememberedOutcome } from '../../base/index.ts'
+import type { EncodedOutcomes, OutcomeHistory } from '../../base/index.ts'
 import type { ChangeLogState } from '../changes/change-log.ts'
 import { encodeChanges } from '../changes/changes-codec.ts'
 import type { RowHistoryState } from '../changes/row-history.ts'
@@ -101,8 +101,7 @@ export interface RestoredDatabase<File = BlockFile> {
 
 export interface RestoredHistory {
   readonly forgottenThrough: number
-  /** Oldest first. */
-  readonly outcomes: readonly RememberedOutcome[]
+  readonly outcomes: OutcomeHistory
 }
 
 export interface RestoredState<File = BlockFile> {

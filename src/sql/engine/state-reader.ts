@@ -1,6 +1,6 @@
 /** Reads a state from the bytes that snapshot-format.ts describes. */
 import { crc32 } from 'node:zlib'
-import { decodeRememberedOutcome, type RememberedOutcome } from '../../base/index.ts'
+import { firstOutcome, OutcomeHistory } from '../../base/index.ts'
 import { NO_CHANGES } from '../changes/change-log.ts'
 import { decodeChanges } from '../changes/changes-codec.ts'
 import type { RowHistoryState } from '../changes/row-history.ts'
@@ -51,7 +51,7 @@ export class StateReader<File extends StateFile> {
   #isCheckpoint = false
   readonly #steps = this.#read()
   readonly #databases = new Map<string, RestoredDatabase<File>>()
-  readonly #outcomes: RememberedOutcome[] = []
+  readonly #outcomes = new OutcomeHistory()
   readonly #loads: RestoredLoad<File>[] = []
   #forgottenThrough = 0
   #changes = NO_CHANGES
@@ -162,13 +162,33 @@ export class StateReader<File extends StateFile> {
     const header = viewOf(yield* this.#take(HISTORY_HEADER_BYTES))
     this.#forgottenThrough = Number(header.getBigUint64(0))
     const count = header.getUint32(8)
-    for (let i = 0; i < count; i++) {
+    while (this.#outcomes.size < count) {
+      this.#use(this.#addCompleteOutcomes(yield, count))
+      if (this.#outcomes.size === count) return
+      // The next one ends in a later chunk.
       const length = viewOf(yield* this.#take(OUTCOME_LENGTH_BYTES)).getUint32(0)
       if (length > OUTCOME_BYTES_MAX) throw snapshotInvalid('a remembered request is too long')
-      const decoded = decodeRememberedOutcome(yield* this.#take(length))
-      if (decoded?.byteLength !== length) throw snapshotInvalid('a remembered request is damaged')
-      this.#outcomes.push(decoded.remembered)
+      this.#addOutcome(yield* this.#take(length))
     }
+  }
+
+  /** Returns the bytes that they took. There may be 100,000, so a step for each would delay the start. */
+  #addCompleteOutcomes(bytes: Uint8Array, count: number): Uint8Array {
+    const view = viewOf(bytes)
+    let at = 0
+    while (this.#outcomes.size < count && at + OUTCOME_LENGTH_BYTES <= bytes.length) {
+      const end = at + OUTCOME_LENGTH_BYTES + view.getUint32(at)
+      if (end > bytes.length) break
+      this.#addOutcome(bytes.subarray(at + OUTCOME_LENGTH_BYTES, end))
+      at = end
+    }
+    return bytes.subarray(0, at)
+  }
+
+  #addOutcome(bytes: Uint8Array): void {
+    const outcome = firstOutcome(bytes)
+    if (outcome?.bytes.length !== bytes.length || !this.#outcomes.addEncoded(outcome))
+      throw snapshotInvalid('a remembered request is damaged')
   }
 
   *#readSections(): Generator<undefined, void, Uint8Array> {
@@ -207,7 +227,11 @@ export class StateReader<File extends StateFile> {
 
   /** Reads at least one byte and at most this many. Valid until the next call. */
   *#some(lengthMax: number): Generator<undefined, Uint8Array, Uint8Array> {
-    const bytes = (yield).subarray(0, lengthMax)
+    return this.#use((yield).subarray(0, lengthMax))
+  }
+
+  /** Call this with the beginning of the given bytes. The rest is given again. */
+  #use(bytes: Uint8Array): Uint8Array {
     this.#consumed = bytes.length
     this.#checksum = crc32(bytes, this.#checksum)
     return bytes

@@ -12,6 +12,7 @@ import { readPlaces } from './block-places.ts'
 import type { PageDisk } from './page-disk.ts'
 import { PageStore } from './page-store.ts'
 import { BLOCK_BYTES, NO_SLOT, type Pages, SLOT_BYTES } from './pages.ts'
+import { newBase, type WholeTable } from './slot-table.ts'
 
 const BLOCK_SLOTS = BLOCK_BYTES / SLOT_BYTES
 
@@ -73,6 +74,8 @@ export interface StoredSnapshot extends FileSnapshot {
 export interface FileChange {
   /** There is no previous version: everything is included. */
   readonly isWhole: boolean
+  /** For a whole one: the table before `moved`. */
+  readonly base?: WholeTable['base'] | undefined
   readonly size: number
   /** The schema's cookie, which SQLite changes with the schema. */
   readonly schema: number
@@ -297,8 +300,12 @@ export class BlockFile implements UndoableFile {
   /** The changes since the last call, if any. For shared files, when their version is closed. */
   takeChange(): FileChange | undefined {
     if (!this.#isChanged) return undefined
+    const isWhole = this.#moved === undefined
+    const base = isWhole ? newBase(this.#count) : undefined
+    base?.set(this.#table.subarray(0, this.#count))
     const change: FileChange = {
-      isWhole: this.#moved === undefined,
+      isWhole,
+      base,
       size: this.#size,
       schema: this.#schema(),
       moved: this.#takeMoved(),
@@ -314,9 +321,8 @@ export class BlockFile implements UndoableFile {
   }
 
   #takeMoved(): Int32Array<ArrayBuffer> {
-    const positions = this.#moved
+    const positions = this.#moved ?? []
     this.#moved = []
-    if (positions === undefined) return wholeTable(this.#table, this.#count)
     const moved: number[] = []
     for (const at of positions) if (at < this.#count) moved.push(at, this.#table[at] as number)
     return Int32Array.from(moved)
@@ -408,16 +414,6 @@ export function newTemporary({ disk }: Pages): BlockFile {
 /** A file of any size that takes little memory. Without a disk, all of it is in memory. */
 export function temporaryIn(file: PageDisk | undefined): BlockFile {
   return new BlockFile(new PageStore({ disk: file && { file, cacheBytes: TEMPORARY_CACHE_BYTES } }))
-}
-
-/** All places in a table, each followed by its slot. */
-export function wholeTable(table: Int32Array, count: number): Int32Array<ArrayBuffer> {
-  const moved = new Int32Array(2 * count)
-  for (let at = 0; at < count; at++) {
-    moved[2 * at] = at
-    moved[2 * at + 1] = table[at] as number
-  }
-  return moved
 }
 
 function slotsOf(table: Int32Array, block: number): Int32Array {

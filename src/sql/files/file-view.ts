@@ -2,13 +2,14 @@
  * A file that another thread writes, as it was at one version. It consists of a table of the slots that the
  * file used then.
  */
-import { type BlockFile, type FileChange, newTemporary, wholeTable } from './block-file.ts'
-import { NO_SLOT, Pages, SLOT_BYTES } from './pages.ts'
+import { type BlockFile, type FileChange, newTemporary } from './block-file.ts'
+import { Pages, SLOT_BYTES } from './pages.ts'
 import { ReadFile } from './read-file.ts'
+import { SlotTable } from './slot-table.ts'
 
 export class FileView extends ReadFile {
   readonly #pages: Pages
-  #table = new Int32Array(0)
+  readonly #table = new SlotTable()
   #size = 0
   #schema = 0
   #changeCounter = 1
@@ -37,22 +38,23 @@ export class FileView extends ReadFile {
   }
 
   read(target: Uint8Array, offset: number): number {
-    return this.#pages.read(this.#table, this.#size, target, offset)
+    return this.#table.read(this.#pages, this.#size, target, offset)
   }
 
   /** Whether reading these bytes does not need the disk. */
   isInMemory(offset: number, count: number): boolean {
     const end = Math.min(offset + count, this.#size)
     for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
-      if (!this.#pages.isInMemory(this.#table[at] as number)) return false
+      if (!this.#pages.isInMemory(this.#table.get(at))) return false
     }
     return true
   }
 
   /** Moves to the next version in which the file was changed. */
-  apply({ size, schema, moved }: FileChange): void {
-    this.#resize(Math.ceil(size / SLOT_BYTES))
-    for (let i = 0; i < moved.length; i += 2) this.#table[moved[i] as number] = moved[i + 1] as number
+  apply({ base, size, schema, moved }: FileChange): void {
+    if (base !== undefined) this.#table.reset(base)
+    // Places that were cut off can stay: a file that grows again lists all its new parts.
+    for (let i = 0; i < moved.length; i += 2) this.#table.set(moved[i] as number, moved[i + 1] as number)
     this.#size = size
     this.#schema = schema
     this.#changeCounter = (this.#changeCounter + 1) >>> 0
@@ -60,19 +62,7 @@ export class FileView extends ReadFile {
 
   /** The complete description, for a reader that does not know the file yet. */
   whole(): FileChange {
-    const moved = wholeTable(this.#table, Math.ceil(this.#size / SLOT_BYTES))
-    return { isWhole: true, size: this.#size, schema: this.#schema, moved }
-  }
-
-  #resize(count: number): void {
-    if (count > this.#table.length) {
-      const table = new Int32Array(Math.max(count, 2 * this.#table.length))
-      table.set(this.#table)
-      table.fill(NO_SLOT, this.#table.length)
-      this.#table = table
-    }
-    // Clears the truncated part, which has to be empty if the file grows again.
-    const before = Math.ceil(this.#size / SLOT_BYTES)
-    if (count < before) this.#table.fill(NO_SLOT, count, before)
+    const table = this.#table.whole(Math.ceil(this.#size / SLOT_BYTES))
+    return { isWhole: true, size: this.#size, schema: this.#schema, ...table }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * What another thread has missed of the databases, merged into one change. So a thread that seldom reads only gets what
- * differs, however many versions there were. A complete version takes a tenth of a second for 10 GB.
+ * differs, however many versions there were.
  */
 import type { Publication, PublishedDatabase } from '../engine/publication.ts'
 import type { FileChange } from '../files/block-file.ts'
@@ -36,6 +36,7 @@ export class Backlog {
 
 interface MissedFile {
   readonly isWhole: boolean
+  readonly base: FileChange['base']
   last: FileChange
   /** The slot of each part that has moved. */
   readonly slots: Map<number, number>
@@ -65,11 +66,11 @@ class Missed {
   }
 
   #addFile(namespace: string, change: FileChange): void {
-    const { isWhole, moved } = change
+    const { isWhole, base, moved } = change
     let file = this.#files.get(namespace)
     this.#pages -= file?.slots.size ?? 0
     if (file === undefined || isWhole) {
-      file = { isWhole, last: change, slots: new Map() }
+      file = { isWhole, base, last: change, slots: new Map() }
       this.#files.set(namespace, file)
     }
     file.last = change
@@ -90,8 +91,8 @@ class Missed {
 }
 
 /** Parts that were cut off are left out. If a file grows again, its changes list all new parts. */
-function changeOf({ isWhole, last, slots }: MissedFile): FileChange {
+function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
   const moved: number[] = []
   for (const [at, slot] of slots) if (at * SLOT_BYTES < last.size) moved.push(at, slot)
-  return { ...last, isWhole, moved: Int32Array.from(moved) }
+  return { ...last, isWhole, base, moved: Int32Array.from(moved) }
 }

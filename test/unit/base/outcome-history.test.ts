@@ -2,13 +2,14 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   createPrng,
-  decodeRememberedOutcome,
   encodeRememberedOutcome,
+  firstOutcome,
   OutcomeHistory,
   type OutcomeLimits,
   type RememberedOutcome,
   type RequestTag,
 } from '../../../src/base/index.ts'
+import { readOutcome } from '../../../src/base/outcome-codec.ts'
 
 const LIMITS: OutcomeLimits = { countMax: 3, bytesMax: 10_000, outcomeBytesMax: 8, ageMaxMs: 1_000 }
 
@@ -25,6 +26,12 @@ function forgottenBy(history: OutcomeHistory, run: () => void): number[] {
   const before = [...history.entries()].map(({ index }) => index)
   run()
   return before.filter((index) => index <= history.forgottenThrough)
+}
+
+function decodeRememberedOutcome(bytes: Uint8Array) {
+  const first = firstOutcome(bytes)
+  const view = new DataView(bytes.buffer, bytes.byteOffset)
+  return first && { remembered: readOutcome(view, 0), byteLength: first.bytes.length }
 }
 
 /** The outcomes after encoding and decoding. */
