@@ -29,7 +29,7 @@ const KILL_AFTER_MS = 2_000
 export const large: Scenario = {
   name: 'large',
   title: 'Large databases',
-  method: `Three nodes with \`--cache ${CACHE}\` get a table of random bytes (\`--gigabytes\`). Memory is the most that a node had after any ${STEP_MB} MB, or during the load. Bytes per insert are those that a node writes, against the same before the table was filled. For restarts, a follower is killed while ${CLIENTS} clients insert, and the time runs until it answers a linearizable read.`,
+  method: `Three nodes with \`--cache ${CACHE}\` get a table of random bytes (\`--gigabytes\`). Memory is the most that a node had after any ${STEP_MB} MB, or during the load. Bytes per insert are those that a node writes, against the same before the table was filled. For restarts, a follower is killed while ${CLIENTS} clients insert, and the time runs until it answers a linearizable read. The replicas are not compared meanwhile: the first comparison reads all data once, which would fall into some samples and not into others.`,
   systems: ['debros'],
   targets: ['with 10 GB: memory <= 600 MB, restart <= 3 s, bytes per insert <= 3 times those without'],
   short: false,
@@ -37,7 +37,9 @@ export const large: Scenario = {
 }
 
 async function run(bench: Bench): Promise<Findings> {
-  const cluster = await bench.start('debros', { settings: ['--cache', CACHE] })
+  const cluster = await bench.start('debros', {
+    settings: ['--cache', CACHE, '--raft-integrity-interval', '0'],
+  })
   if (cluster === undefined) return { rows: [] }
   const { gigabytes = 1, pairs } = bench.options
   const size = `${gigabytes} GB`

@@ -8,7 +8,7 @@ import type { EngineCheckpoint, EngineRestore, EngineSnapshot, SqlEngine } from 
 import { SqlEntryDecoder } from '../engine/entry-codec.ts'
 import { engineFailed, snapshotInvalid } from '../errors.ts'
 import type { SqlResult } from '../types.ts'
-import { DigestQueue, type Later } from './digest-queue.ts'
+import { afterPause, DigestQueue, type Later } from './digest-queue.ts'
 import {
   type Answer,
   type Answers,
@@ -49,10 +49,14 @@ export class WorkerHost {
   #lastSnapshot = 0
   #restore: EngineRestore | undefined
 
-  constructor(engine: SqlEngine, post: Post, { later = setImmediate }: { readonly later?: Later } = {}) {
+  constructor(engine: SqlEngine, post: Post, { later = afterPause }: { readonly later?: Later } = {}) {
     this.#engine = engine
     this.#post = post
-    this.#digests = new DigestQueue({ later, post: (responses) => post(responses, []) })
+    this.#digests = new DigestQueue({
+      later,
+      post: (responses) => post(responses, []),
+      now: () => performance.now(),
+    })
   }
 
   handle(envelopes: readonly RequestEnvelope[]): void {
