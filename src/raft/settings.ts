@@ -51,7 +51,7 @@ export interface RaftSettings {
   /**
    * ...that is, if they amount to a sufficient part of what the last snapshot wrote. At the latest, one is
    * taken after this many, or after as many entries as can be replayed while it is restored. Fewer bytes are
-   * enough if the snapshot is not large. @default 65_536, 64 MiB
+   * enough if the snapshot is not large. @default 32_768, 64 MiB
    */
   readonly snapshotEntriesMax: number
   readonly snapshotBytesMax: number
@@ -96,7 +96,7 @@ export const DEFAULT_RAFT_SETTINGS: RaftSettings = Object.freeze({
   applyDelayMs: 25,
   snapshotEntries: 8192,
   snapshotBytes: 16 * MIB,
-  snapshotEntriesMax: 65_536,
+  snapshotEntriesMax: 32_768,
   snapshotBytesMax: 64 * MIB,
   trailingEntries: 4096,
   trailingBytes: 16 * MIB,
