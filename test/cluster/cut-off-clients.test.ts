@@ -42,13 +42,16 @@ test('cut-off clients - a revoked key ends there, a valid one goes on elsewhere,
   await operator.keys().revoke(revoked.id)
   const read = () => staying.storage().get('a', { level: 'none', timeoutMs: 2_000 })
   await expect.poll(() => read().catch((error: unknown) => error)).toMatchObject(LEADERLESS)
-  await expect(staying.pubsub().publish('news', 'no', { timeoutMs: 2_000 })).rejects.toMatchObject(LEADERLESS)
+  // On a busy machine, the time may be over before the node's answer arrives.
+  const publish = () => staying.pubsub().publish('news', 'no', { timeoutMs: 2_000 })
+  await expect.poll(() => publish().catch((error: unknown) => error)).toMatchObject(LEADERLESS)
   await expect
     .poll(async () => {
       await operator.pubsub().publish('news', 'hello')
       return heard
     })
     .toContain('hello')
+  expect(heard).not.toContain('no')
   // It has ended, so that the page connects again, perhaps to another node.
   await events
   const refused = { status: 503, json: { code: 'RAFT_NO_LEADER' } }
