@@ -12,6 +12,7 @@ import { readPlaces } from './block-places.ts'
 import type { PageDisk } from './page-disk.ts'
 import { PageStore } from './page-store.ts'
 import { BLOCK_BYTES, NO_SLOT, type Pages, SLOT_BYTES } from './pages.ts'
+import { noteUnusedTable } from './shared-memory.ts'
 import { newBase, type WholeTable } from './slot-table.ts'
 
 const BLOCK_SLOTS = BLOCK_BYTES / SLOT_BYTES
@@ -219,8 +220,10 @@ export class BlockFile implements UndoableFile {
         return this.#isCurrent(table, position) ? this.#hashes.get(position) : undefined
       },
       release: () => {
-        if (isHeld) this.#versions.unpin(version)
+        if (!isHeld) return
         isHeld = false
+        this.#versions.unpin(version)
+        noteUnusedTable(table)
       },
     }
   }
@@ -380,6 +383,7 @@ export class BlockFile implements UndoableFile {
     if (count > this.#table.length) {
       const table = new Int32Array(Math.max(count, 2 * this.#table.length))
       table.set(this.#table)
+      noteUnusedTable(this.#table)
       this.#table = table
     }
     this.#table.fill(NO_SLOT, this.#count, count)

@@ -14,7 +14,7 @@ import { type DurableDisk, isDiskFull, type PageDisk } from './page-disk.ts'
 import { PageWriter } from './page-writer.ts'
 import { NO_SLOT, Pages, type PagesChange, SLAB_BYTES, SLAB_SLOTS, SLOT_BYTES, type Slab } from './pages.ts'
 import { RetiredSlots } from './retired-slots.ts'
-import { noteUnused } from './shared-memory.ts'
+import { noteUnused, noteUnusedTable } from './shared-memory.ts'
 import { SlabMemory } from './slab-memory.ts'
 import { SlotSharers } from './slot-sharers.ts'
 
@@ -360,6 +360,7 @@ export class PageStore {
     if (this.#born.length >= slots) return
     const born = new Float64Array(Math.max(slots, 2 * this.#born.length))
     born.set(this.#born)
+    noteUnusedTable(this.#born)
     this.#born = born
   }
 

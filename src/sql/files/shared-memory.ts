@@ -1,6 +1,7 @@
 /**
  * Collects garbage once enough shared memory has become unused. Shared memory is freed when every thread has collected its
- * references, but V8 does not count it: a thread that allocates little else would keep replaced databases forever.
+ * references, but V8 does not count it: a thread that allocates little else would keep replaced databases forever. Tables of
+ * large files are counted, but may pile up to twice the thread's memory.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -8,12 +9,24 @@ import type { Slab } from './pages.ts'
 
 /** A collection blocks the thread for about 10 ms, so it has to free enough memory. */
 const COLLECT_BYTES = 32 * 1024 * 1024
+const TABLE_BYTES_MIN = 1024 * 1024
 
 let unusedBytes = 0
 
 /** Call this for memory that the thread no longer uses. */
 export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
   for (const slab of slabs) if (slab?.buffer instanceof SharedArrayBuffer) unusedBytes += slab.byteLength
+  collectIfWorth()
+}
+
+/** The same for a table. Small ones are collected soon anyway. */
+export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
+  if (byteLength < TABLE_BYTES_MIN) return
+  unusedBytes += byteLength
+  collectIfWorth()
+}
+
+function collectIfWorth(): void {
   if (unusedBytes < COLLECT_BYTES) return
   unusedBytes = 0
   // The caller still refers to the memory.
