@@ -1,5 +1,5 @@
 /** Summarises V8's CPU profiles (`--profile DIR`): where each thread of our nodes was busy. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 export interface CpuProfile {
@@ -23,6 +23,7 @@ const IDLE = '(idle)'
 
 /** Busiest thread first, which is usually the leader's main thread. */
 export function renderProfiles(directory: string): string {
+  if (!existsSync(directory)) return 'No profiles: they are not taken of nodes with settings of their own.'
   const threads = readdirSync(directory)
     .filter((file) => file.endsWith('.cpuprofile'))
     .map((file) => ({

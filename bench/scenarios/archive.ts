@@ -8,46 +8,64 @@ import { countOf } from './load-rows.ts'
 const CLIENTS = [1, 64]
 const COST_MAX = 1.05
 const INSERTS = [{ template: insert(), weight: 1 }]
+const SETTINGS = { kept: [], without: ['--archive-keep', '0'] } as const
 
 export const archive: Scenario = {
   name: 'archive',
   title: 'The archive',
   method:
-    'The load of "Writes" on a cluster with the archive and one with `--archive-keep 0`. Both get it at the same time, because the machine\'s speed changes from turn to turn by more than the archive costs. The numbers say how many times as long a write takes with the archive, and how many times as much processor time, which includes the work in the background.',
+    'The load of "Writes" on a cluster with the archive and one with `--archive-keep 0`, both at the same time, because the speed of a machine changes by more than the archive costs. Equal clusters differ by more, too, so each pair is a new one, started in alternating order. The numbers say how many times as long a write takes with the archive, and how many times as much processor time, which includes the work in the background.',
   systems: ['debros'],
   targets: [`everything: <= ${COST_MAX} times`],
   short: false,
   run,
 }
 
+type Pair = Readonly<Record<keyof typeof SETTINGS, LoadResult>>
+
 async function run(bench: Bench): Promise<Findings> {
-  const keeping = await bench.start('debros', { settings: [] })
-  const forgetting = await bench.start('debros', { settings: ['--archive-keep', '0'] })
-  if (keeping === undefined || forgetting === undefined) return { rows: [] }
-  const clusters = [keeping, forgetting]
-  for (const cluster of clusters) await createTable(cluster)
-  await warm(bench, clusters, () => INSERTS)
-  const rows: Row[] = []
-  for (const clients of bench.options.clients ?? CLIENTS) {
-    bench.note(countOf(clients))
-    const plan = { clients, requests: INSERTS }
-    const pairs: (readonly [kept: LoadResult, without: LoadResult])[] = []
-    for (let i = 0; i < bench.options.pairs; i++) {
-      pairs.push(
-        await Promise.all([
-          loadAt(bench, keeping, 'leader', plan),
-          loadAt(bench, forgetting, 'leader', plan),
-        ]),
-      )
-    }
-    const times = pairs.map(([kept, without]) => without.perSecond / kept.perSecond)
-    rows.push(costRow(`writes-${clients}`, `time, ${countOf(clients)}`, times))
-    // Unknown without /proc.
-    const cpu = pairs.map(([kept, without]) => Number(kept.cpuMicroseconds) / Number(without.cpuMicroseconds))
-    if (cpu.every(Number.isFinite))
-      rows.push(costRow(`cpu-${clients}`, `processor time, ${countOf(clients)}`, cpu))
+  const { clients: counts = CLIENTS, pairs } = bench.options
+  const measured: (readonly Pair[])[] = []
+  for (let i = 0; i < pairs; i++) {
+    bench.note(`pair ${i + 1} of ${pairs}`)
+    measured.push(await measure(bench, counts, i % 2 === 0))
   }
+  const rows = counts.flatMap((count, i) => {
+    const results = measured.flatMap((ofClusters) => ofClusters[i] ?? [])
+    const times = results.map(({ kept, without }) => without.perSecond / kept.perSecond)
+    const cpu = results.map(
+      ({ kept, without }) => Number(kept.cpuMicroseconds) / Number(without.cpuMicroseconds),
+    )
+    return [
+      costRow(`writes-${count}`, `time, ${countOf(count)}`, times),
+      // Unknown without /proc.
+      ...(cpu.every(Number.isFinite)
+        ? [costRow(`cpu-${count}`, `processor time, ${countOf(count)}`, cpu)]
+        : []),
+    ]
+  })
   return { rows }
+}
+
+/** One result for each number of clients. */
+async function measure(bench: Bench, counts: readonly number[], isKeptFirst: boolean): Promise<Pair[]> {
+  const order = isKeptFirst ? [SETTINGS.kept, SETTINGS.without] : [SETTINGS.without, SETTINGS.kept]
+  const clusters = []
+  for (const settings of order) {
+    const cluster = await bench.start('debros', { settings })
+    if (cluster === undefined) return []
+    await createTable(cluster)
+    clusters.push(cluster)
+  }
+  await Promise.all(clusters.map((cluster) => warm(bench, [cluster], () => INSERTS)))
+  const pairs: Pair[] = []
+  for (const clients of counts) {
+    const loads = clusters.map((cluster) => loadAt(bench, cluster, 'leader', { clients, requests: INSERTS }))
+    const [first, second] = (await Promise.all(loads)) as [LoadResult, LoadResult] // two were started
+    pairs.push(isKeptFirst ? { kept: first, without: second } : { kept: second, without: first })
+  }
+  await Promise.all(clusters.map((cluster) => cluster.close()))
+  return pairs
 }
 
 function costRow(id: string, label: string, debros: readonly number[]): Row {
