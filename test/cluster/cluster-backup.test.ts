@@ -115,6 +115,8 @@ test.each(['another', 'the same'])(
       cursors.push((await at.pubsub.history('news', { limit: 1 })).messages[0].cursor)
     }
     await node.pubsub.keep('news', { count: 3 })
+    await node.pubsub.keep('news', { count: 3 }, { namespace: 'shop' })
+    await node.pubsub.publish('news', bytes('other'), { namespace: 'shop' })
     for (const text of '01234') await publish(node, text)
     const file = await backupOf(node)
     await publish(node, '5')

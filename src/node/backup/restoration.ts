@@ -29,6 +29,8 @@ export class Restoration {
   readonly #components: RestorationComponents
   readonly #plan: RestorePlan
   readonly #limits: Limits
+  /** By namespace and topic. A backup lists the topics of all namespaces before their messages. */
+  readonly #origins = new Map<string, Map<string, TopicOrigin>>()
   /** What has been restored so far, for messages. */
   readonly done: string[] = []
   isBegun = false
@@ -60,6 +62,8 @@ export class Restoration {
       } else await this.#restoreTopics(name, linesOf(rest, topicLineOf), about)
       this.done.push(`${WHAT[kind]} of ${name}`)
     }
+    for (const [name, origins] of this.#origins)
+      await this.#components.kept.noteOrigins(name, origins, this.#limits)
   }
 
   async #restoreAccess(cluster: Parameters<AccessCopy['foreignTo']>[0], namespace: string | undefined) {
@@ -112,7 +116,8 @@ export class Restoration {
   ): Promise<void> {
     const { kept } = this.#components
     const source = { log: logName(cluster.id), through: index, messages: 0 }
-    const origins = new Map<string, TopicOrigin>()
+    const origins = this.#origins.get(namespace) ?? new Map<string, TopicOrigin>()
+    this.#origins.set(namespace, origins)
     let groups: OldMessage[][] = []
     let bytes = 0
     let count = 0
@@ -139,7 +144,6 @@ export class Restoration {
       count++
     }
     await write()
-    await kept.noteOrigins(namespace, origins, this.#limits)
   }
 }
 
