@@ -665,7 +665,12 @@ export const RULES: readonly Bug[] = [
       {
         what: 'a checkpoint has later content of its pages',
         edits: [edit(PAGE_STORE, '(this.#born[slot] as number) <= version', 'true || slot > version')],
-        caughtBy: [unit(CHECKPOINT_TESTS, CONTINUES_FROM_CHECKPOINT)],
+        caughtBy: [
+          unit(
+            CHECKPOINT_TESTS,
+            'a page that changes while a checkpoint is written - the next one has its last content',
+          ),
+        ],
       },
       {
         what: 'the copy of the key-value store belongs to a later entry than the databases',

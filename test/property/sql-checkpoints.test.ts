@@ -252,6 +252,14 @@ it('a restart continues from the last checkpoint - whatever a crash left of late
   expect(moved).toBeGreaterThan(0)
 })
 
+it('a page that changes while a checkpoint is written - the next one has its last content', async () => {
+  const world = new World(100 * 1024 * 1024, () => 0)
+  for (const [i, kind] of ['page', 'begin', 'step', 'save', 'begin', 'save', 'crash'].entries()) {
+    await world.run({ kind, file: 0, at: 0, n: 0 }, 2 * i + 1)
+    world.check()
+  }
+})
+
 it('pages that move to the front - change for nobody, and a restart finds them where they were', async () => {
   const op = (kind: string, file: number, at = 0, n = 0) => ({ kind, file, at, n })
   const atTheEnd = [op('fill', 0, 0, 299), op('fill', 1, 0, 99), op('copy', 2, 1), op('replace', 0)]
