@@ -93,7 +93,7 @@ export function putOf({ key, value, ttlMs }: Record<string, unknown>): Put {
 interface KeptLine {
   readonly topic: string
   readonly keep: StreamLimits
-  /** Undefined in a file that somebody has written themselves. */
+  /** Undefined if the file does not say. Old cursors then get a reset. */
   readonly start: Pick<TopicOrigin, 'since' | 'first'> | undefined
 }
 

@@ -1,7 +1,7 @@
 /**
  * Collects garbage once enough shared memory has become unused. Shared memory is freed when every thread has collected its
- * references, but V8 does not count it: a thread that allocates little else would keep replaced databases forever. Tables of
- * large files are counted, but may pile up to twice the thread's memory.
+ * references, but V8 does not count it: a thread that allocates little else would keep replaced databases forever. V8
+ * does count the tables of large files, but lets a thread's memory triple before it collects them.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -16,17 +16,17 @@ let unusedBytes = 0
 /** Call this for memory that the thread no longer uses. */
 export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
   for (const slab of slabs) if (slab?.buffer instanceof SharedArrayBuffer) unusedBytes += slab.byteLength
-  collectIfWorth()
+  collectIfDue()
 }
 
 /** The same for a table. Small ones are collected soon anyway. */
 export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
   if (byteLength < TABLE_BYTES_MIN) return
   unusedBytes += byteLength
-  collectIfWorth()
+  collectIfDue()
 }
 
-function collectIfWorth(): void {
+function collectIfDue(): void {
   if (unusedBytes < COLLECT_BYTES) return
   unusedBytes = 0
   // The caller still refers to the memory.
