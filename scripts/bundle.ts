@@ -21,6 +21,8 @@ interface Bundle {
   readonly extension?: string
   /** Put everything into one file, also what is only loaded later. */
   readonly isWhole?: boolean
+  /** Leave out our own modules if nothing of them is used, with the packages that they import. */
+  readonly isLean?: boolean
   /** Packages that are not bundled. */
   readonly external?: readonly string[]
 }
@@ -49,6 +51,7 @@ export async function bundlePrograms(build: string): Promise<void> {
     input: { front: join(build, 'front/worker.js') },
     format: 'cjs',
     isWhole: true,
+    isLean: true,
     to: join(build, 'front'),
   })
   await writeConsole(build)
@@ -66,6 +69,7 @@ export async function bundleForBinary(root: string, to: string, assets: string):
     input: { front: join(root, 'src/front/worker.ts') },
     format: 'cjs',
     isWhole: true,
+    isLean: true,
     to: assets,
   })
   const main = join(root, 'src/cli/process-main.ts')
@@ -80,6 +84,7 @@ async function bundle(init: Bundle): Promise<void> {
   const { extension = format === 'cjs' ? '.cjs' : '.js' } = init
   const made = await rolldown({
     ...{ input, platform: 'node', external: [...external], plugins: [httpModule()] },
+    ...(init.isLean && { treeshake: { moduleSideEffects: (id) => id.includes('node_modules') } }),
     // apg-js has a typing error in its 'use strict'. Modules are strict anyway.
     onLog: (level, log, report) => {
       if (log.code !== 'MODULE_LEVEL_DIRECTIVE') report(level, log)

@@ -42,7 +42,7 @@ export interface GatewayOptions extends Omit<GatewayInit, 'host' | 'port'> {
   readonly port?: number
 }
 
-export interface NodeOptions extends Omit<NodeInit, 'servers' | 'gateway'> {
+export interface NodeOptions extends Omit<NodeInit, 'servers' | 'gateway' | 'fronts'> {
   /** Serve the rqlite-compatible HTTP API. @default off */
   readonly http?: HttpOptions
   /** Serve apps over HTTP and WebSockets. @default off */
@@ -56,13 +56,15 @@ export function createNode(
 ): Promise<DebrosNode> {
   const { http, gateway, ...init } = options
   const { authorizer, logger = silentLogger, counters = new Counters() } = init
+  const fronts = openFronts()
+  const threads = http?.threads
   const componentsOf = (component: string) => ({ logger: logger.child({ component }), counters })
   const serveApi = ({ host = LOOPBACK, port = 0, ...rest }: HttpOptions): CreateServer => {
     const init = { host, port, ...(authorizer !== undefined && { authorizer }), ...rest }
     return (node) => {
       const components = { node, ...componentsOf('HTTP') }
       return createRqliteServer(
-        { ...components, spawnFront: openFronts() },
+        { ...components, fronts },
         { ...init, console: createConsole(components, init) },
       )
     }
@@ -72,12 +74,12 @@ export function createNode(
       const components = componentsOf('GATEWAY')
       const { requireAuth } = rest
       const console = createConsole({ node, ...components }, { authorizer, requireAuth, isGateway: true })
-      return gatewayOfNode(components, { host, port, console, ...rest })(node)
+      return gatewayOfNode({ ...components, fronts }, { host, port, console, threads, ...rest })(node)
     }
   }
   return createBareNode(
     {
-      ...{ ...init, counters },
+      ...{ ...init, counters, fronts: { open: fronts, threads } },
       ...(http !== undefined && { servers: [serveApi(http)] }),
       ...(gateway !== undefined && { gateway: serveApps(gateway) }),
     },

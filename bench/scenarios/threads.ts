@@ -1,62 +1,116 @@
-/** What threads that serve HTTP bring, and what they leave to Raft's thread. */
+/** What front threads bring, and what they leave to Raft's thread. */
 import { mainThreadMs } from '../../test/processes/linux.ts'
-import { pointSelect } from '../load/templates.ts'
-import type { Cluster } from '../systems/types.ts'
+import { runClients } from '../load/run-load.ts'
+import { insert, pointSelect, post } from '../load/templates.ts'
+import type { LoadResult, RequestTemplate } from '../load/types.ts'
+import type { Cluster, ClusterNode } from '../systems/types.ts'
 import { alternate } from '../turns.ts'
-import type { Bench, Findings, Row, Scenario } from '../types.ts'
-import { fillWith, load, warm } from './common.ts'
+import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
+import { LIBRARY } from './clients.ts'
+import { fillWith, load } from './common.ts'
 import { rateRow, seriesOf } from './load-rows.ts'
 
 /** With 1, the main thread serves alone. */
 const THREADS = [1, 2, 4]
 const CLIENTS = 64
 const ROWS = 1_000
-const READS = [{ template: pointSelect('weak', ROWS), weight: 1 }]
-const MAIN_MICROSECONDS_MAX = 10
+/** The first samples of each kind are dropped, as a warm-up. */
+const WARM_SAMPLES = 2
+const MAIN_READ: Target = { of: 'debros', statistic: 'median', at: 'most', bound: 10 }
 
 export const threads: Scenario = {
   name: 'threads',
-  title: 'Threads: reads with several threads for HTTP',
-  method: `${CLIENTS} clients read rows by key at level weak from clusters with \`--http-threads\` ${THREADS.join(', ')}, in turns. The time on Raft's thread is its processor time per read, on the leader. More threads than cores bring nothing.`,
+  title: 'Threads: with several threads for clients',
+  method: `${CLIENTS} clients use clusters with \`--http-threads\` ${THREADS.join(', ')}, in turns. They read rows by key at level weak, or insert rows. The time on Raft's thread is its processor time per request, on the leader; for light clients, it includes making their connections. More threads than cores bring nothing.`,
   systems: ['debros'],
-  targets: [`Raft's thread, with other threads: <= ${MAIN_MICROSECONDS_MAX} us per read`],
+  targets: [`Raft's thread, with other threads: <= ${MAIN_READ.bound} us per read`],
   short: false,
   run,
+}
+
+interface Kind {
+  readonly id: string
+  readonly label: string
+  readonly load: (bench: Bench, leader: ClusterNode) => Promise<LoadResult>
+}
+
+const GATEWAY_SELECT = {
+  ...post('/v1/db/query', { sql: 'SELECT * FROM load WHERE id = 1 + ?', args: ['000000000000'] }),
+  numbers: ROWS,
+}
+
+const READS: Kind = { id: 'reads', label: 'reads', load: overHttp(pointSelect('weak', ROWS)) }
+const OTHERS: readonly Kind[] = [
+  { id: 'writes', label: 'writes', load: overHttp(insert()) },
+  {
+    id: 'gateway',
+    label: 'reads through the gateway',
+    load: (bench, { gatewayAddress: address }) => overHttp(GATEWAY_SELECT)(bench, { address } as ClusterNode), // only that is used
+  },
+  { id: 'clients', label: 'reads of light clients', load: readByClients },
+]
+
+function overHttp(template: RequestTemplate): Kind['load'] {
+  return (bench, node) => load(bench, [node], { clients: CLIENTS, requests: [{ template, weight: 1 }] })
+}
+
+function readByClients(bench: Bench, { clientAddress = '', address }: ClusterNode): Promise<LoadResult> {
+  const { seconds } = bench.options
+  return runClients(
+    {
+      ...{ library: LIBRARY, bootstrapPeers: [clientAddress], httpAddress: address, namespace: 'default' },
+      ...{ operation: 'sql-get', inFlight: CLIENTS, numbers: ROWS, firstNumber: 0 },
+      ...{ seconds, warmUpSeconds: seconds },
+    },
+    bench.signal,
+  )
 }
 
 async function run(bench: Bench): Promise<Findings> {
   const clusters: Cluster[] = []
   for (const count of THREADS) {
-    const cluster = await bench.start('debros', { settings: ['--http-threads', String(count)] })
+    const cluster = await bench.start('debros', {
+      settings: ['--http-threads', String(count)],
+      gateway: true,
+    })
     if (cluster === undefined) return { rows: [] }
     await fillWith(bench, cluster, ROWS)
     clusters.push(cluster)
   }
-  await warm(bench, clusters, () => READS)
-  const samples = await alternate(bench, clusters, async (cluster) => {
-    const leader = await cluster.leader()
-    const before = mainThreadMs(leader.pid)
-    const result = await load(bench, [leader], { clients: CLIENTS, requests: READS })
-    return { ...result, mainMicroseconds: (1_000 * (mainThreadMs(leader.pid) - before)) / result.doneInAll }
-  })
-  const name = (i: number): string => (THREADS[i] === 1 ? 'the main thread alone' : `${THREADS[i]} threads`)
-  const rates = samples.map((results, i) =>
-    rateRow({ id: `reads-${THREADS[i]}`, label: name(i) }, new Map([['debros', results]])),
-  )
-  const target = { of: 'debros', statistic: 'median', at: 'most', bound: MAIN_MICROSECONDS_MAX } as const
-  const times = samples.map(
-    (results, i): Row => ({
-      ...{
-        id: `main-${THREADS[i]}`,
-        label: `${name(i)}: time on Raft's thread`,
-        unit: 'us',
-        better: 'lower',
-      },
-      samples: { debros: results.map(({ mainMicroseconds }) => mainMicroseconds) },
-      ...(THREADS[i] !== 1 && { target }),
-    }),
-  )
+  const { rates, times } = await measure(bench, clusters, READS)
+  const rows = [...rates, ...times.map((row, i) => (THREADS[i] === 1 ? row : { ...row, target: MAIN_READ }))]
+  for (const kind of OTHERS) rows.push(...Object.values(await measure(bench, clusters, kind)).flat())
   const axes = { x: { label: 'http.threads' }, y: { label: 'reads/s' } }
   const plot = { name: 'threads', title: 'Reads by threads', ...axes, series: seriesOf(rates, THREADS) }
-  return { rows: [...rates, ...times], plots: [plot] }
+  return { rows, plots: [plot] }
+}
+
+/** One row of each for every cluster. */
+async function measure(
+  bench: Bench,
+  clusters: readonly Cluster[],
+  kind: Kind,
+): Promise<{ readonly rates: Row[]; readonly times: Row[] }> {
+  bench.note(kind.label)
+  const sample = async (cluster: Cluster) => {
+    const leader = await cluster.leader()
+    const before = mainThreadMs(leader.pid)
+    const result = await kind.load(bench, leader)
+    return { ...result, mainMicroseconds: (1_000 * (mainThreadMs(leader.pid) - before)) / result.doneInAll }
+  }
+  await alternate(bench, clusters, sample, WARM_SAMPLES)
+  const samples = await alternate(bench, clusters, sample)
+  const name = (i: number): string =>
+    `${kind.label}, ${THREADS[i] === 1 ? 'the main thread alone' : `${THREADS[i]} threads`}`
+  const rates = samples.map((results, i) =>
+    rateRow({ id: `${kind.id}-${THREADS[i]}`, label: name(i) }, new Map([['debros', results]])),
+  )
+  const times = samples.map(
+    (results, i): Row => ({
+      ...{ id: `${kind.id}-main-${THREADS[i]}`, label: `${name(i)}: time on Raft's thread` },
+      ...{ unit: 'us', better: 'lower' },
+      samples: { debros: results.map(({ mainMicroseconds }) => mainMicroseconds) },
+    }),
+  )
+  return { rates, times }
 }

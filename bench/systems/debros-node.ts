@@ -12,28 +12,38 @@ import type { Cluster, ClusterInit } from './types.ts'
 export async function startNodes(
   system: SystemName,
   root: string,
-  { nodes: count = 3, settings = [] }: ClusterInit,
+  { nodes: count = 3, settings = [], gateway = false }: ClusterInit,
 ): Promise<Cluster> {
   const directory = await temporaryDirectory(`bench-${system}`)
   const secretFile = join(directory, 'cluster.secret')
   await writeFile(secretFile, 'a secret of this measurement only\n', { mode: 0o600 })
-  const ports = await freePorts(3 * count)
-  const portsOf = (i: number) => ports.slice(3 * i, 3 * i + 3) as [number, number, number]
+  const ports = await freePorts(4 * count)
+  const portsOf = (i: number) => ports.slice(4 * i, 4 * i + 4) as [number, number, number, number]
   const raftAddresses = Array.from({ length: count }, (_, i) => `127.0.0.1:${portsOf(i)[1]}`)
   const together = ['--bootstrap-expect', String(count), '--rqlite-join-address', raftAddresses.join()]
   const nodes = raftAddresses.map((raftAddress, i) => {
-    const [http, raft, p2p] = portsOf(i)
+    const [http, raft, p2p, apps] = portsOf(i)
+    const [clientAddress, gatewayAddress] = [`/ip4/127.0.0.1/tcp/${p2p}`, `127.0.0.1:${apps}`]
     const id = `n${i + 1}`
     const dataDir = join(directory, id)
     const args = [
       ...['node', '--id', id, '--data', dataDir],
       ...['--rqlite-http-port', String(http), '--rqlite-raft-port', String(raft), '--raft-host', '127.0.0.1'],
-      ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--cluster-secret-file', secretFile],
+      ...['--listen-address', clientAddress, '--cluster-secret-file', secretFile],
       ...(count > 1 ? together : []),
+      ...(gateway ? ['--gateway-addr', gatewayAddress] : []),
       ...settings,
     ]
     const address = `127.0.0.1:${http}`
-    return new MeasuredNode({ id, address, raftAddress, dataDir, command: join(root, 'bin/debros'), args })
+    const node = new MeasuredNode({
+      id,
+      address,
+      raftAddress,
+      dataDir,
+      command: join(root, 'bin/debros'),
+      args,
+    })
+    return Object.assign(node, { clientAddress }, gateway && { gatewayAddress })
   })
   return await MeasuredCluster.start({ system, api: 'rqlite', directory, nodes, leaderSeenBy })
 }

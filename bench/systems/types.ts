@@ -28,6 +28,8 @@ export interface ClusterInit {
   readonly flags?: readonly string[]
   /** Start the nodes with `debros node` and these flags of it. @default with rqlite's command line */
   readonly settings?: readonly string[]
+  /** With `settings`: give each node a gateway. @default false */
+  readonly gateway?: boolean
 }
 
 /** A host on a separate network, see network.ts. */
@@ -56,6 +58,9 @@ export interface ClusterNode extends ServerProcess {
   readonly address: string
   /** `127.0.0.1:port` where it listens for other nodes and, if it belongs to debros, for light clients. */
   readonly raftAddress?: string
+  /** Of `debros node`: the multiaddr of its port for clients, and `127.0.0.1:port` of its gateway. */
+  readonly clientAddress?: string
+  readonly gatewayAddress?: string
   /** The control port of a program that embeds a node. */
   readonly control?: string
   start(): void

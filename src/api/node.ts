@@ -5,6 +5,7 @@ import type { AppService } from './apps.ts'
 import type { ClusterService } from './cluster.ts'
 import type { CopyService } from './copies.ts'
 import type { DatabaseService } from './database.ts'
+import type { EncodedWriteService } from './encoded-writes.ts'
 import type { IdentityService } from './identity.ts'
 import type { LoginService } from './login.ts'
 import type { LookupService } from './lookups.ts'
@@ -19,6 +20,7 @@ export interface NodeServices {
   readonly id: string
   readonly database: DatabaseService
   readonly lookups: LookupService
+  readonly encodedWrites: EncodedWriteService
   readonly queuedWrites: WriteQueue
   /** For copies of tables on devices. */
   readonly copies: CopyService

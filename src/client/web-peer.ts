@@ -7,7 +7,6 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import {
   type ConnectionEncrypter,
   InvalidMultiaddrError,
-  type Logger,
   type MultiaddrConnection,
   TypedEventEmitter,
   type Upgrader,
@@ -16,15 +15,8 @@ import { select } from '@libp2p/multistream-select'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { webSockets } from '@libp2p/websockets'
 import { toError } from '../base/index.ts'
-import { encryption } from '../rpc/index.ts'
+import { encryption, NO_LOGS } from '../rpc/index.ts'
 import type { DialedConnection, DialingPeer } from './dialer.ts'
-
-/** Discards logs, because errors reach the caller. */
-const SILENT: Logger = Object.assign(() => {}, {
-  ...{ error: () => {}, trace: () => {}, enabled: false },
-  newScope: () => SILENT,
-})
-const logger = { forComponent: () => SILENT }
 
 export async function createWebPeer(): Promise<DialingPeer> {
   const privateKey = await generateKeyPair('Ed25519')
@@ -33,8 +25,8 @@ export async function createWebPeer(): Promise<DialingPeer> {
   const upgrader = {
     getStreamMuxers: () => new Map([[muxers.protocol, muxers]]),
   } as Partial<Upgrader> as Upgrader
-  const encrypter = encryption({ privateKey, peerId, logger, upgrader })
-  const transport = webSockets()({ logger, events: new TypedEventEmitter() })
+  const encrypter = encryption({ privateKey, peerId, logger: NO_LOGS, upgrader })
+  const transport = webSockets()({ logger: NO_LOGS, events: new TypedEventEmitter() })
   const open = new Set<DialedConnection>()
   return {
     async dial(place, signal) {

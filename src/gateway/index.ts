@@ -1,5 +1,6 @@
 export { type CallerOptions, type CallerRights, optionsOf, rightsOf } from './caller-rights.ts'
 export { keyTextOf, parseConfiguredKeys } from './configured-keys.ts'
+export { errorBody } from './errors.ts'
 export { gatewayOfNode, servicesOfNode } from './node-services.ts'
 export { createGatewayServer } from './server.ts'
 export { type Cell, fromCell, toCell } from './sql/values.ts'

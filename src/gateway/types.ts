@@ -11,6 +11,7 @@ import type {
 } from '../api/index.ts'
 import type { Counters, Logger } from '../base/index.ts'
 import type { HttpPart, HttpServerInit } from '../http/index.ts'
+import type { OpenFront } from '../threads/index.ts'
 
 /**
  * The services behind the gateway. A node provides them (`servicesOfNode`), and so does a light client. Calls name the
@@ -38,6 +39,8 @@ export interface GatewayComponents {
   readonly services: () => GatewayServices | undefined
   readonly logger: Logger
   readonly counters: Counters
+  /** Threads of `src/front` that can serve the port, too. @default the main thread does everything */
+  readonly fronts?: OpenFront
 }
 
 export interface GatewayBuild {
@@ -51,7 +54,8 @@ export interface ConfiguredKey {
   readonly namespace: string
 }
 
-export interface GatewayInit extends Omit<HttpServerInit, 'build' | 'refusalHeaders' | 'errorBody'> {
+export interface GatewayInit
+  extends Omit<HttpServerInit, 'build' | 'refusalHeaders' | 'errorBody' | 'threads'> {
   /** For callers whose credential has no namespace. @default 'default' */
   readonly namespace?: string
   /**
@@ -76,6 +80,8 @@ export interface GatewayInit extends Omit<HttpServerInit, 'build' | 'refusalHead
   readonly resolveName?: ResolveName
   /** Served next to the gateway's API. @default none */
   readonly console?: HttpPart
+  /** Like the option of the HTTP API. @default as that */
+  readonly threads?: number | undefined
 }
 
 export type ResolveName = (name: string) => Promise<readonly string[]>

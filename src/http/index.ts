@@ -19,7 +19,6 @@ export { type DirectAnswers, type FrontContext, serveFront } from './threads/ser
 export type {
   FrontData,
   FrontPart,
-  FrontProgram,
   FrontThreadsInit,
   HttpAddress,
   HttpApplication,

@@ -1,4 +1,5 @@
 import type { RequestListener } from 'node:http'
+import type { Socket } from 'node:net'
 import {
   DebrosError,
   errorMessage,
@@ -7,6 +8,7 @@ import {
   PacedWarning,
   withDefaults,
 } from '../base/index.ts'
+import { sharePort } from '../threads/index.ts'
 import { CertificateFiles } from '../tls/index.ts'
 import { ByteBudget, TOO_MUCH_DATA } from './body.ts'
 import { answerBrokenRequest, type RefusalInit, refuseConnection } from './broken-requests.ts'
@@ -21,7 +23,6 @@ import { FrontThreads } from './threads/front-threads.ts'
 import { PassedRequests } from './threads/passed-requests.ts'
 import { sharedClockMs } from './threads/shared-clock.ts'
 import { SharedCounts } from './threads/shared-counts.ts'
-import { sharePort } from './threads/shared-port.ts'
 import type {
   HttpAddress,
   HttpApplication,
@@ -67,6 +68,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #dropped: PacedWarning
   #running: Running | undefined
   #address: HttpAddress | undefined
+  /** Over all threads, with those that are being opened. */
+  #webSockets = 0
   #stopping = false
   /** The last start or stop. The next one waits for it. */
   #transition: Promise<void> = Promise.resolve()
@@ -175,7 +178,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
     const hosts = await addressesOf(host)
     const shared = await this.#sharePort(hosts[0])
     const sharesPort = shared !== undefined
-    const listeners = this.#createListeners(application, {
+    const onUpgrade = this.#createUpgradeListener(application)
+    const listeners = this.#createListeners(application, onUpgrade, {
       sharesPort,
       tls: tls && certificate && { ...tls, material: certificate.material },
     })
@@ -193,7 +197,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }
     this.#running = { listeners, certificate, application }
     this.#partialHeads.start()
-    if (sharesPort && !this.#isFront) this.#openFronts(application, this.#address)
+    if (sharesPort && !this.#isFront) this.#openFronts(application, onUpgrade, this.#address)
     const { url } = this.#address
     const fields = { url, ...(certificate && { certificateValidTo: certificate.validTo }) }
     this.#components.logger.info(fields, 'HTTP API is listening')
@@ -204,7 +208,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     const { port, threads } = this.#init
     if (this.#isFront) return port
     try {
-      return threads && (await sharePort(host, port))
+      return threads && (await sharePort({ host, port }))
     } catch (error) {
       throw listenError(error, formatHostPort({ host: this.#init.host, port }))
     }
@@ -236,7 +240,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
     return this.#init.tls === undefined ? 'http' : 'https'
   }
 
-  #openFronts(application: HttpApplication, { port }: HttpAddress): void {
+  #openFronts(
+    application: HttpApplication,
+    onUpgrade: UpgradeListener | undefined,
+    { port }: HttpAddress,
+  ): void {
     const { threads, host, tls, refusalHeaders } = this.#init
     const { version, commit } = this.#init.build
     if (threads === undefined) return
@@ -246,7 +254,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     const clockMs = sharedClockMs()
     const fronts = new FrontThreads(
       {
-        ...{ logger, counters, totals: this.metrics.totals },
+        ...{ logger, counters, totals: this.metrics.totals, onUpgrade },
         requests: (post) => new PassedRequests({ application, logger, budget, post }, { limits, clockMs }),
       },
       threads,
@@ -260,7 +268,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
     fronts.start()
   }
 
-  #createListeners(application: HttpApplication, init: Pick<ListenersInit, 'sharesPort' | 'tls'>): Listeners {
+  #createListeners(
+    application: HttpApplication,
+    onUpgrade: UpgradeListener | undefined,
+    init: Pick<ListenersInit, 'sharesPort' | 'tls'>,
+  ): Listeners {
     const { connectionsMax } = this.limits
     const onDropped = (remoteAddress: string | undefined): void => {
       this.#dropped.note({ remoteAddress, connectionsMax })
@@ -270,7 +282,12 @@ export class ApplicationServer implements HttpServer, HttpHost {
       {
         logger: this.#components.logger,
         onRequest: this.#createRequestListener(application),
-        onUpgrade: this.#createUpgradeListener(application),
+        onUpgrade:
+          onUpgrade &&
+          ((request, socket, head) => {
+            this.#connections.of(socket as Socket).isUpgraded = true // this thread has accepted it
+            onUpgrade(request, socket, head)
+          }),
         onClientError: (error, socket, begin) => {
           if (this.#rawUrls.isLeftBehind(socket)) return
           const connections = this.#connections
@@ -312,7 +329,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
       isStopping: () => this.#stopping,
     })
     return (request, socket, head) => {
-      this.#connections.of(request.socket).isUpgraded = true
+      this.#fronts?.provideFor(++this.#webSockets)
+      socket.once('close', () => this.#webSockets--)
       listener(request, socket, head)
     }
   }

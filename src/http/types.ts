@@ -1,8 +1,8 @@
 /** The interface of the HTTP server. It has no routes of its own, but passes requests to an application. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { Worker } from 'node:worker_threads'
 import type { Counters, Logger } from '../base/index.ts'
+import type { FrontPlan, OpenFront, PartData } from '../threads/index.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
 /** The body of a request. Read it once, with `read` or `stream`. */
@@ -79,7 +79,7 @@ export interface HttpPart {
 
 /** A request for WebSockets. */
 export interface HttpUpgrade {
-  readonly request: IncomingMessage
+  readonly request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>
   readonly socket: Duplex
   /** Data that the caller has already sent after its request. */
   readonly head: Buffer
@@ -214,9 +214,8 @@ export interface HttpLimits {
 }
 
 /** What a front thread needs to serve the same port. */
-export interface FrontData {
-  /** Its row in the shared counts. */
-  readonly thread: number
+export interface FrontData extends PartData {
+  /** `thread` is its row in them. */
   readonly counts: SharedArrayBuffer
   readonly host: string
   readonly port: number
@@ -227,31 +226,24 @@ export interface FrontData {
   readonly refusalHeaders: HttpServerInit['refusalHeaders']
   /** Those of the main thread's application. */
   readonly headers: Readonly<Record<string, string>>
+  /** Whether that takes WebSockets. */
+  readonly upgrades: boolean
   readonly logsDebug: boolean
 }
 
-/** What runs in front threads besides the server, and its counterpart in the main thread. */
-export interface FrontProgram {
-  readonly spawn: (data: FrontData) => Worker
-  /** Called for each thread. `post` sends a message to its part there. */
-  readonly open: (post: (message: unknown) => void) => FrontPart
-}
-
+/** The main thread's counterpart of what a front thread answers itself. */
 export interface FrontPart {
   receive(message: unknown): void
   /** Called when the thread has ended. */
   close(): void
 }
 
-export interface FrontThreadsInit {
-  readonly program: FrontProgram
-  /** How many threads serve the port, besides the main thread. */
-  readonly count: number
-  /**
-   * When they have the connections. `for look-ups`: while several clients keep the server busy, mostly with requests that
-   * these threads answer themselves. `for any load` needs processors to spare.
-   */
-  readonly when: 'always' | 'for any load' | 'for look-ups'
+export interface FrontThreadsInit extends FrontPlan {
+  readonly open: OpenFront
+  /** The name under which the threads' program serves this kind of server. */
+  readonly part: string
+  /** Called for each thread. `post` sends a message to its direct answers. @default it passes everything on */
+  readonly openPart?: (post: (message: unknown) => void) => FrontPart
 }
 
 export interface HttpAddress {

@@ -1,12 +1,12 @@
 /** Hands connections over to WebSockets, and answers refused requests. */
-import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { errorMessage, type Logger } from '../base/index.ts'
 import { errorReply, HttpError, type ShortReply } from './reply.ts'
-import type { HttpApplication, HttpServerInit } from './types.ts'
+import type { HttpApplication, HttpServerInit, HttpUpgrade } from './types.ts'
 
-export type UpgradeListener = (request: IncomingMessage, socket: Duplex, head: Buffer) => void
+export type UpgradeListener = (request: HttpUpgrade['request'], socket: Duplex, head: Buffer) => void
 
 export interface UpgradeInit {
   readonly application: HttpApplication
@@ -16,7 +16,7 @@ export interface UpgradeInit {
 }
 
 /** Other protocols, such as HTTP/2, are offers that a server may ignore. */
-export function asksForWebSocket({ headers }: IncomingMessage): boolean {
+export function asksForWebSocket({ headers }: HttpUpgrade['request']): boolean {
   return /^websocket$/i.test(headers.upgrade?.trim() ?? '')
 }
 
@@ -34,7 +34,7 @@ export function createUpgradeListener(init: UpgradeInit): UpgradeListener {
 
 async function answerUpgrade(
   { application, logger, errorBody, isStopping }: UpgradeInit,
-  request: IncomingMessage,
+  request: HttpUpgrade['request'],
   socket: Duplex,
   head: Buffer,
 ): Promise<ShortReply | undefined> {

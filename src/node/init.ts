@@ -11,6 +11,7 @@ import {
 } from '../p2p/index.ts'
 import { type RaftSettings, resolveRaftSettings } from '../raft/index.ts'
 import type { SqlReadLimits } from '../sql/index.ts'
+import type { OpenFront } from '../threads/index.ts'
 import type { MemoryDataDir } from './data-dir.ts'
 import {
   type LoginProvider,
@@ -79,6 +80,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly servers?: readonly CreateServer[]
   /** Started after them, and stopped before. Its URL is the node's `gatewayUrl`. @default none */
   readonly gateway?: CreateServer
+  /** Threads of `src/front`, which also accept connections of clients. `threads`: see `http.threads`. @default none */
+  readonly fronts?: { readonly open: OpenFront; readonly threads: number | undefined }
   /** Shown in `/nodes`. @default 'unknown' */
   readonly version?: string
   /** Back up the database while this node leads. @default off */

@@ -182,6 +182,7 @@ class Node implements DebrosNode {
       copies,
       database,
       lookups,
+      encodedWrites,
       queuedWrites,
       storage,
       cluster,
@@ -199,6 +200,7 @@ class Node implements DebrosNode {
       multiaddrs: network.host.multiaddrs(),
       database,
       lookups,
+      encodedWrites,
       queuedWrites,
       copies,
       storage,
@@ -344,6 +346,10 @@ class Node implements DebrosNode {
 
   get lookups(): NodeServices['lookups'] {
     return this.#started.lookups
+  }
+
+  get encodedWrites(): NodeServices['encodedWrites'] {
+    return this.#started.encodedWrites
   }
 
   get queuedWrites(): NodeServices['queuedWrites'] {

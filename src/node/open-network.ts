@@ -7,9 +7,11 @@ import {
   hostPortOf,
   MemberTable,
   type PeerHost,
+  type PeerHostInit,
   type RpcService,
 } from '../p2p/index.ts'
 import { SocksProxy } from '../socks/index.ts'
+import { planFronts } from '../threads/index.ts'
 import type { Cleanup } from './cleanup.ts'
 import type { DataDir } from './data-dir.ts'
 import type { ResolvedNodeInit } from './init.ts'
@@ -52,7 +54,7 @@ export async function openNetwork(
       guard,
       proxy,
     },
-    { listenAddresses, trustedOrigins, nodeAddress, strangersMax },
+    { listenAddresses, trustedOrigins, nodeAddress, strangersMax, threads: threadsOf(init) },
   )
   const members = new MemberTable()
   // Counted like rqlite does: a pooled connection was found dead and replaced.
@@ -68,6 +70,12 @@ export async function openNetwork(
   await rpc.start()
   cleanup.add('rpc', () => rpc.stop())
   return { host, rpc, members, logger, proxy }
+}
+
+/** They answer nothing themselves, so they need processors to spare. */
+function threadsOf({ fronts }: ResolvedNodeInit): PeerHostInit['threads'] {
+  const plan = fronts && planFronts(fronts.threads)
+  return fronts && plan && plan.when !== 'for look-ups' ? { ...plan, open: fronts.open } : undefined
 }
 
 async function openProxy(

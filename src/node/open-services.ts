@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { EncodedWriteService } from '../api/index.ts'
 import type { Logger } from '../base/index.ts'
 import { Discovery, PeerBook } from '../discovery/index.ts'
 import { PUBSUB_LIMITS, Topics } from '../pubsub/index.ts'
@@ -60,6 +61,7 @@ export interface Services {
   readonly cluster: Cluster
   readonly database: ProgramDatabase
   readonly lookups: Lookups
+  readonly encodedWrites: EncodedWriteService
   readonly queuedWrites: QueuedWrites
   readonly copies: Copies
   readonly storage: Storage
@@ -259,6 +261,9 @@ function createData(
     },
   )
   const lookups = new Lookups({ consensus, router, sql })
+  const encodedWrites: EncodedWriteService = {
+    execute: (content, options) => database.executeEncoded(content, options),
+  }
   const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
   const storage = new Storage({
     consensus,
@@ -286,7 +291,7 @@ function createData(
       topics,
       pubsub,
     },
-    ...{ kept, lookups },
+    ...{ kept, lookups, encodedWrites },
   }
 }
 

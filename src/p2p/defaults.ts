@@ -1,4 +1,5 @@
 /** Settings of the peer-to-peer layer that are not configurable. */
+import { CONNECTING } from '../base/index.ts'
 
 /** Protocol version in every Hello. Nodes with different versions do not communicate. */
 export const PROTOCOL_VERSION = 1
@@ -20,6 +21,8 @@ export const HOST_DEFAULTS = Object.freeze({
   dialQueueMax: 1_000,
   dialTimeoutMs: 5_000,
   negotiationTimeoutMs: 5_000,
+  /** For peers that connect. libp2p's default. */
+  handshakeTimeoutMs: 10_000,
   /**
    * A connection carries a ping every second between members and every 15 s otherwise. If one is not answered, no other
    * follows, so the socket falls silent. Until it ends, a client whose machine has vanished stays present on topics.
@@ -39,6 +42,15 @@ export const HOST_DEFAULTS = Object.freeze({
   streamReadBufferBytesMax: 2 * 1024 * 1024,
   /** Well-behaved writers stop earlier. This ends a stream whose writer does not. */
   streamWriteBufferBytesMax: 4 * 1024 * 1024,
+})
+
+const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: HOST_DEFAULTS.tcpKeepAliveMs }
+
+export const TCP_OPTIONS = Object.freeze({
+  inboundSocketInactivityTimeout: HOST_DEFAULTS.socketInactivityMs,
+  outboundSocketInactivityTimeout: HOST_DEFAULTS.socketInactivityMs,
+  dialOpts: { ...SOCKET_OPTIONS, ...CONNECTING },
+  listenOpts: SOCKET_OPTIONS,
 })
 
 /** Timings of the links between members. Tests shorten them. */

@@ -12,7 +12,6 @@ import { ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
 import {
-  CONNECTING,
   DebrosError,
   errorMessage,
   formatHostPort,
@@ -28,11 +27,12 @@ import {
   CERTIFICATE_STREAM_LIMITS,
   type CertificateGuard,
 } from './certificates/certificate-guard.ts'
-import { HOST_DEFAULTS } from './defaults.ts'
+import { HOST_DEFAULTS, TCP_OPTIONS } from './defaults.ts'
 import type { PeerIdentity } from './identity.ts'
 import { ListenRecorder, tcpTransport } from './listen-recorder.ts'
 import { muxer } from './muxer.ts'
 import { PeerRecords } from './peer-records.ts'
+import { PeerThreads, type PeerThreadsInit } from './threads/peer-threads.ts'
 import type { PeerAddress } from './types.ts'
 import { isWebAddress, pageTransport } from './web-pages.ts'
 
@@ -62,6 +62,8 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
   readonly nodeAddress: string
   /** Connections of peers that are not protected. @default HOST_DEFAULTS.strangersMax */
   readonly strangersMax?: number
+  /** Further threads that accept connections on `listenAddresses`. Only on Linux. @default none */
+  readonly threads?: PeerThreadsInit | undefined
   /**
    * Creates additional libp2p services, such as gossipsub, for each start. They start and stop with the host, and are
    * in `libp2p.services`. The guard does not protect their protocols. @default none
@@ -162,7 +164,14 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
   #protectedPeers = new Set<string>()
   #strangersMax: number
   readonly #refusals: PacedWarning
-  #running: { libp2p: Libp2p<Services>; nodeAddress: string; records: PeerRecords } | undefined
+  #running:
+    | {
+        libp2p: Libp2p<Services>
+        nodeAddress: string
+        records: PeerRecords
+        threads: PeerThreads | undefined
+      }
+    | undefined
   /** The start or stop in progress. */
   #transition: Promise<void> = Promise.resolve()
 
@@ -229,14 +238,10 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
     try {
       const nodeMultiaddr = multiaddrOf(this.#init.nodeAddress)
       const listen = [...this.#init.listenAddresses.map(tcpMultiaddr), nodeMultiaddr]
-      const tcpOptions = {
-        inboundSocketInactivityTimeout: HOST_DEFAULTS.socketInactivityMs,
-        outboundSocketInactivityTimeout: HOST_DEFAULTS.socketInactivityMs,
-        dialOpts: { ...SOCKET_OPTIONS, ...CONNECTING },
-        listenOpts: SOCKET_OPTIONS,
-      }
       const recorder = new ListenRecorder()
-      const transports: Transports = [tcpTransport(tcpOptions, this.#components.proxy)]
+      const tcp = tcpTransport(TCP_OPTIONS, this.#components.proxy)
+      const threads = this.#init.threads && new PeerThreads(this.#components, this.#init.threads)
+      const transports: Transports = [(parts) => threads?.share(tcp(parts), nodeMultiaddr) ?? tcp(parts)]
       if (listen.some(isWebAddress)) transports.push(await pageTransport(this.#init.trustedOrigins ?? []))
       const libp2p = await this.#createLibp2p(
         transports.map((create) => (components) => recorder.record(create(components))),
@@ -249,9 +254,10 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
       const port = recorder.boundPort(nodeMultiaddr)
       const { host } = hostPortOf(this.#init.nodeAddress)
       const records = new PeerRecords({ libp2p, logger: this.#components.logger })
-      this.#running = { libp2p, nodeAddress: formatHostPort({ host, port: port ?? 0 }), records }
+      this.#running = { libp2p, nodeAddress: formatHostPort({ host, port: port ?? 0 }), records, threads }
       this.status = 'started'
       records.protect(this.#protectedPeers)
+      threads?.provideFor(0)
     } catch (error) {
       this.status = 'stopped'
       throw error
@@ -262,9 +268,11 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
     const running = this.#running
     this.#running = undefined
     running?.records.stop()
+    running?.threads?.refuse()
     try {
       await running?.libp2p.stop()
     } finally {
+      await running?.threads?.stop()
       this.status = 'stopped'
     }
   }
@@ -295,6 +303,7 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
         allow: [...HOST_DEFAULTS.unlimitedFrom],
         maxParallelDials: HOST_DEFAULTS.parallelDialsMax,
         maxDialQueueLength: HOST_DEFAULTS.dialQueueMax,
+        inboundUpgradeTimeout: HOST_DEFAULTS.handshakeTimeoutMs,
         dialTimeout: HOST_DEFAULTS.dialTimeoutMs,
         addressDialTimeout: HOST_DEFAULTS.dialTimeoutMs,
         inboundStreamProtocolNegotiationTimeout: HOST_DEFAULTS.negotiationTimeoutMs,
@@ -395,12 +404,14 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
   #connectionOpened(connection: Connection): void {
     const peerId = connection.remotePeer.toString()
     connection.addEventListener('close', () => this.#running?.records.disconnected(connection.remotePeer))
-    if (this.#isOneTooMany(connection)) {
+    const strangers = this.#isStrange(connection) ? this.#strangers : 0
+    if (strangers > this.#strangersMax) {
       connection.abort(new Error('too many connections of peers that are not members'))
       const address = connection.remoteAddr.toString()
       this.#refusals.note({ address, max: this.#strangersMax, setting: 'node.max_connections' })
       return
     }
+    this.#running?.threads?.provideFor(strangers)
     connection.addEventListener('close', (event) => {
       const by = this.status === 'started' && endedByThem(event) ? 'them' : 'us'
       const running = this.#running
@@ -410,11 +421,12 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
     this.#emit({ type: 'open', peerId, direction: connection.direction })
   }
 
-  #isOneTooMany(connection: Connection): boolean {
-    const isStrange = ({ direction, remotePeer }: Connection): boolean =>
-      direction === 'inbound' && !this.#protectedPeers.has(remotePeer.toString())
-    if (this.#running === undefined || !isStrange(connection)) return false
-    return this.#running.libp2p.getConnections().filter(isStrange).length > this.#strangersMax
+  #isStrange({ direction, remotePeer }: Connection): boolean {
+    return direction === 'inbound' && !this.#protectedPeers.has(remotePeer.toString())
+  }
+
+  get #strangers(): number {
+    return this.#running?.libp2p.getConnections().filter((one) => this.#isStrange(one)).length ?? 0
   }
 
   #emit(event: ConnectionEvent): void {
@@ -439,12 +451,6 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
 }
 
 const OWN_SERVICES = Object.freeze({ identify: identify(), ping: ping() })
-
-const SOCKET_OPTIONS = Object.freeze({
-  noDelay: true,
-  keepAlive: true,
-  keepAliveInitialDelay: HOST_DEFAULTS.tcpKeepAliveMs,
-})
 
 function reset(stream: Stream): void {
   stream.abort(new Error('the peer is a web page, or has not proven a certificate'))

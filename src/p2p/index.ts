@@ -35,6 +35,7 @@ export {
   type RaftTransportInit,
 } from './raft/raft-transport.ts'
 export { createRpc, type RpcComponents, type RpcService } from './rpc.ts'
+export { servePeers } from './threads/serve-peers.ts'
 export type {
   MemberTransportStats,
   PeerAddress,

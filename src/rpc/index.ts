@@ -11,3 +11,6 @@ export { Caller, type CallerInit, type CallHead, type CallInit, unreachable } fr
 export { ChunkQueue } from './chunk-queue.ts'
 export { encryption } from './encryption.ts'
 export { FrameStream, type FrameStreamComponents, type FrameStreamInit } from './frame-stream.ts'
+export { gatherWrites } from './gathered-writes.ts'
+export { NO_LOGS } from './no-logs.ts'
+export { takeShortcuts } from './shortcuts.ts'

@@ -1,5 +1,5 @@
-export { LookupApplication } from './lookup-application.ts'
 export { createRqliteServer } from './server.ts'
+export { directAnswers } from './threads/front-program.ts'
 export type {
   HttpBuildInfo,
   HttpNode,

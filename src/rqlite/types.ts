@@ -1,9 +1,16 @@
 /** The interface of rqlite's HTTP API. */
 
-import type { ClusterService, DatabaseService, LookupService, WriteQueue } from '../api/index.ts'
+import type {
+  ClusterService,
+  DatabaseService,
+  EncodedWriteService,
+  LookupService,
+  WriteQueue,
+} from '../api/index.ts'
 import type { Authorizer, LoginLimits } from '../auth/index.ts'
 import type { Counters, Logger } from '../base/index.ts'
-import type { FrontProgram, HttpLimits, HttpPart, HttpServerInit } from '../http/index.ts'
+import type { HttpLimits, HttpPart, HttpServerInit } from '../http/index.ts'
+import type { OpenFront } from '../threads/index.ts'
 
 /** The part of a node that the HTTP API needs. A `DebrosNode` provides it. */
 export interface HttpNode {
@@ -11,6 +18,8 @@ export interface HttpNode {
   readonly database: DatabaseService
   /** For threads that look up rows themselves. @default the main thread reads */
   readonly lookups?: LookupService
+  /** For threads that encode writes themselves. @default the main thread does */
+  readonly encodedWrites?: EncodedWriteService
   readonly queuedWrites: WriteQueue
   readonly cluster: ClusterService
 }
@@ -24,8 +33,8 @@ export interface RqliteServerComponents {
   readonly logger: Logger
   /** Shown by `/debug/vars`. Pass the node's own counters, so that all parts use the same ones. */
   readonly counters: Counters
-  /** Starts a thread that serves the port, too: one of `src/front`. @default the main thread does everything */
-  readonly spawnFront?: FrontProgram['spawn']
+  /** Threads of `src/front` that can serve the port, too. @default the main thread does everything */
+  readonly fronts?: OpenFront
 }
 
 export interface HttpBuildInfo {

@@ -43,6 +43,7 @@ export {
   type SqlEntryHead,
 } from './engine/entry-codec.ts'
 export { KnownBlocks, type WantedBlock } from './engine/known-blocks.ts'
+export { encodePlainWrite } from './engine/plain-write.ts'
 export { encodeSqlParts } from './engine/request-parts.ts'
 export { EngineFailure } from './errors.ts'
 export { emptyDatabase, type JournalMode, withJournalMode } from './files/database-image.ts'

@@ -11,10 +11,11 @@ export class SlowStatements {
 
   note(
     kind: SlowSqlStatement['kind'],
-    { namespace, statements }: { readonly namespace: string; readonly statements: readonly SqlStatement[] },
+    request: { readonly namespace: string; readonly statements: readonly SqlStatement[] },
     tookMs: number,
   ): void {
     if (tookMs < SLOW_MS) return
+    const { namespace, statements } = request
     this.#kept.unshift({ kind, namespace, sql: textOf(statements), tookMs, timeMs: Date.now() })
     if (this.#kept.length > KEPT) this.#kept.pop()
   }

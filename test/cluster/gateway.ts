@@ -1,8 +1,10 @@
 /** Starts a gateway in this process, on a node or on other services, and sends requests to it. */
 import { onTestFinished } from 'vitest'
 import { Counters, silentLogger } from '../../src/base/index.ts'
+import { openFronts } from '../../src/front/index.ts'
 import {
   createGatewayServer,
+  type GatewayComponents,
   type GatewayInit,
   type GatewayServices,
   servicesOfNode,
@@ -32,13 +34,14 @@ export interface Gateway {
 
 export async function startGateway(
   node: () => DebrosNode,
-  init: Partial<GatewayInit> = {},
+  { fronts = openFronts(), ...init }: Partial<GatewayInit> & Pick<GatewayComponents, 'fronts'> = {},
   services?: GatewayServices,
 ): Promise<Gateway> {
   const counters = new Counters()
   const server = createGatewayServer(
-    { services: () => services ?? servicesOfNode(node()), logger: silentLogger, counters },
-    { host: '127.0.0.1', port: 0, ...init },
+    { services: () => services ?? servicesOfNode(node()), logger: silentLogger, counters, fronts },
+    // With `FRONT_THREADS=2`, the same tests show that callers do not notice such threads.
+    { host: '127.0.0.1', port: 0, threads: Number(process.env.FRONT_THREADS ?? 0), ...init },
   )
   await server.start()
   onTestFinished(() => server.stop())

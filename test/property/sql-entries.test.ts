@@ -1,9 +1,12 @@
 /** The handwritten codec for commands in the log agrees with the one generated from `proto/command.proto`. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { sqlRequestFromWire, sqlRequestToWire } from '../../src/api/index.ts'
+import { sqlRequestFromWire, sqlRequestToWire, toStatement } from '../../src/api/index.ts'
 import { FIRST_RULES, NEWEST_RULES, SALT_RULES, SYSTEM_NAMESPACE } from '../../src/base/index.ts'
+import { EncodedRequest } from '../../src/node/services/encoded-request.ts'
+import { prepare } from '../../src/node/services/prepare-request.ts'
 import {
+  encodePlainWrite,
   encodeSqlEntry,
   readSqlEntryHead,
   type SqlEntry,
@@ -11,7 +14,7 @@ import {
   type SqlParameter,
   type SqlStatement,
 } from '../../src/sql/index.ts'
-import { Command } from '../../src/wire/index.ts'
+import { Command, SqlRequest } from '../../src/wire/index.ts'
 import { runs } from '../runs.ts'
 
 // Excludes incomplete surrogate pairs. They are not text, each codec replaces them differently, and SQLite never
@@ -119,6 +122,36 @@ describe('sql entries', () => {
       }),
       { numRuns: runs(1_000) },
     )
+  })
+
+  it('are the same if a front thread has encoded the write, which the node would have accepted', () => {
+    const telling = fc.constantFrom(
+      'BEGIN',
+      'PRAGMA foreign_keys = 1',
+      'PRAGMA synchronous = 0',
+      "ATTACH '' AS a",
+    )
+    const statements = fc.array(fc.oneof({ arbitrary: statement, weight: 9 }, telling.map(toStatement)), {
+      maxLength: 4,
+    })
+    let encoded = 0
+    fc.assert(
+      fc.property(entry, statements, ({ request, command }, statements) => {
+        const { transaction, stepsMax, timeMs, seed, rules } = command
+        const content = encodePlainWrite(statements, transaction)
+        if (content === undefined) return
+        encoded++
+        const prepared = prepare('execute', statements, { transaction })
+        expect(prepared.usesSession).toBe(false)
+        const stamp = { stepsMax, timeMs, seed, rules }
+        const bytes = encodeSqlEntry({ request, command: { content, ...stamp } })
+        expect(bytes).toEqual(encodeSqlEntry({ request, command: { ...prepared.request, ...stamp } }))
+        const forwarded = sqlRequestToWire(new EncodedRequest(content))
+        expect(SqlRequest.encode(forwarded)).toEqual(SqlRequest.encode(sqlRequestToWire(prepared.request)))
+      }),
+      { numRuns: runs(500) },
+    )
+    expect(encoded).toBeGreaterThan(0)
   })
 
   it('store a repeated text once', () => {

@@ -35,6 +35,8 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   const httpLogger = components.logger.child({ component: 'HTTP' })
   const http = { authorizer, ...init.http }
   const { gateway } = init
+  const { threads } = http
+  const fronts = openFronts()
   const consoleOf = (
     node: Parameters<CreateServer>[0],
     own: Pick<ConsoleInit, 'isGateway' | 'requireAuth'> = {},
@@ -44,10 +46,11 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     {
       ...init.node,
       counters,
+      fronts: { open: fronts, threads },
       servers: [
         (node) =>
           createRqliteServer(
-            { node, logger: httpLogger, counters, spawnFront: openFronts() },
+            { node, logger: httpLogger, counters, fronts },
             { ...http, console: consoleOf(node) },
           ),
       ],
@@ -55,8 +58,12 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
         gateway &&
         ((node) =>
           gatewayOfNode(
-            { logger: components.logger.child({ component: 'GATEWAY' }), counters },
-            { ...gateway, console: consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth }) },
+            { logger: components.logger.child({ component: 'GATEWAY' }), counters, fronts },
+            {
+              threads,
+              ...gateway,
+              console: consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth }),
+            },
           )(node)),
       // Without a component, because the parts add their own.
       logger: components.logger,

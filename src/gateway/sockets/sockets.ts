@@ -1,4 +1,5 @@
 /** All WebSockets of a gateway. */
+import type { IncomingMessage } from 'node:http'
 import { WebSocketServer } from 'ws'
 import { isLoopback } from '../../auth/index.ts'
 import type { HttpUpgrade } from '../../http/index.ts'
@@ -46,7 +47,8 @@ export class Sockets {
       socket.destroy()
       return
     }
-    this.#server.handleUpgrade(request, socket, head, (webSocket) => {
+    // Without `verifyClient`, ws only reads the method and the headers.
+    this.#server.handleUpgrade(request as IncomingMessage, socket, head, (webSocket) => {
       const connection = new SocketConnection(webSocket)
       this.#connections.add(connection)
       this.#countAddress(address, 1)

@@ -1,4 +1,4 @@
-import type { IncomingMessage } from 'node:http'
+import type { HttpUpgrade } from '../../http/index.ts'
 import type { Call, GatewayContext } from '../route.ts'
 import type { SocketConnection } from './connection.ts'
 
@@ -6,7 +6,7 @@ import type { SocketConnection } from './connection.ts'
 export interface SocketCall
   extends Pick<Call, 'caller' | 'services' | 'query' | 'options' | 'may' | 'check' | 'remoteAddress'> {
   readonly gateway: GatewayContext
-  readonly request: IncomingMessage
+  readonly request: HttpUpgrade['request']
 }
 
 /** A socket that starts when the client knows that it is connected. */

@@ -7,19 +7,18 @@
  * clients open new ones. Nobody stops listening, because the system would reset connections that wait to be accepted.
  */
 import { performance } from 'node:perf_hooks'
-import type { Worker } from 'node:worker_threads'
-import { type Counters, type Logger, toError } from '../../base/index.ts'
+import type { Counters, Logger } from '../../base/index.ts'
+import { type FrontLink, Relay, Replacements, threadsForConnections } from '../../threads/index.ts'
 import { sumOfMetrics } from '../http-metrics.ts'
 import type { FrontData, FrontPart, FrontThreadsInit, OpenConnection } from '../types.ts'
+import type { UpgradeListener } from '../upgrade.ts'
 import { Demand, REVIEW_MS } from './demand.ts'
 import type { FrontMessage, FullReport, MainMessage, ThreadReport } from './messages.ts'
 import { Outbox } from './outbox.ts'
 import type { PassedRequests, PassedRequestsComponents } from './passed-requests.ts'
+import { acceptUpgrade } from './passed-upgrades.ts'
 import { SharedCounts } from './shared-counts.ts'
 
-/** A thread that ended is replaced after this time, which doubles each time until one has lived for long. */
-const REPLACE_MS = { first: 100, max: 30_000 }
-const LONG_LIFE_MS = 60_000
 /** How long to wait for the threads' reports. A thread without a report is missing in the answer. */
 const COLLECT_MS = 1_000
 /** How much longer than their grace time threads may take to stop. */
@@ -31,15 +30,18 @@ export interface FrontThreadsComponents {
   readonly totals: { requests: number; ms: number; lookups: number }
   /** Answers what one thread passes on. */
   readonly requests: (post: PassedRequestsComponents['post']) => PassedRequests
+  /** Undefined if the application takes no WebSockets. */
+  readonly onUpgrade: UpgradeListener | undefined
 }
 
-export type FrontServerData = Omit<FrontData, 'thread' | 'counts' | 'logsDebug'>
+export type FrontServerData = Omit<FrontData, 'part' | 'thread' | 'counts' | 'upgrades' | 'logsDebug'>
 
 interface Front {
-  readonly worker: Worker
+  readonly link: FrontLink
+  readonly relay: Relay
   readonly post: (message: MainMessage) => void
   readonly requests: PassedRequests
-  readonly part: FrontPart
+  readonly part: FrontPart | undefined
   readonly sinceMs: number
   isListening: boolean
   report: FullReport | undefined
@@ -56,13 +58,13 @@ export class FrontThreads {
   readonly #fronts = new Map<number, Front>()
   /** The sum of the metrics of threads that have ended. */
   #past: Promise<readonly object[]> = Promise.resolve([])
-  #replaceMs = REPLACE_MS.first
-  readonly #replacing = new Set<NodeJS.Timeout>()
+  readonly #replacements = new Replacements()
   /** What the threads have done, besides the server's totals. */
   readonly #usage = { busyMs: 0, passed: 0 }
   #reviewing: NodeJS.Timeout | undefined
   #areWanted = false
-  #isStarted = false
+  /** Threads that were started, or are about to be replaced. */
+  #started = 0
   #isStopping = false
   #lastId = 0
 
@@ -138,24 +140,33 @@ export class FrontThreads {
     if (isWanted === this.#areWanted || this.#isStopping) return
     this.#areWanted = isWanted
     for (const { post } of this.#fronts.values()) post({ kind: 'wanted', isWanted })
-    if (this.#isStarted) return
-    this.#isStarted = true
-    const { count } = this.#init
+    this.#grow(this.#init.count)
+  }
+
+  /** Starts as many threads as this many WebSockets need. They take their share of the next ones. */
+  provideFor(webSockets: number): void {
+    this.#grow(threadsForConnections(this.#init, webSockets))
+  }
+
+  #grow(count: number): void {
+    if (count <= this.#started || this.#isStopping) return
     this.#components.logger.info({ threads: count }, 'HTTP API gets threads of its own')
-    for (let row = 1; row <= count; row++) this.#add(row)
+    while (this.#started < count) this.#add(++this.#started)
   }
 
   /** Threads let running requests finish. Resolves when all have ended. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
     clearInterval(this.#reviewing)
-    for (const timer of this.#replacing) clearTimeout(timer)
+    this.#replacements.cancel()
     const fronts = [...this.#fronts.values()]
-    for (const { post, worker, isListening } of fronts) {
+    for (const { post, link, isListening } of fronts) {
       if (isListening) post({ kind: 'stop' })
-      else void worker.terminate() // it has no connections
+      else link.close() // it has no connections
     }
-    const late = setTimeout(() => fronts.forEach(({ worker }) => void worker.terminate()), graceMs + STOP_MS)
+    const late = setTimeout(() => {
+      for (const { link } of this.#fronts.values()) link.terminate()
+    }, graceMs + STOP_MS)
     await Promise.all(fronts.map(({ ended }) => ended.promise))
     clearTimeout(late)
   }
@@ -185,25 +196,28 @@ export class FrontThreads {
   }
 
   #add(row: number): void {
-    const { program } = this.#init
-    const { logger, requests } = this.#components
-    const logsDebug = logger.wantsDebug?.() ?? true
-    const worker = program.spawn({ ...this.#data, thread: row, counts: this.#counts, logsDebug })
-    const outbox = new Outbox<MainMessage>((messages, transfer) => worker.postMessage(messages, transfer))
+    const { open, part, openPart } = this.#init
+    const { logger, requests, onUpgrade } = this.#components
+    const data: FrontData = {
+      ...{ ...this.#data, part, thread: row, counts: this.#counts },
+      ...{ upgrades: onUpgrade !== undefined, logsDebug: logger.wantsDebug?.() ?? true },
+    }
+    const link = open(data, {
+      onMessage: (messages) => {
+        for (const message of messages as readonly FrontMessage[]) this.#receive(front, message) // of serve-front.ts
+      },
+      onEnded: (failure) => this.#ended(row, front, failure),
+    })
+    const outbox = new Outbox<MainMessage>((messages, transfer) => link.post(messages, transfer))
     const front: Front = {
-      ...{ worker, post: outbox.add, requests: requests(outbox.add), sinceMs: performance.now() },
-      part: program.open((message) => outbox.add({ kind: 'own', message })),
+      ...{ link, post: outbox.add, requests: requests(outbox.add), sinceMs: performance.now() },
+      relay: new Relay((packet) => outbox.send({ kind: 'relay', packet }, packet.buffer)),
+      part: openPart?.((message) => outbox.add({ kind: 'own', message })),
       ended: Promise.withResolvers<void>(),
       ...{ isListening: false, report: undefined, collecting: undefined },
     }
     this.#fronts.set(row, front)
     front.post({ kind: 'wanted', isWanted: this.#areWanted })
-    let failure: Error | undefined
-    worker.on('message', (messages: readonly FrontMessage[]) => {
-      for (const message of messages) this.#receive(front, message)
-    })
-    worker.on('error', (error) => (failure = toError(error)))
-    worker.on('exit', () => this.#ended(row, front, failure))
   }
 
   #receive(front: Front, message: FrontMessage): void {
@@ -213,6 +227,13 @@ export class FrontThreads {
       case 'listening':
         front.isListening = message.error === undefined
         if (message.error !== undefined) this.#giveUp(front, message.error)
+        return
+      case 'upgrade':
+        // Threads only take them if there is a listener.
+        acceptUpgrade(front.relay, message.upgrade, this.#components.onUpgrade as UpgradeListener)
+        return
+      case 'relay':
+        front.relay.receive(message.packet)
         return
       case 'report':
         this.#count(message.report)
@@ -228,10 +249,10 @@ export class FrontThreads {
         this.#components.logger[message.level](message.fields, message.message)
         return
       case 'own':
-        front.part.receive(message.message)
+        front.part?.receive(message.message)
         return
       case 'stopped':
-        void front.worker.terminate()
+        front.link.close()
     }
   }
 
@@ -252,27 +273,22 @@ export class FrontThreads {
       this.#components.logger.warn({ error }, 'the HTTP API stays on the main thread: others cannot listen')
     }
     this.#isStopping = true
-    void front.worker.terminate()
+    front.link.close()
   }
 
   #ended(row: number, front: Front, failure: Error | undefined): void {
     this.#fronts.delete(row)
     new SharedCounts(this.#counts, row).clear()
     front.requests.close()
-    front.part.close()
+    front.relay.close()
+    front.part?.close()
     front.collecting?.done()
     const { report } = front
     if (report !== undefined) this.#past = this.#past.then((past) => sumOfMetrics([past, report.metrics]))
     front.ended.resolve()
     if (this.#isStopping) return
-    if (performance.now() - front.sinceMs > LONG_LIFE_MS) this.#replaceMs = REPLACE_MS.first
-    const fields = { error: failure?.message ?? 'it was ended', replacedInMs: this.#replaceMs }
+    const replacedInMs = this.#replacements.schedule(front.sinceMs, () => this.#add(row))
+    const fields = { error: failure?.message ?? 'it was ended', replacedInMs }
     this.#components.logger.error(fields, 'a thread of the HTTP API ended, with its connections')
-    const timer = setTimeout(() => {
-      this.#replacing.delete(timer)
-      this.#add(row)
-    }, this.#replaceMs)
-    this.#replacing.add(timer)
-    this.#replaceMs = Math.min(2 * this.#replaceMs, REPLACE_MS.max)
   }
 }

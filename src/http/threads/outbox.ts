@@ -15,6 +15,13 @@ export class Outbox<Message> {
     if (transfer.length > 0) this.#transfer.push(...transfer)
   }
 
+  /** The same, but at once, for what has waited for the end of a turn already. */
+  send(message: Message, ...transfer: readonly ArrayBuffer[]): void {
+    this.#messages.push(message)
+    this.#transfer.push(...transfer)
+    this.flush()
+  }
+
   flush(): void {
     if (this.#messages.length === 0) return
     const messages = this.#messages

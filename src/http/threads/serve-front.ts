@@ -2,12 +2,14 @@
 import { performance } from 'node:perf_hooks'
 import type { MessagePort } from 'node:worker_threads'
 import { Counters, errorMessage, type Logger } from '../../base/index.ts'
+import { Relay } from '../../threads/index.ts'
 import type { HttpReply } from '../reply.ts'
 import { ApplicationServer } from '../server.ts'
-import type { FrontData, HttpApplication, HttpRequest } from '../types.ts'
+import type { FrontData, HttpApplication, HttpRequest, HttpServerInit } from '../types.ts'
 import { REVIEW_MS } from './demand.ts'
 import type { FrontMessage, MainMessage, ThreadReport } from './messages.ts'
 import { Outbox } from './outbox.ts'
+import { passUpgrades } from './passed-upgrades.ts'
 import { PassingApplication } from './passing-application.ts'
 import { sharedClockMs } from './shared-clock.ts'
 import { SharedCounts } from './shared-counts.ts'
@@ -27,19 +29,24 @@ export interface FrontContext {
   readonly counters: Counters
 }
 
-export function serveFront(
-  port: MessagePort,
-  data: FrontData,
-  open: (context: FrontContext) => DirectAnswers,
-): void {
+/** What cannot be sent to another thread. */
+export interface FrontInit extends Pick<HttpServerInit, 'errorBody'> {
+  /** @default the main thread answers everything */
+  readonly open?: (context: FrontContext) => DirectAnswers
+}
+
+export function serveFront(port: MessagePort, data: FrontData, { open, errorBody }: FrontInit = {}): void {
   const outbox = new Outbox<FrontMessage>((messages, transfer) => port.postMessage(messages, transfer))
   const post = outbox.add
   const counters = new Counters()
   const main = new PassingApplication(post, { headers: data.headers, clockMs: sharedClockMs() })
-  const direct = open({ main, post: (message) => post({ kind: 'own', message }), counters })
+  const direct = open?.({ main, post: (message) => post({ kind: 'own', message }), counters })
+  const relay = new Relay((packet) => outbox.send({ kind: 'relay', packet }, packet.buffer))
+  const passUpgrade = passUpgrades(relay, (upgrade) => post({ kind: 'upgrade', upgrade }))
   const application: HttpApplication = {
     headers: data.headers,
-    answer: (request) => direct.answer(request),
+    answer: (request) => (direct ?? main).answer(request),
+    ...(data.upgrades && { upgrade: async (upgrade) => void passUpgrade(upgrade) }),
   }
   const { host, tls, limits, build, refusalHeaders } = data
   const server = new ApplicationServer(
@@ -48,6 +55,7 @@ export function serveFront(
       ...{ host, port: data.port, advertise: data.advertised, limits, build },
       ...(tls && { tls }),
       ...(refusalHeaders && { refusalHeaders }),
+      ...(errorBody && { errorBody }),
     },
     new SharedCounts(data.counts, data.thread),
   )
@@ -68,7 +76,8 @@ export function serveFront(
   port.on('message', (messages: readonly MainMessage[]) => {
     for (const message of messages) {
       if (main.handle(message)) continue
-      if (message.kind === 'own') direct.receive(message.message)
+      if (message.kind === 'own') direct?.receive(message.message)
+      else if (message.kind === 'relay') relay.receive(message.packet)
       else if (message.kind === 'wanted') server.isWanted = message.isWanted
       else if (message.kind === 'stop') void stop()
       else if (message.kind === 'close') server.closeConnection(message.connection)
@@ -77,6 +86,10 @@ export function serveFront(
         void reports.full().then((report) => post({ kind: 'collected', id, report }))
       }
     }
+  })
+  port.on('close', () => {
+    relay.close()
+    void stop()
   })
   server.start().then(
     () => post({ kind: 'listening' }),

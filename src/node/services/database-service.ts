@@ -9,6 +9,7 @@ import {
   type DatabaseResponse,
   type DatabaseService,
   type DeviceWrites,
+  type EncodedWriteService,
   type Feed,
   type FileContents,
   type FollowedDatabase,
@@ -45,6 +46,7 @@ import type { StreamCommand } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
 import {
   beginsAsWrite,
+  encodeSqlEntry,
   inspectCallerRequest,
   inspectRequest,
   type SqlMachine,
@@ -66,13 +68,14 @@ import type { NodeStateMachine } from '../replica/state-machine.ts'
 import { Backups } from './backups.ts'
 import { decidedBy, prepareDeviceWrites } from './device-writes.ts'
 import { isUnderRepair, retryDuringRepair } from './during-repair.ts'
+import { EncodedRequest } from './encoded-request.ts'
 import { type CallerChecks, checkClient, NEEDED } from './forwarded.ts'
 import { LargeRequests } from './large-requests.ts'
 import type { LeftOutComponents } from './left-out.ts'
 import type { LoadShedders } from './load-shedder.ts'
 import { LoadSteps } from './load-steps.ts'
 import { Loads } from './loads.ts'
-import { type Answer, LocalReads, type SqlEntry } from './local-reads.ts'
+import { type Answer, LocalReads } from './local-reads.ts'
 import { commit, LogWriter, type RequestName, type WriteHead } from './log-writer.ts'
 import { inspect, type Prepared, prepare } from './prepare-request.ts'
 import { randomUint32 } from './random.ts'
@@ -198,6 +201,21 @@ export class Database implements DatabaseService {
       options,
       await this.#throughLog(await this.#withMessages(prepared, options), limitsOf(options)),
     )
+  }
+
+  /** See {@link EncodedWriteService}. */
+  executeEncoded(
+    ...[content, { principal, timeoutMs }]: Parameters<EncodedWriteService['execute']>
+  ): Promise<DatabaseResponse> {
+    const { shedders, rules } = this.#components
+    const write = {
+      request: new EncodedRequest(content),
+      logged: true,
+      executionTimeoutMs: 0,
+      usesSession: false,
+    }
+    const caller = () => principalToWire(principal, rules)
+    return shedders.writes.run(() => this.#leader.write(write, { caller }, { timeoutMs }))
   }
 
   async query(
@@ -452,19 +470,22 @@ export class Database implements DatabaseService {
   async #propose(proposal: LeaderRequest, { id, since }: RequestName, limits: Limits): Promise<Answer> {
     const { request } = proposal
     if (request.mode === 'query') {
-      return await this.#reads.throughLog(request, since, limits, (entry) => this.#commit(entry, limits))
+      return await this.#reads.throughLog(request, since, limits, (entry) =>
+        this.#commit(encodeCommand({ kind: 'sql', ...entry }), limits),
+      )
     }
     const { rules } = this.#components
     await this.#untilSessions(proposal, limits)
     const seed = randomUint32()
     const timeMs = Date.now()
     const { writeLimit } = this.#init
-    const sql = { ...writeLimit.limited(request), rules: rules.inForce, timeMs, seed }
-    const { results, raftIndex } = await this.#commit(
-      { request: { id, since, timeMs }, sql },
-      limits,
-      proposal.messages,
-    )
+    const asked =
+      request instanceof EncodedRequest
+        ? { content: request.content, stepsMax: writeLimit.stepsMax }
+        : writeLimit.limited(request)
+    const command = { ...asked, rules: rules.inForce, timeMs, seed }
+    const entry = encodeSqlEntry({ request: { id, since, timeMs }, command })
+    const { results, raftIndex } = await this.#commit(entry, limits, proposal.messages)
     this.#components.sql.activity.slow.note('write', request, timeOf(results))
     return { results: writeLimit.explained(request, results), raftIndex }
   }
@@ -487,9 +508,8 @@ export class Database implements DatabaseService {
       await rules.require(ROW_RULES, limitsOf(options))
   }
 
-  async #commit(command: SqlEntry, limits: Limits, messages?: StreamCommand): Promise<Answer> {
+  async #commit(entry: Uint8Array, limits: Limits, messages?: StreamCommand): Promise<Answer> {
     const { consensus, messages: posting } = this.#components
-    const entry = encodeCommand({ kind: 'sql', ...command })
     const { result: results, index: raftIndex } = await commit<readonly SqlResult[]>(
       consensus,
       messages === undefined ? entry : { kind: 'sql-with-messages', entry, messages, stamp: posting.stamp() },

@@ -17,6 +17,11 @@ export class WriteLimit {
     this.#stepsMax = stepsIn(timeoutMs)
   }
 
+  /** For a write that has no limit of its own. 0: none. */
+  get stepsMax(): number {
+    return this.#stepsMax
+  }
+
   /** Sets the default limit on a write that has none. */
   limited(request: SqlRequest): SqlRequest {
     return this.#appliesTo(request) ? { ...request, stepsMax: this.#stepsMax } : request

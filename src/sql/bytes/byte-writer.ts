@@ -82,6 +82,11 @@ export class ByteWriter {
   /** Writes the length, then the bytes. */
   bytes(bytes: Uint8Array): void {
     this.count(bytes.byteLength)
+    this.raw(bytes)
+  }
+
+  /** Writes only the bytes. */
+  raw(bytes: Uint8Array): void {
     this.#reserve(bytes.byteLength)
     this.#scratch.set(bytes, this.#length)
     this.#length += bytes.byteLength

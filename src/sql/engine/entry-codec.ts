@@ -85,7 +85,25 @@ const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 
 const writer = new ByteWriter()
 
-export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<ArrayBuffer> {
+/** The beginning of the message `SqlRequest`, which does not depend on the leader. */
+type SqlContent = Pick<SqlCommand, 'namespace' | 'mode' | 'transaction' | 'statements'>
+
+export function encodeSqlContent(content: SqlContent): Uint8Array<ArrayBuffer> {
+  writer.begin()
+  putContent(content)
+  return writer.take()
+}
+
+/** `content`: see {@link encodeSqlContent}. */
+type EncodedCommand = Omit<SqlCommand, keyof SqlContent> & { readonly content: Uint8Array }
+
+export function encodeSqlEntry({
+  request,
+  command,
+}: {
+  readonly request: RequestTag
+  readonly command: SqlCommand | EncodedCommand
+}): Uint8Array<ArrayBuffer> {
   writer.begin()
   writer.byte(COMMAND.requestId)
   writer.bytes(Buffer.from(request.id, 'latin1'))
@@ -96,14 +114,8 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   putCount(COMMAND.rules, rules)
   writer.byte(rules === FIRST_RULES ? COMMAND.sql : COMMAND.ruledSql)
   const from = writer.open()
-  if (command.namespace !== '') putText(REQUEST.namespace, command.namespace)
-  putCount(REQUEST.mode, MODES.indexOf(command.mode))
-  putCount(REQUEST.transaction, Number(command.transaction))
-  let before = ''
-  for (const statement of command.statements) {
-    putStatement(statement, before)
-    before = statement.sql
-  }
+  if ('content' in command) writer.raw(command.content)
+  else putContent(command)
   putCount(REQUEST.stepsMax, command.stepsMax ?? 0)
   putCount(REQUEST.qualifyColumns, Number(command.qualifyColumns ?? false))
   if (command.caller !== undefined) putCaller(command.caller)
@@ -115,6 +127,17 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   }
   writer.close(from)
   return writer.take()
+}
+
+function putContent({ namespace, mode, transaction, statements }: SqlContent): void {
+  if (namespace !== '') putText(REQUEST.namespace, namespace)
+  putCount(REQUEST.mode, MODES.indexOf(mode))
+  putCount(REQUEST.transaction, Number(transaction))
+  let before = ''
+  for (const statement of statements) {
+    putStatement(statement, before)
+    before = statement.sql
+  }
 }
 
 function putStatement({ sql, positional, named }: SqlStatement, before: string): void {

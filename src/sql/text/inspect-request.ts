@@ -73,6 +73,11 @@ export function inspectRequest(
   return { ...PLAIN, refusal, usesSession, settings: usesSession ? settingsAlone(statements) : [] }
 }
 
+/** Whether the inspection finds nothing at all. */
+export function isPlainRequest(statements: readonly { readonly sql: string }[]): boolean {
+  return inspectRequest(statements) === PLAIN
+}
+
 /** Whether a text is one statement that returns rows and may only read. */
 export function isQuery(sql: string): boolean {
   const [segment, ...others] = analyses.get(sql).segments

@@ -15,6 +15,7 @@ import {
   type HttpRequest,
   type HttpServerInit,
 } from '../../../src/http/index.ts'
+import { createFrontPool } from '../../../src/threads/index.ts'
 
 const THREADS = 2
 const SOON = { interval: 0, timeout: 100_000 }
@@ -30,14 +31,11 @@ type Handle = (request: HttpRequest) => HttpReply | Promise<HttpReply>
 /** `handle` runs in this thread. */
 async function serve(handle: Handle, init: Partial<HttpServerInit> = {}, when = 'always') {
   const workers: Worker[] = []
-  const program = {
-    spawn: (workerData: unknown) => {
-      const worker = new Worker(new URL('./passing-worker.ts', import.meta.url), { workerData, execArgv: [] })
-      workers.push(worker)
-      return worker
-    },
-    open: () => ({ receive: () => {}, close: () => {} }),
-  }
+  const open = createFrontPool(() => {
+    const worker = new Worker(new URL('./passing-worker.ts', import.meta.url), { execArgv: [] })
+    workers.push(worker)
+    return worker
+  })
   const server = createHttpServer(
     {
       createApplication: () => ({ headers: {}, answer: handle }),
@@ -46,7 +44,7 @@ async function serve(handle: Handle, init: Partial<HttpServerInit> = {}, when = 
     },
     {
       ...{ host: '127.0.0.1', port: 0, build: { version: '1', commit: 'a' } },
-      threads: { program, count: THREADS, when: when as 'always' },
+      threads: { open, part: 'passing', count: THREADS, when: when as 'always' },
       ...init,
     },
   )

@@ -1,8 +1,6 @@
 /** A front thread that answers nothing itself. */
-import { parentPort, workerData } from 'node:worker_threads'
+import { parentPort } from 'node:worker_threads'
 import { serveFront } from '../../../src/http/index.ts'
+import { serveParts } from '../../../src/threads/index.ts'
 
-serveFront(parentPort!, workerData, ({ main }) => ({
-  answer: (request) => main.answer(request),
-  receive: () => {},
-}))
+serveParts(parentPort!, { passing: serveFront })

@@ -40,7 +40,7 @@ export async function serve(
   // With `FRONT_THREADS=2`, the same tests show that callers do not notice such threads.
   const threads = Number(process.env.FRONT_THREADS ?? 0)
   const server = createRqliteServer(
-    { node: () => (open ? node : undefined), logger, counters, spawnFront: openFronts() },
+    { node: () => (open ? node : undefined), logger, counters, fronts: openFronts() },
     {
       threads,
       host: '127.0.0.1',

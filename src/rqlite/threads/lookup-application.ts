@@ -5,22 +5,20 @@
  * It only asks the main thread which version of the databases is as fresh as the read's level requires. Reads that arrive
  * before the answer to an earlier question share the next one.
  */
-import type { LookupLevel, SqlResult, SqlStatement } from '../api/index.ts'
-import { DEFAULT_NAMESPACE, decodeText, TransitMap } from '../base/index.ts'
-import type { DirectAnswers, FrontContext, HttpReply, HttpRequest } from '../http/index.ts'
-import type { DirectReads, QuickRead } from '../sql/index.ts'
-import { documentReply } from './handlers/handle-database.ts'
+import type { LookupLevel, SqlResult, SqlStatement } from '../../api/index.ts'
+import { DEFAULT_NAMESPACE, TransitMap } from '../../base/index.ts'
+import type { FrontContext, HttpReply, HttpRequest } from '../../http/index.ts'
+import type { DirectReads, QuickRead } from '../../sql/index.ts'
+import { documentReply } from '../handlers/handle-database.ts'
+import { plainStatement } from '../statements.ts'
+import { type Target, Targets } from '../target.ts'
 import type { LookupAnswer, LookupQuestion } from './lookup-messages.ts'
-import { parseStatements, plainStatement } from './statements.ts'
-import { type Target, Targets } from './target.ts'
+import { AllowedCallers, plainTarget, statementsIn } from './plain-request.ts'
 
 const PATH = '/db/query'
 /** Requests with other parameters go to the main thread. */
 const PARAMETERS = new Set(['level', 'q', 'pretty', 'timings', 'associative', 'blob_array', 'raft_index'])
 const LEVELS: readonly string[] = ['none', 'weak', 'linearizable'] satisfies LookupLevel[]
-const BODY_BYTES_MAX = 16 * 1024
-/** Callers that the main thread has allowed to query. */
-const CALLERS_MAX = 10_000
 /** Questions about one level that are open at a time. */
 const QUESTIONS_MAX = 2
 /** How long reads go to the main thread after it could not name a version. */
@@ -47,39 +45,42 @@ export interface Lookups extends Pick<DirectReads, 'answer' | 'answered' | 'know
 }
 
 export interface LookupApplicationInit {
+  readonly openReads: OpenReads
   /** `host:port` of the node, as its answers name it. */
   readonly servedBy: string
   /** Whether passwords are checked. */
   readonly authEnabled: boolean
 }
 
-export class LookupApplication implements DirectAnswers {
+export class LookupApplication {
   readonly #context: FrontContext
-  readonly #openReads: OpenReads
   readonly #init: LookupApplicationInit
   readonly #targets = new Targets()
-  readonly #callers = new Set<string>()
+  readonly #callers = new AllowedCallers()
   readonly #levels = new Map<LookupLevel, Level>()
   readonly #asked = new TransitMap<number, (answer: Exclude<LookupAnswer, { kind: 'open' }>) => void>()
   #reads: Lookups | undefined
   #openedMs = Number.NEGATIVE_INFINITY
   #lastId = 0
 
-  constructor(context: FrontContext, openReads: OpenReads, init: LookupApplicationInit) {
+  constructor(context: FrontContext, init: LookupApplicationInit) {
     this.#context = context
-    this.#openReads = openReads
     this.#init = init
   }
 
-  answer(request: HttpRequest): HttpReply | Promise<HttpReply> {
-    const target = this.#targetOf(request)
-    return target === undefined ? this.#context.main.answer(request) : this.#query(request, target)
+  /** Undefined if it is certainly not a look-up. */
+  answer(request: HttpRequest): Promise<HttpReply> | undefined {
+    const target = request.url.startsWith(PATH) ? plainTarget(request, this.#targets) : undefined
+    if (target?.path !== PATH) return undefined
+    const { parameters } = target
+    return parameters.hasOnly(PARAMETERS) && LEVELS.includes(parameters.level)
+      ? this.#query(request, target)
+      : undefined
   }
 
-  receive(message: unknown): void {
-    const answer = message as LookupAnswer // of this program's part
+  receive(answer: LookupAnswer): void {
     if (answer.kind === 'open') {
-      this.#reads ??= this.#openReads((...read) => this.#ask(...read), answer.init)
+      this.#reads ??= this.#init.openReads((...read) => this.#ask(...read), answer.init)
       return
     }
     // Every version, and in order, because each continues from the one before.
@@ -89,31 +90,13 @@ export class LookupApplication implements DirectAnswers {
     settle?.(answer)
   }
 
-  /** Undefined if it is certainly not a look-up. Requests of web pages are checked in the main thread. */
-  #targetOf({ method, url, headers }: HttpRequest): Target | undefined {
-    if (!url.startsWith(PATH) || (method !== 'GET' && method !== 'POST')) return undefined
-    if (headers.origin !== undefined) return undefined
-    if (headers['transfer-encoding'] !== undefined || headers.expect !== undefined) return undefined
-    if (method === 'GET' ? headers['content-length'] !== undefined : !isPlainJson(headers)) return undefined
-    try {
-      const target = this.#targets.resolve(url)
-      const { path, parameters } = target
-      return path === PATH && parameters.hasOnly(PARAMETERS) && LEVELS.includes(parameters.level)
-        ? target
-        : undefined
-    } catch {
-      return undefined // the main thread says what is wrong
-    }
-  }
-
   async #query(request: HttpRequest, target: Target): Promise<HttpReply> {
     const { main, counters } = this.#context
     const body = request.method === 'GET' ? undefined : await request.body.read()
     const read = readOf(body, target)
     if (read === undefined) return await main.pass(request, body ?? NOTHING)
-    const caller = callerOf(request)
-    if (this.#callers.has(caller) && this.#reads?.knows(read) === true) {
-      const level = target.parameters.level as LookupLevel // `#targetOf` has checked it
+    if (this.#callers.has(request) && this.#reads?.knows(read) === true) {
+      const level = target.parameters.level as LookupLevel // `answer` has checked it
       const results = await this.#lookUp(level, read)
       if (results !== undefined) {
         request.route = PATH
@@ -129,13 +112,12 @@ export class LookupApplication implements DirectAnswers {
       }
     }
     const reply = await main.pass(request, body ?? NOTHING)
-    if (reply.took !== undefined) this.#learn(caller, read, reply.took)
+    if (reply.took !== undefined) this.#learn(request, read, reply.took)
     return reply
   }
 
-  #learn(caller: string, read: QuickRead, took: NonNullable<HttpReply['took']>): void {
-    if (this.#callers.size >= CALLERS_MAX) this.#callers.clear()
-    this.#callers.add(caller)
+  #learn(request: HttpRequest, read: QuickRead, took: NonNullable<HttpReply['took']>): void {
+    this.#callers.add(request)
     this.#reads?.answered(read, took)
     if (this.#reads !== undefined || performance.now() - this.#openedMs < OPEN_MS) return
     this.#openedMs = performance.now()
@@ -187,33 +169,13 @@ export class LookupApplication implements DirectAnswers {
 
 const NOTHING = new Uint8Array(0)
 
-/** All that decides whether a request without an origin is allowed. The last two may give away a web page. */
-function callerOf({ remoteAddress, headers }: HttpRequest): string {
-  return JSON.stringify([remoteAddress, headers.authorization, headers.host, headers['accept-language']])
-}
-
-function isPlainJson({
-  'content-type': type = '',
-  'content-length': length,
-}: HttpRequest['headers']): boolean {
-  return (type === '' || /^application\/json$/i.test(type)) && Number(length ?? 0) <= BODY_BYTES_MAX
-}
-
 /** Undefined unless it is a single statement. */
 function readOf(body: Uint8Array | undefined, { parameters }: Target): QuickRead | undefined {
-  const statements = body === undefined ? statementsIn(parameters.get('q')) : parsed(body)
-  if (statements?.length !== 1 || statements[0]?.sql === '') return undefined
+  const statements = body === undefined ? statementsOf(parameters.get('q')) : statementsIn(body)
+  if (statements?.length !== 1) return undefined
   return { namespace: DEFAULT_NAMESPACE, statements, options: {} }
 }
 
-function statementsIn(sql: string | undefined): SqlStatement[] | undefined {
+function statementsOf(sql: string | undefined): SqlStatement[] | undefined {
   return sql === undefined ? undefined : [plainStatement(sql)]
-}
-
-function parsed(body: Uint8Array): SqlStatement[] | undefined {
-  try {
-    return parseStatements(decodeText(body))
-  } catch {
-    return undefined // the main thread says what is wrong
-  }
 }

@@ -1,12 +1,11 @@
-import type { LookupService, LookupShare } from '../api/index.ts'
-import type { FrontPart } from '../http/index.ts'
+import type { LookupService, LookupShare } from '../../api/index.ts'
 import type { LookupAnswer, LookupQuestion } from './lookup-messages.ts'
 
 /** How often to bring an idle thread up to date, which would otherwise keep memory that is no longer used. */
 const TEND_MS = 5_000
 
 /** In the main thread: says which version of the databases a thread may read. `lookups` is undefined until there are any. */
-export class LookupPart implements FrontPart {
+export class LookupPart {
   readonly #lookups: () => LookupService | undefined
   readonly #post: (answer: LookupAnswer) => void
   #share: LookupShare | undefined
@@ -17,8 +16,7 @@ export class LookupPart implements FrontPart {
     this.#post = post
   }
 
-  receive(message: unknown): void {
-    const question = message as LookupQuestion // of this program's thread
+  receive(question: LookupQuestion): void {
     if (question.kind === 'open') this.#open()
     else if (question.kind === 'version') void this.#answer(question)
     else void this.#read(question)

@@ -1,16 +1,18 @@
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net'
-import { hasErrorCode } from '../../base/index.ts'
+import { hasErrorCode } from '../base/index.ts'
 
 /**
  * Finds out whether several threads can share a port: only on Linux does the system spread connections over all that
  * listen on it. Returns the port, which is a free one for 0, or undefined if it cannot be shared. Rejects if anybody else
  * listens on it, because two programs that share ports would not notice each other.
  */
-export async function sharePort(host: string, port: number): Promise<number | undefined> {
+export async function sharePort(
+  address: Pick<ListenOptions, 'host' | 'port' | 'ipv6Only'>,
+): Promise<number | undefined> {
   if (process.platform !== 'linux') return undefined
-  const taken = await tryToListen({ host, port })
+  const taken = await tryToListen(address)
   try {
-    return await tryToListen({ host, port: taken, reusePort: true })
+    return await tryToListen({ ...address, port: taken, reusePort: true })
   } catch (error) {
     if (hasErrorCode(error, 'EADDRINUSE')) throw error
     return undefined // for example, in a sandbox

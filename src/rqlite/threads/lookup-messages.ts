@@ -1,5 +1,5 @@
 /** Between a thread that looks up rows and the main thread. What is `unknown` here only concerns `DirectReads`. */
-import type { LookupLevel, SqlResult, SqlStatement } from '../api/index.ts'
+import type { LookupLevel, SqlResult, SqlStatement } from '../../api/index.ts'
 
 export type LookupQuestion =
   /** Asks for what the thread needs to read. */

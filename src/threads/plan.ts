@@ -1,0 +1,36 @@
+/** Decides how many front threads a node may have, and what for. */
+import { availableParallelism } from 'node:os'
+
+/** Writes keep the main thread, the SQL thread and the log's busy. With fewer processors, front threads take their time. */
+const PROCESSORS_TO_SPARE = 4
+/** A thread takes tens of megabytes, and each message that it relays two more wake-ups. A few clients do better without. */
+const CONNECTIONS_PER_THREAD = 32
+
+export interface FrontPlan {
+  /** The most threads that serve a port, besides the main thread. */
+  readonly count: number
+  /**
+   * When they have the connections. `for look-ups`: while several clients keep the server busy, mostly with requests that
+   * these threads answer themselves. `for any load` needs processors to spare.
+   */
+  readonly when: 'always' | 'for any load' | 'for look-ups'
+}
+
+/** `given`: the setting `http.threads`. Undefined if the main thread does everything. */
+export function planFronts(
+  given: number | undefined,
+  processors = availableParallelism(),
+): FrontPlan | undefined {
+  if (given !== undefined) return given < 2 ? undefined : { count: given, when: 'always' }
+  const when = processors >= PROCESSORS_TO_SPARE ? 'for any load' : 'for look-ups'
+  return { count: Math.max(2, processors), when }
+}
+
+/**
+ * How many threads should listen on a port with this many lasting connections. These cannot move to another thread, so the
+ * threads have to be there before the load is.
+ */
+export function threadsForConnections({ count, when }: FrontPlan, connections: number): number {
+  if (when === 'always') return count
+  return when === 'for any load' ? Math.min(count, Math.floor(connections / CONNECTIONS_PER_THREAD)) : 0
+}

@@ -1,0 +1,171 @@
+/**
+ * Carries the bytes of many connections between two threads. Sockets cannot be sent to another thread, so a front thread
+ * keeps them, with their encryption, and the main thread gets what they carry.
+ *
+ * Everything written in one turn of the event loop shares a packet, which wakes the other thread once. Each connection
+ * has a window of its own in each direction, so a slow reader holds up only its own writer.
+ */
+
+/** A writer should wait when this many of its bytes have not been taken. */
+const WINDOW_BYTES = 128 * 1024
+/** Taken bytes are confirmed in steps of this size. */
+const CREDIT_BYTES = WINDOW_BYTES / 4
+const PACKET_BYTES = 128 * 1024
+/** Kind (1 byte), connection (4) and a count (4): of the bytes that follow, or of the credit. */
+const HEADER_BYTES = 9
+const KIND = { data: 0, credit: 1, close: 2 } as const
+const NOTHING = new Uint8Array(0)
+
+export interface RelayListener {
+  /** Also called during a pause, until the writer has used up its window. */
+  readonly onData: (bytes: Uint8Array) => void
+  /** The writer need not wait any longer. */
+  readonly onDrain: () => void
+  /** The other end was closed, after all its data. An error keeps its `code`. Not called after `close`. */
+  readonly onClosed: (error: Error | undefined) => void
+}
+
+/** One thread's end of a connection. */
+export interface RelayEnd {
+  /** Copies the bytes. Returns false if the writer should wait for `onDrain`. Does nothing after the end. */
+  write(bytes: Uint8Array): boolean
+  pause(): void
+  resume(): void
+  /** Ends both directions. What was written still arrives. */
+  close(error?: Error): void
+}
+
+interface Flow {
+  readonly listener: RelayListener
+  unconfirmedBytes: number
+  owedBytes: number
+  isPaused: boolean
+}
+
+export class Relay {
+  readonly #post: (packet: Uint8Array<ArrayBuffer>) => void
+  readonly #flows = new Map<number, Flow>()
+  /** Allocated with the first connection. */
+  #packet: Buffer | undefined
+  #length = 0
+
+  /** `post` may transfer the packet's memory. The other thread passes it to `receive`. */
+  constructor(post: (packet: Uint8Array<ArrayBuffer>) => void) {
+    this.#post = post
+  }
+
+  /** Open connections. */
+  get size(): number {
+    return this.#flows.size
+  }
+
+  /** `id` has 32 bits. The other thread has to open it before it receives the next packet. */
+  open(id: number, listener: RelayListener): RelayEnd {
+    const flow: Flow = { listener, unconfirmedBytes: 0, owedBytes: 0, isPaused: false }
+    this.#flows.set(id, flow)
+    return {
+      write: (bytes) => !this.#flows.has(id) || this.#write(id, flow, bytes),
+      pause: () => {
+        flow.isPaused = true
+      },
+      resume: () => {
+        flow.isPaused = false
+        this.#confirm(id, flow)
+      },
+      close: (error) => {
+        if (!this.#flows.delete(id)) return
+        const code = error === undefined ? NOTHING : Buffer.from(codeOf(error))
+        this.#add(KIND.close, id, code.length, code)
+      },
+    }
+  }
+
+  receive(packet: Uint8Array): void {
+    const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
+    for (let at = 0; at < packet.length; ) {
+      const kind = view.getUint8(at)
+      const id = view.getUint32(at + 1)
+      const count = view.getUint32(at + 5)
+      const from = at + HEADER_BYTES
+      at = kind === KIND.credit ? from : from + count
+      const flow = this.#flows.get(id)
+      if (flow === undefined) continue // closed here meanwhile
+      if (kind === KIND.credit) credit(flow, count)
+      else if (kind === KIND.close) this.#closed(id, flow, packet.subarray(from, at))
+      // Whoever keeps a few bytes must not keep those of all other connections with them.
+      else
+        this.#deliver(
+          id,
+          flow,
+          2 * count > packet.length ? packet.subarray(from, at) : packet.slice(from, at),
+        )
+    }
+  }
+
+  /** Sends what has been written without waiting for the end of the turn. */
+  flush(): void {
+    if (this.#packet === undefined || this.#length === 0) return
+    const packet = new Uint8Array(this.#packet.subarray(0, this.#length))
+    this.#length = 0
+    this.#post(packet)
+  }
+
+  /** Call this when the other thread has ended. */
+  close(): void {
+    const flows = [...this.#flows.values()]
+    this.#flows.clear()
+    for (const { listener } of flows) listener.onClosed(lost('THREAD_ENDED'))
+  }
+
+  #write(id: number, flow: Flow, bytes: Uint8Array): boolean {
+    for (let at = 0; at < bytes.length; at += PACKET_BYTES - HEADER_BYTES) {
+      const piece = bytes.subarray(at, at + PACKET_BYTES - HEADER_BYTES)
+      this.#add(KIND.data, id, piece.length, piece)
+    }
+    flow.unconfirmedBytes += bytes.length
+    return flow.unconfirmedBytes < WINDOW_BYTES
+  }
+
+  #deliver(id: number, flow: Flow, bytes: Uint8Array): void {
+    flow.owedBytes += bytes.length
+    flow.listener.onData(bytes)
+    this.#confirm(id, flow)
+  }
+
+  #confirm(id: number, flow: Flow): void {
+    if (flow.isPaused || flow.owedBytes < CREDIT_BYTES) return
+    this.#add(KIND.credit, id, flow.owedBytes, NOTHING)
+    flow.owedBytes = 0
+  }
+
+  #closed(id: number, { listener }: Flow, code: Uint8Array): void {
+    this.#flows.delete(id)
+    listener.onClosed(code.length === 0 ? undefined : lost(Buffer.from(code).toString()))
+  }
+
+  #add(kind: number, id: number, count: number, bytes: Uint8Array): void {
+    this.#packet ??= Buffer.alloc(PACKET_BYTES)
+    if (this.#length + HEADER_BYTES + bytes.length > PACKET_BYTES) this.flush()
+    if (this.#length === 0) setImmediate(() => this.flush())
+    const at = this.#length
+    this.#packet[at] = kind
+    this.#packet.writeUInt32BE(id, at + 1)
+    this.#packet.writeUInt32BE(count, at + 5)
+    this.#packet.set(bytes, at + HEADER_BYTES)
+    this.#length += HEADER_BYTES + bytes.length
+  }
+}
+
+function credit(flow: Flow, bytes: number): void {
+  const wasFull = flow.unconfirmedBytes >= WINDOW_BYTES
+  flow.unconfirmedBytes -= bytes
+  if (wasFull && flow.unconfirmedBytes < WINDOW_BYTES) flow.listener.onDrain()
+}
+
+function codeOf(error: Error): string {
+  return ('code' in error && typeof error.code === 'string' && error.code) || 'ABORTED'
+}
+
+function lost(code: string): Error {
+  return Object.assign(new Error(`the connection was lost (${code})`), { code })
+}
