@@ -16,7 +16,7 @@ const USERS = [
 ]
 const WRITER = 'writer:of the writer'
 
-let directory
+let directory: string
 let cluster: ProcessCluster
 
 beforeAll(async () => {

@@ -11,7 +11,7 @@ function pool() {
   onTestFinished(() => Promise.all(workers.map((worker) => worker.terminate())))
   const part = (thread) => {
     const ended = Promise.withResolvers()
-    let answer
+    let answer = (_id) => {}
     const link = open({ part: 'echo', thread }, { onMessage: (id) => answer(id), onEnded: ended.resolve })
     const threadId = () =>
       new Promise((resolve) => {
