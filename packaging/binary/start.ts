@@ -9,6 +9,8 @@ const SERVERS = ['gateway', 'node', 'rqlited']
 
 /** See bin/debros. The C library reads them when a process starts. */
 const MEMORY_SETTINGS = { MALLOC_MMAP_THRESHOLD_: '262144', MALLOC_TRIM_THRESHOLD_: '16777216' }
+/** The same for V8. Only for servers, because other commands start programs of the user. */
+const YOUNG_OBJECTS = '--max-semi-space-size=16'
 
 const called = parse(process.argv0).name
 const given = process.argv.slice(2)
@@ -36,5 +38,5 @@ function startAgain(): void {
   } catch {
     return // The file has just been replaced. The settings only save memory.
   }
-  process.execve(process.execPath, [process.argv0, ...given], process.env as Record<string, string>)
+  process.execve(process.execPath, [process.argv0, ...given], { NODE_OPTIONS: YOUNG_OBJECTS, ...process.env })
 }

@@ -3,12 +3,15 @@ import { Worker } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
 import { createFrontPool, type OpenFront } from '../threads/index.ts'
 
+/** Requests are short-lived. V8 gives threads four times as much on large machines, and would hardly ever return it. */
+const YOUNG_MB = 48
+
 /**
  * The front threads of one node, which start when they are needed. Their program is read now, because that may be much
  * later, when the node's files were deleted or replaced with another version.
  */
 export function openFronts(): OpenFront {
-  const options = { name: 'front', execArgv: [] as string[] }
+  const options = { name: 'front', execArgv: [] as string[], resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB } }
   // From source, the program is a module. The build bundles it into one file (scripts/bundle.ts). This module must stay
   // directly in src/front, so that the file has the same relative path for the programs and for the library.
   if (import.meta.url.endsWith('.ts')) {

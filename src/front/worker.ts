@@ -1,4 +1,5 @@
 /** The entry point of the threads that serve clients beside the main thread (src/threads). */
+import { getPriority, setPriority } from 'node:os'
 import { type MessagePort, parentPort } from 'node:worker_threads'
 import { assert } from '../base/index.ts'
 import { errorBody } from '../gateway/index.ts'
@@ -6,6 +7,18 @@ import { type FrontData, serveFront } from '../http/index.ts'
 import { directAnswers } from '../rqlite/index.ts'
 import { DirectReads, type DirectReadsInit, encodePlainWrite } from '../sql/index.ts'
 import { serveParts } from '../threads/index.ts'
+
+/** While processors are scarce, Raft's thread gets three times as much of them as a front thread. */
+const NICENESS = 5
+
+/** On Linux, this only concerns the calling thread (man page setpriority(2), BUGS). */
+function giveWayToRaft(): void {
+  try {
+    if (process.platform === 'linux') setPriority(Math.min(getPriority() + NICENESS, 19))
+  } catch {
+    // Not allowed here, for example by a filter of system calls.
+  }
+}
 
 function serveApi(port: MessagePort, data: FrontData): void {
   serveFront(port, data, {
@@ -20,6 +33,7 @@ function serveApi(port: MessagePort, data: FrontData): void {
 }
 
 assert(parentPort !== null, 'this file is a worker')
+giveWayToRaft()
 serveParts(parentPort, {
   api: serveApi,
   gateway: (port, data: FrontData) => serveFront(port, data, { errorBody }),

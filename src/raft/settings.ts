@@ -44,7 +44,7 @@ export interface RaftSettings {
    */
   readonly applyDelayMs: number
   /**
-   * A snapshot is taken after this many applied entries or bytes, if it is worth it... @default 8192, 16 MiB
+   * A snapshot is taken after this many applied entries or bytes, if it is worth it... @default 8192, 4 MiB
    */
   readonly snapshotEntries: number
   readonly snapshotBytes: number
@@ -95,7 +95,7 @@ export const DEFAULT_RAFT_SETTINGS: RaftSettings = Object.freeze({
   applyBytesMax: 4 * MIB,
   applyDelayMs: 25,
   snapshotEntries: 8192,
-  snapshotBytes: 16 * MIB,
+  snapshotBytes: 4 * MIB,
   snapshotEntriesMax: 32_768,
   snapshotBytesMax: 64 * MIB,
   trailingEntries: 4096,

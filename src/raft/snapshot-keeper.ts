@@ -25,8 +25,8 @@ const CHEAP_BYTES = 1024 * 1024
 const BYTES_PER_ENTRY = 4096
 /** Restoring this many bytes takes as long as replaying one byte of a large import. */
 const BYTES_PER_BYTE = 5
-/** That much of it is replayed in less than a second. */
-const QUICK_BYTES = 48 * 1024 * 1024
+/** That much of it is replayed in a third of a second. */
+const QUICK_BYTES = 8 * 1024 * 1024
 /**
  * After this long without new entries, a snapshot slows nobody down, and saves a replay at the next start, if that
  * would be a long one.

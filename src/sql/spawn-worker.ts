@@ -11,7 +11,7 @@ import type { WorkerData, WorkerInit } from './threads/protocol.ts'
  * check, so the native stack has to overflow first.
  */
 const STACK_MB = 4
-/** As much as the main thread has. V8 gives threads more on large machines, and would hardly ever return it. */
+/** As much as the main thread has (bin/debros). V8 gives threads more on large machines, and would hardly ever return it. */
 const YOUNG_MB = 48
 
 const NAMES = {

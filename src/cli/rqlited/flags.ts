@@ -137,7 +137,7 @@ const FLAGS = {
   'raft-snap-wal-size': uint(
     'Raft',
     'bytes of log entries after which a snapshot is taken; 0: no limit',
-    16_777_216,
+    4_194_304,
     {
       differs: 'in rqlite: 4 MiB of its WAL',
     },

@@ -47,7 +47,7 @@ export const NODE_SETTINGS = {
     fallback: '0',
     fills: 'node.cacheBytes',
     group: 'Node',
-    help: 'Memory for the databases; what does not fit is on disk. 0 for a quarter of the memory there is',
+    help: 'Memory for the databases, including about 1 % of their size for tables of pages; what does not fit is on disk. 0 for a quarter of the memory there is',
     value: 'size',
     flag: 'cache',
     env: ['DEBROS_CACHE'],

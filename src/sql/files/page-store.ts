@@ -28,6 +28,8 @@ const READS_TO_REPLACE = 64
 const LOADS_MAX = 4
 /** The file may be longer than its data by this many slabs. */
 const SLACK_SLABS = 64
+/** The tables about this many slabs take as much memory as one: 32 bytes for each page, here and in the files. */
+const SLABS_PER_TABLE_SLAB = 128
 
 /** A version that is being made durable. */
 export interface Checkpoint {
@@ -53,7 +55,8 @@ export class PageStore {
   readonly #memory: SlabMemory
   readonly #disk: PageDisk | undefined
   readonly #writer: PageWriter | undefined
-  readonly #cacheBytes: number
+  /** For pages and for the tables about them. */
+  readonly #budgetBytes: number
   /** How many slots of each slab are in use. */
   readonly #used: number[] = []
   /** The version in which each slab came into memory. */
@@ -90,7 +93,7 @@ export class PageStore {
     this.versions = versions
     this.#memory = new SlabMemory(versions, shared)
     this.#disk = disk?.file
-    this.#cacheBytes = disk?.cacheBytes ?? 0
+    this.#budgetBytes = disk?.cacheBytes ?? 0
     this.pages = new Pages(disk?.file)
     this.#writer = disk && new PageWriter(this.pages, disk.file)
     this.#retired = new RetiredSlots({
@@ -297,6 +300,12 @@ export class PageStore {
       loads++
     }
     if (loads > 0) this.versions.touch()
+  }
+
+  /** What is left for pages. The tables grow with the file, and may take up to half of the budget from them. */
+  get #cacheBytes(): number {
+    const tableBytes = Math.floor(this.#used.length / SLABS_PER_TABLE_SLAB) * SLAB_BYTES
+    return Math.max(this.#budgetBytes - tableBytes, this.#budgetBytes / 2)
   }
 
   #count(slot: number, change: 1 | -1): void {

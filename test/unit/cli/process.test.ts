@@ -138,6 +138,14 @@ describe('bin/debros', () => {
     expect(run('env', 'MALLOC_MMAP_THRESHOLD_=1000000', command).stdout).toBe('1000000\n')
   })
 
+  test('limits the young objects of servers, and not of other commands', () => {
+    const dir = install()
+    mkdirSync(join(dir, 'dist/cli'), { recursive: true })
+    writeFileSync(join(dir, 'dist/cli/main.js'), 'console.log(process.execArgv.join())')
+    expect(run(join(dir, 'bin/rqlited')).stdout).toBe('--max-semi-space-size=16\n')
+    expect(run(join(dir, 'bin/debros'), 'status').stdout).toBe('\n')
+  })
+
   test('prefers the Node beside it, if there is one', () => {
     const dir = install()
     mkdirSync(join(dir, 'dist/cli'), { recursive: true })

@@ -37,6 +37,7 @@ test.each([
 
 test.each([
   ['writes', WRITES],
+  ['writes that the threads encode', { ...WRITES, passed: 0 }],
   ['one client', ONE_CLIENT],
 ])('demand - the main thread gets the connections back for %s, until look-ups return', (_, load) => {
   const after = watch()
