@@ -1,9 +1,9 @@
-/** Light clients over the client protocol, compared with HTTP and etcd. */
+/** Light clients over the client protocol, compared with HTTP and the peers. */
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ClientsPlan } from '../load/clients-plan.ts'
 import { runClients } from '../load/run-load.ts'
-import { etcdPut, etcdRange, insert } from '../load/templates.ts'
+import { etcdPut, etcdRange, insert, pointSelect } from '../load/templates.ts'
 import type { LoadResult } from '../load/types.ts'
 import type { Cluster } from '../systems/types.ts'
 import { inTurns, samplesOf, type Turns } from '../turns.ts'
@@ -28,8 +28,8 @@ type Operation = keyof typeof OPERATIONS
 export const clients: Scenario = {
   name: 'clients',
   title: 'Light clients: the client protocol',
-  method: `Clients of the library, each with its own connection to the leader, insert a row, put 100 bytes or get one of ${KEYS} keys (linearizable). etcd gets the same over HTTP. The library's own work shares the cores. INSERTs are compared with the HTTP API twice: asked by the generator of all systems, which costs hardly anything, and by fetch in a program like that of the clients.`,
-  systems: ['debros', 'etcd'],
+  method: `Clients of the library, each with its own connection to the leader, insert a row, put 100 bytes or get one of ${KEYS} keys (linearizable). etcd gets the same over HTTP, and rqlite inserts or reads a row. The library's own work shares the cores. INSERTs are compared with the HTTP API twice: asked by the generator of all systems, which costs hardly anything, and by fetch in a program like that of the clients.`,
+  systems: ['debros', 'etcd', 'rqlite'],
   targets: ['INSERTs/s against the HTTP API: >= 1', 'everything against etcd: >= 1'],
   short: true,
   run,
@@ -46,8 +46,8 @@ export interface Sample {
 async function run(bench: Bench): Promise<Findings> {
   const clusters = await bench.startAll()
   for (const cluster of clusters) {
-    if (cluster.api === 'etcd') await fillWith(bench, cluster, KEYS)
-    else await createTable(cluster)
+    if (cluster.system === 'debros') await createTable(cluster)
+    else await fillWith(bench, cluster, KEYS)
   }
   const load = new ClientLoad(bench)
   await load.warm(clusters)
@@ -103,7 +103,7 @@ class ClientLoad {
       { template: api === 'etcd' ? etcdPut() : insert(), weight: 1 },
     ])
     const seconds = Math.min(WARM.seconds, 3 * this.#bench.options.seconds)
-    for (const cluster of clusters.filter(({ api }) => api === 'rqlite')) {
+    for (const cluster of clusters.filter(({ system }) => system === 'debros')) {
       for (const operation of ['kv-put', 'sql-insert'] as const) {
         await this.#call(cluster, { ...WARM, operation, seconds, firstNumber: 0 })
       }
@@ -115,6 +115,8 @@ class ClientLoad {
       loadAt(this.#bench, cluster, 'leader', { clients: count, requests: [{ template, weight: 1 }] })
     if (cluster.api === 'etcd')
       return { load: await http(operation === 'kv-get' ? etcdRange(KEYS) : etcdPut()) }
+    if (cluster.system === 'rqlite')
+      return { load: await http(operation === 'kv-get' ? pointSelect('linearizable', KEYS) : insert()) }
     const { seconds } = this.#bench.options
     const warmUpSeconds = Math.max(this.#bench.options.warmUpSeconds, CLIENT_WARM_UP_SECONDS)
     this.#firstNumber += 1e8

@@ -11,7 +11,11 @@ const YOUNG_MB = 48
  * later, when the node's files were deleted or replaced with another version.
  */
 export function openFronts(): OpenFront {
-  const options = { name: 'front', execArgv: [] as string[], resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB } }
+  const options = {
+    name: 'front',
+    execArgv: [] as string[],
+    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
+  }
   // From source, the program is a module. The build bundles it into one file (scripts/bundle.ts). This module must stay
   // directly in src/front, so that the file has the same relative path for the programs and for the library.
   if (import.meta.url.endsWith('.ts')) {

@@ -32,6 +32,9 @@ test('backups - say what they leave out, once there is something', async () => {
   await node.database.execute(['CREATE TABLE orders (v)'], { namespace: 'shop' })
   expect(await header()).toBe('the SQL data of the namespace shop')
   await node.storage.put(Buffer.from('cart'), Buffer.from('milk'), { namespace: 'shop' })
+  // The history of followed keys is no topic.
+  await (await node.storage.watch(Buffer.from('cart'), { namespace: 'shop' })).close()
+  expect(await header()).not.toContain('kept topics')
   await node.pubsub.keep('news', { count: 10 })
   await node.identity.issue()
   const leftOut = [

@@ -42,7 +42,7 @@ export const HTTP_SETTINGS = {
     fallback: undefined,
     fills: 'http.threads',
     group: 'HTTP API',
-    help: 'Threads that serve clients, started at once; 0 and 1 leave it to the main thread. Default: as many as processors, at least 2, used while several clients keep the node busy; with fewer than 4 processors, only while they mostly look up rows. Only on Linux',
+    help: 'Threads that serve this API, the gateway and light clients, started at once; 0 and 1 leave it to the main thread. Default: as many as processors, at least 2, used while several clients keep the node busy; with fewer than 4 processors, only while they mostly look up rows. Only on Linux',
     value: 'n',
     flag: 'http-threads',
     env: ['DEBROS_HTTP_THREADS'],

@@ -4,6 +4,7 @@
  */
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Entry } from '../../raft/index.ts'
 import { extend, type LogFile, nameOf, SECRET_MODE, writeWhole } from './archive-file.ts'
 import { timeOfEntry } from './entry-time.ts'
@@ -18,6 +19,8 @@ import {
 } from './frames.ts'
 
 const FRAME_BYTES = 2 * 1024 * 1024
+/** Packing this many entries takes about a millisecond. */
+const STEP_ENTRIES = 512
 const FILE_BYTES_MAX = 16 * 1024 * 1024
 const FILE_FRAMES_MAX = 1_000
 /** Smaller ones are put together, on average. */
@@ -98,9 +101,9 @@ export class ArchiveLog {
     const headers: LogFrame[] = []
     const frames = async function* () {
       for await (const group of regrouped(entriesIn(join(directory, file.name), file.bytes))) {
-        const header = headerOf(group)
-        headers.push(header)
-        yield { header, content: packEntries(group) }
+        const frame = await packInSteps(group)
+        headers.push(frame.header)
+        yield frame
       }
     }
     const bytes = await writeWhole(directory, file.name, about, frames())
@@ -129,22 +132,34 @@ export class ArchiveLog {
 export async function encodeEntries(
   entries: readonly Entry[],
 ): Promise<{ readonly header: LogFrame; readonly bytes: Buffer }> {
-  const header = headerOf(entries)
-  return { header, bytes: await encodeFrame(header, packEntries(entries)) }
+  const { header, content } = await packInSteps(entries)
+  return { header, bytes: await encodeFrame(header, content) }
 }
 
-function headerOf(entries: readonly Entry[]): LogFrame {
-  const [first, last] = [entries[0] as Entry, entries.at(-1) as Entry] // no group is empty
+/** This runs on Raft's thread, which would wait for 15 ms if the entries of a frame were packed at once. */
+async function packInSteps(
+  entries: readonly Entry[],
+): Promise<{ readonly header: LogFrame; readonly content: Buffer }> {
+  const parts: Buffer[] = []
   let earliest = Number.POSITIVE_INFINITY
   let latest = 0
-  for (const entry of entries) {
-    const timeMs = timeOfEntry(entry)
-    if (timeMs === undefined || timeMs === 0) continue
-    earliest = Math.min(earliest, timeMs)
-    latest = Math.max(latest, timeMs)
+  for (let at = 0; at < entries.length; at += STEP_ENTRIES) {
+    if (at > 0) await nextTurn()
+    const step = entries.slice(at, at + STEP_ENTRIES)
+    parts.push(packEntries(step))
+    for (const entry of step) {
+      const timeMs = timeOfEntry(entry)
+      if (timeMs === undefined || timeMs === 0) continue
+      earliest = Math.min(earliest, timeMs)
+      latest = Math.max(latest, timeMs)
+    }
   }
+  const [first, last] = [entries[0] as Entry, entries.at(-1) as Entry] // no group is empty
   const header = { kind: 'log', from: first.index, to: last.index, term: last.term } as const
-  return latest === 0 ? header : { ...header, times: [earliest, latest] }
+  return {
+    header: latest === 0 ? header : { ...header, times: [earliest, latest] },
+    content: parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts),
+  }
 }
 
 function* groupsOf(entries: Iterable<Entry>): Generator<readonly Entry[], void> {

@@ -2,6 +2,7 @@
 import { SYSTEM_NAMESPACE } from '../../base/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
+import { streamName } from '../pubsub/kept-pages.ts'
 
 /** More names are only counted: each wallet may have a namespace. */
 const NAMES_MAX = 3
@@ -30,7 +31,7 @@ export async function leftOutOf(
   return [
     ...(others.length > 0 ? [`the SQL data of ${describe(others.sort(), showsNames)}`] : []),
     ...(hasKeys ? ['the key-value store (debros storage export)'] : []),
-    ...(kv.streams.size() > 0 ? ['kept topics'] : []),
+    ...(kv.streams.size(streamName('')) > 0 ? ['kept topics'] : []),
     ...(filled.includes(SYSTEM_NAMESPACE) ? ['API keys and the rights of wallets'] : []),
   ]
 }

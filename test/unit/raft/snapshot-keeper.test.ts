@@ -357,10 +357,10 @@ test('snapshot keeper - a restart replays less than a second of a large import, 
       if (bench.due()) return count
     }
   }
-  const least = mebibytesBetween(200)
-  expect(least).toBeGreaterThanOrEqual(24)
-  expect(least).toBeLessThanOrEqual(48)
-  expect(mebibytesBetween(480) / least).toBeCloseTo(2, 0)
+  const least = mebibytesBetween(30)
+  expect(least).toBeGreaterThanOrEqual(4)
+  expect(least).toBeLessThanOrEqual(8)
+  expect(mebibytesBetween(480) / mebibytesBetween(240)).toBeCloseTo(2, 0)
   expect(mebibytesBetween(10_000)).toBe(mebibytesBetween(5_000)) // the configured limit
 })
 

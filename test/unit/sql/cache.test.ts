@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import { EngineFailure } from '../../../src/sql/errors.ts'
+import { PageStore } from '../../../src/sql/files/page-store.ts'
+import { SLAB_BYTES, SLAB_SLOTS } from '../../../src/sql/files/pages.ts'
 import { createSqlMachine, type SqlMachine } from '../../../src/sql/index.ts'
 import {
   checkpointOf,
@@ -46,6 +48,19 @@ test('an engine with little memory has the same results, snapshots and digests',
   before.release()
   restoreInto(small.engine, state)
   expect(small.digest()).toBe(large.digest())
+})
+
+test('the cache gives up to half of its memory to the tables of a large file', () => {
+  const forgetful = Object.assign(new TestDisk(), { write: () => {} })
+  const store = new PageStore({ disk: { file: forgetful, cacheBytes: 8 * SLAB_BYTES } })
+  const slabsInMemory = (more: number) => {
+    for (let i = 0; i < more * SLAB_SLOTS; i++) {
+      store.allocate()
+      if (i % SLAB_SLOTS === 0) store.versions.close()
+    }
+    return store.pages.memory.reduce((sum, slab) => sum + (slab?.length ?? 0), 0) / SLAB_BYTES
+  }
+  expect([slabsInMemory(100), slabsInMemory(200), slabsInMemory(500)]).toEqual([8, 6, 4])
 })
 
 test('a full disk - keeps pages in memory, and no checkpoint until there is room', async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import type { Archive } from '../../../../src/node/archive/archive.ts'
+import { encodeEntries } from '../../../../src/node/archive/archive-log.ts'
 import { archivedMachine, archiveStored } from '../../../../src/node/archive/archived-machine.ts'
 import { contentOf, readFrames, unpackEntries } from '../../../../src/node/archive/frames.ts'
 import type { Entry } from '../../../../src/raft/index.ts'
@@ -52,6 +53,25 @@ test('archive - has everything since the first entry, also after a restart that 
     problem: undefined,
   })
   for (const name of readdirSync(directory)) expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600)
+})
+
+test('archive - lets other work run while it packs many entries, which still are one frame', async () => {
+  let isInterrupted = false
+  const entries = entriesFrom(1, 5_000)
+  const { data } = entries.at(-1)!
+  let wasInterrupted: boolean | undefined
+  Object.defineProperty(entries.at(-1), 'record', {
+    get: () => void (wasInterrupted ??= isInterrupted),
+    set: () => {},
+  })
+  setImmediate(() => (isInterrupted = true))
+  const { header, bytes } = await encodeEntries(entries)
+  expect(wasInterrupted).toBe(true)
+  expect(header).toMatchObject({ from: 1, to: 5_000, times: [START_MS + 1_000, START_MS + 5_000_000] })
+  const [frame] = await Array.fromAsync(readFrames(Readable.from([bytes])))
+  const unpacked = [...unpackEntries(await contentOf(frame!))]
+  expect(unpacked.map(({ index }) => index)).toEqual(range(1, 5_000))
+  expect(Buffer.from(unpacked.at(-1)!.data)).toEqual(Buffer.from(data))
 })
 
 test('archive - what a crash has left at its end is written again', async () => {
