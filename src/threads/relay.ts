@@ -114,7 +114,7 @@ export class Relay {
   close(): void {
     const flows = [...this.#flows.values()]
     this.#flows.clear()
-    for (const { listener } of flows) listener.onClosed(lost('THREAD_ENDED'))
+    for (const { listener } of flows) listener.onClosed(lost('ABORTED'))
   }
 
   #write(id: number, flow: Flow, bytes: Uint8Array): boolean {

@@ -1,4 +1,5 @@
 /** The bytes on a single connection: pipelining, unwanted bodies, odd request lines. */
+
 import { once } from 'node:events'
 import net from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
@@ -7,6 +8,7 @@ import { createAuthorizer } from '../../../src/auth/index.ts'
 import type { HttpLimits } from '../../../src/http/types.ts'
 import { rowsResult } from '../rqlite/fake-node.ts'
 import { type Served, serve } from '../rqlite/serve.ts'
+import { onOneThread } from './one-thread.ts'
 
 const BODY = '["SELECT 1"]'
 const AUTHORIZER = createAuthorizer('[{"username":"bob","password":"secret","perms":["execute"]}]')
@@ -106,7 +108,7 @@ describe('garbage behind a request', () => {
     expect(await exchange(port, `${WRITE}POST /db/execute HTTP/1.1\r\nContent-Length: x\r\n\r\n`)).toBe('')
   })
 
-  test('is refused once that is answered; so is a broken body', async () => {
+  onOneThread('is refused once that is answered; so is a broken body', async () => {
     const { port } = await serve()
     const socket = net.connect(port, '127.0.0.1')
     socket.write(WRITE)

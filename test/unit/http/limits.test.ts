@@ -9,6 +9,7 @@ import { createRqliteServer } from '../../../src/rqlite/index.ts'
 import type { SqlResult, SqlValue } from '../../../src/sql/index.ts'
 import { FakeNode, rowsResult } from '../rqlite/fake-node.ts'
 import { request, serve } from '../rqlite/serve.ts'
+import { onOneThread } from './one-thread.ts'
 
 /** Sends `text`, and collects the answer until the server closes the connection. */
 async function exchange(port: number, text: string): Promise<string> {
@@ -28,9 +29,6 @@ function hold(node: FakeNode): { release: () => void } {
   }
   return { release: () => held.resolve() }
 }
-
-/** Front threads get the main thread's connections, and each of them closes idle ones of its own. */
-const onOneThread = test.skipIf(process.env.FRONT_THREADS !== undefined)
 
 describe('request bodies', () => {
   const limits = { bodyBytesMax: 1_000 }
@@ -213,7 +211,7 @@ describe('connections', () => {
     expect(await exchange(port, 'nonsense\r\n\r\n')).toMatch(/^HTTP\/1\.1 400 /)
   })
 
-  test('too many - further ones are closed at once', async () => {
+  onOneThread('too many - further ones are closed at once', async () => {
     const { port } = await serve({ limits: { connectionsMax: 1 } })
     const first = net.connect(port, '127.0.0.1')
     onTestFinished(() => void first.destroy())

@@ -1,4 +1,5 @@
 /** URLs with bytes that are not ASCII, as `curl` and some programs send them. */
+
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
@@ -6,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import tls from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Served, serve } from '../rqlite/serve.ts'
+import { onOneThread } from './one-thread.ts'
 
 const TEXT = 'SELECT "ä€😀"'
 const get = (url: string, headers = ''): string => `GET ${url} HTTP/1.1\r\nHost: x\r\n${headers}\r\n`
@@ -40,7 +42,7 @@ test('one request - is read, even with escapes, and passed on', async () => {
   expect(new URL(location).searchParams.get('q')).toBe(TEXT)
 })
 
-test('many on one connection, mixed with others - are all read', async () => {
+onOneThread('many on one connection, mixed with others - are all read', async () => {
   const served = await serve()
   const socket = connect(served.port).setEncoding('latin1')
   const expected: string[] = []

@@ -116,6 +116,6 @@ describe('a relay', () => {
     const { connect, main } = pair()
     const [, end] = connect(1)
     main.close()
-    expect(end.onClosed.mock.calls).toMatchObject([[{ code: 'THREAD_ENDED' }]])
+    expect(end.onClosed.mock.calls).toMatchObject([[{ code: 'ABORTED' }]])
   })
 })

@@ -61,7 +61,10 @@ test('archive - lets other work run while it packs many entries, which still are
   const { data } = entries.at(-1)!
   let wasInterrupted: boolean | undefined
   Object.defineProperty(entries.at(-1), 'record', {
-    get: () => void (wasInterrupted ??= isInterrupted),
+    get: () => {
+      wasInterrupted ??= isInterrupted
+      return undefined
+    },
     set: () => {},
   })
   setImmediate(() => (isInterrupted = true))
