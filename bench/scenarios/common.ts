@@ -57,7 +57,7 @@ export async function loadAt(
 const WARM_CLIENTS = 32
 const WARM_SECONDS: Readonly<Record<Place, number>> = { follower: 4, leader: 12 }
 /** A quick try with samples of a fraction of a second should not wait for more than this many. */
-const WARM_SAMPLES = 3
+const WARM_SAMPLES = 8
 
 /** For a new client process, whose requests take longer. */
 export const CLIENT_WARM_UP_SECONDS = 8

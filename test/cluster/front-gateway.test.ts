@@ -24,7 +24,16 @@ afterAll(() => cluster.close())
 async function serve(init = {}) {
   const pool = openFronts()
   const links = []
-  const fronts = (data, listener) => links[links.push(pool(data, listener)) - 1]
+  /** The threads that have had WebSockets. */
+  const used = new Set()
+  const fronts = (data, listener) => {
+    const onMessage = (messages) => {
+      if (messages.some(({ kind }) => kind === 'upgrade')) used.add(data.thread)
+      listener.onMessage(messages)
+    }
+    links.push(pool(data, { ...listener, onMessage }))
+    return links.at(-1)
+  }
   const { url, stop } = await startGateway(node, { threads: 2, fronts, ...init })
   const client = url.startsWith('https') ? https : http
   const ask = async (agent, path, body = '', headers = {}) => {
@@ -51,7 +60,7 @@ async function serve(init = {}) {
     await once(socket, 'open')
     return { socket, received, closed }
   }
-  return { links, ask, connect, open, stop }
+  return { links, used, ask, connect, open, stop }
 }
 
 describe('a front thread of the gateway', () => {
@@ -93,10 +102,12 @@ describe('a front thread of the gateway', () => {
   })
 
   test('that dies takes only its own WebSockets with it', async () => {
-    const { open, links } = await serve()
-    await vi.waitUntil(() => links.length === 2)
+    const { open, links, used } = await serve()
     const sockets = []
-    for (let i = 0; i < 30; i++) sockets.push(await open('/v1/pubsub/ws?topic=mortal'))
+    await vi.waitUntil(async () => {
+      sockets.push(await open('/v1/pubsub/ws?topic=mortal'))
+      return used.size === 2
+    })
     links[0].terminate()
     await vi.waitUntil(() => links.length === 3)
     await node().pubsub.publish('mortal', 'still here')

@@ -1,9 +1,9 @@
 /** Writes that front threads encode, and light clients whose connections they have, in real processes. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
-import { tmpdir } from 'node:os'
+import { getPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
@@ -100,6 +100,22 @@ describe.each([
     }
     expect(await encoded(node)).toBe(before)
   })
+})
+
+test('front threads - give way to Raft', async () => {
+  const node = await cluster.leader()
+  await connect(node)
+  const niceness = (name) =>
+    readdirSync(`/proc/${node.pid}/task`).flatMap((thread) => {
+      const [, own, rest] = /\((.*)\) (.*)/.exec(
+        readFileSync(`/proc/${node.pid}/task/${thread}/stat`, 'utf8'),
+      )
+      return own === name ? [Number(rest.split(' ')[16])] : []
+    })
+  const own = getPriority(node.pid)
+  const lower = Math.min(own + 5, 19)
+  await expect.poll(() => niceness('front')).toEqual([lower, lower])
+  expect(new Set([own, ...niceness('sql'), ...niceness('libuv-worker')])).toEqual(new Set([getPriority()]))
 })
 
 test('light clients - write, read and follow topics, whichever thread has their connection', async () => {

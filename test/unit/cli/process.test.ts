@@ -142,7 +142,7 @@ describe('bin/debros', () => {
     const dir = install()
     mkdirSync(join(dir, 'dist/cli'), { recursive: true })
     writeFileSync(join(dir, 'dist/cli/main.js'), 'console.log(process.execArgv.join())')
-    expect(run(join(dir, 'bin/rqlited')).stdout).toBe('--max-semi-space-size=16\n')
+    expect(run(join(dir, 'bin/debros'), 'node').stdout).toBe('--max-semi-space-size=16\n')
     expect(run(join(dir, 'bin/debros'), 'status').stdout).toBe('\n')
   })
 

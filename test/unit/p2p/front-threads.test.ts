@@ -15,7 +15,16 @@ const SOON = { interval: 5 }
 async function serve({ port = 0, when = 'always', ...init } = {}) {
   const pool = openFronts()
   const links = []
-  const open = (data, listener) => links[links.push(pool(data, listener)) - 1]
+  /** The threads that have had connections. */
+  const used = new Set()
+  const open = (data, listener) => {
+    const onMessage = (message) => {
+      if (message.kind === 'secured') used.add(data.thread)
+      listener.onMessage(message)
+    }
+    links.push(pool(data, { ...listener, onMessage }))
+    return links.at(-1)
+  }
   const host = createPeerHost(
     { identity: await createIdentity(), logger: silentLogger },
     {
@@ -51,7 +60,7 @@ async function serve({ port = 0, when = 'always', ...init } = {}) {
       if (!dialed.isRelayed) await dialed.peer.kill()
       return dialed.isRelayed && dialed
     }, SOON)
-  return { host, links, clientPort, dial, dialFront }
+  return { host, links, used, clientPort, dial, dialFront }
 }
 
 async function isEchoed(connection, bytes) {
@@ -98,9 +107,12 @@ describe('a front thread for peers', () => {
   })
 
   test('that dies takes only its own connections with it, and is replaced', async () => {
-    const { links, dial, dialFront } = await serve()
+    const { links, used, dial, dialFront } = await serve()
     const dialed = []
-    for (let i = 0; i < 20; i++) dialed.push(await dialFront())
+    await vi.waitUntil(async () => {
+      dialed.push(await dialFront())
+      return used.size === 2
+    })
     links[0].terminate()
     await vi.waitUntil(() => links.length === 3)
     const isOpen = ({ own }) => own.status === 'open'
