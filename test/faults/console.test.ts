@@ -224,6 +224,7 @@ test('console - tables: the last page is as quick as the first, and rows can be 
   await page.getByRole('button', { name: 'Last' }).click()
   await page.getByRole('cell', { name: '100000' }).first().waitFor()
   await page.getByRole('button', { name: 'First' }).click()
+  await page.getByRole('cell', { name: MARKUP }).waitFor() // until then, row 2 is that of the last page
   await page.getByRole('button', { name: 'Edit row 2', exact: true }).click()
   const field = page.getByRole('textbox', { name: '<b>name</b>' })
   await expect.poll(() => field.inputValue()).toBe('=1+1')
