@@ -1,6 +1,6 @@
 import { checkNamespace, DEFAULT_NAMESPACE } from '../base/index.ts'
 import { createHttpServer, type HttpServer } from '../http/index.ts'
-import { planFronts } from '../threads/index.ts'
+import { planRelayingFronts } from '../threads/index.ts'
 import { GatewayApplication } from './application.ts'
 import { createAuthentication } from './authentication.ts'
 import { ClientAddresses } from './client-address.ts'
@@ -17,7 +17,7 @@ const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
   const { services, logger, counters, fronts } = components
-  const plan = planFronts(init.threads)
+  const plan = planRelayingFronts(init.threads)
   const { requireAuth, build = UNKNOWN_BUILD, requestLog, wsFormat = 'raw' } = init
   const namespace = checkNamespace(init.namespace ?? DEFAULT_NAMESPACE)
   const origins = new Origins(init.allowedOrigins ?? ['*'])
@@ -59,11 +59,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
       build,
       refusalHeaders: origins.headers,
       errorBody,
-      // They answer nothing themselves, so they need processors to spare.
-      threads:
-        fronts && plan && plan.when !== 'for look-ups'
-          ? { ...plan, open: fronts, part: 'gateway' }
-          : undefined,
+      threads: fronts && plan && { ...plan, open: fronts, part: 'gateway' },
       limits: { connectionsMax: GATEWAY_CONNECTIONS, ...init.limits },
     },
   )

@@ -329,7 +329,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
       isStopping: () => this.#stopping,
     })
     return (request, socket, head) => {
-      this.#fronts?.provideFor(++this.#webSockets)
+      this.#webSockets++
+      this.#fronts?.provideFor(this.#webSockets)
       socket.once('close', () => this.#webSockets--)
       listener(request, socket, head)
     }

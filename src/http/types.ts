@@ -215,7 +215,7 @@ export interface HttpLimits {
 
 /** What a front thread needs to serve the same port. */
 export interface FrontData extends PartData {
-  /** `thread` is its row in them. */
+  /** Shared by all threads. `thread` is this one's row. */
   readonly counts: SharedArrayBuffer
   readonly host: string
   readonly port: number
@@ -226,7 +226,7 @@ export interface FrontData extends PartData {
   readonly refusalHeaders: HttpServerInit['refusalHeaders']
   /** Those of the main thread's application. */
   readonly headers: Readonly<Record<string, string>>
-  /** Whether that takes WebSockets. */
+  /** Whether the main thread's application takes WebSockets. */
   readonly upgrades: boolean
   readonly logsDebug: boolean
 }

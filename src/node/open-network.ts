@@ -11,7 +11,7 @@ import {
   type RpcService,
 } from '../p2p/index.ts'
 import { SocksProxy } from '../socks/index.ts'
-import { planFronts } from '../threads/index.ts'
+import { planRelayingFronts } from '../threads/index.ts'
 import type { Cleanup } from './cleanup.ts'
 import type { DataDir } from './data-dir.ts'
 import type { ResolvedNodeInit } from './init.ts'
@@ -72,10 +72,9 @@ export async function openNetwork(
   return { host, rpc, members, logger, proxy }
 }
 
-/** They answer nothing themselves, so they need processors to spare. */
 function threadsOf({ fronts }: ResolvedNodeInit): PeerHostInit['threads'] {
-  const plan = fronts && planFronts(fronts.threads)
-  return fronts && plan && plan.when !== 'for look-ups' ? { ...plan, open: fronts.open } : undefined
+  const plan = fronts && planRelayingFronts(fronts.threads)
+  return fronts && plan && { ...plan, open: fronts.open }
 }
 
 async function openProxy(

@@ -1,4 +1,4 @@
-export { type FrontPlan, planFronts, threadsForConnections } from './plan.ts'
+export { type FrontPlan, planFronts, planRelayingFronts, threadsForConnections } from './plan.ts'
 export {
   createFrontPool,
   type FrontLink,

@@ -26,6 +26,12 @@ export function planFronts(
   return { count: Math.max(2, processors), when }
 }
 
+/** The same for a port whose threads answer nothing themselves. They only help with processors to spare. */
+export function planRelayingFronts(given: number | undefined): FrontPlan | undefined {
+  const plan = planFronts(given)
+  return plan?.when === 'for look-ups' ? undefined : plan
+}
+
 /**
  * How many threads should listen on a port with this many lasting connections. These cannot move to another thread, so the
  * threads have to be there before the load is.

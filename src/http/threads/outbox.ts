@@ -15,7 +15,7 @@ export class Outbox<Message> {
     if (transfer.length > 0) this.#transfer.push(...transfer)
   }
 
-  /** The same, but at once, for what has waited for the end of a turn already. */
+  /** Like `add`, but sends at once. For messages that were already batched. */
   send(message: Message, ...transfer: readonly ArrayBuffer[]): void {
     this.#messages.push(message)
     this.#transfer.push(...transfer)
