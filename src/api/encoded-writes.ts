@@ -1,14 +1,16 @@
 /** Lets threads that serve clients prepare writes themselves, so that the main thread only adds what the leader decides. */
-import type { Principal } from '../auth/index.ts'
 import type { DatabaseResponse } from './database.ts'
+import type { CallOptions, RequestOptions } from './options.ts'
+
+export interface EncodedWrite {
+  /** From `encodePlainWrite`. It is not checked again. */
+  readonly content: Uint8Array
+  /** Both as in `content`. */
+  readonly namespace: string
+  readonly mode: 'execute' | 'request'
+}
 
 export interface EncodedWriteService {
-  /**
-   * Like `execute` of the database, in the default namespace. `content` is from `encodePlainWrite`, and is not checked
-   * again.
-   */
-  execute(
-    content: Uint8Array,
-    options: { readonly principal: Principal; readonly timeoutMs: number },
-  ): Promise<DatabaseResponse>
+  /** Like `execute` of the database. */
+  execute(write: EncodedWrite, options: CallOptions & RequestOptions): Promise<DatabaseResponse>
 }

@@ -70,6 +70,11 @@ export interface RotateOptions extends CallOptions {
  */
 export interface IdentityService {
   /**
+   * One number in shared memory. It changes before `authenticate` or `decide` can answer differently, except as time
+   * passes. So other threads can tell whether an answer that they have kept still holds.
+   */
+  readonly revision: Int32Array
+  /**
    * Identifies a caller at the IP address `address`. Each node answers from the state it has applied, so it knows a new
    * key within moments. Rejects with:
    * - `AUTH_REQUIRED`: the caller presents nothing, and is not on this machine, or authentication is on;

@@ -80,7 +80,7 @@ export type {
   WriteOptions,
 } from './database.ts'
 export { type DeviceWrite, type DeviceWrites, deviceRequestOf, deviceWritesOf } from './device-writes.ts'
-export type { EncodedWriteService } from './encoded-writes.ts'
+export type { EncodedWrite, EncodedWriteService } from './encoded-writes.ts'
 export {
   type Cursor,
   changesEvent,

@@ -28,6 +28,7 @@ export interface Policy {
 }
 
 const ALLOWED: Decision = Object.freeze({ allowed: true })
+const OTHER_PARTS = 'the API key is limited to other parts of its namespace'
 
 export function decide(principal: Principal, right: Right, resource: Resource, policy: Policy): Decision {
   switch (principal.kind) {
@@ -87,7 +88,13 @@ function decideForKey(key: KeyPrincipal, right: Right, resource: Resource, { now
     return refused(`the API key does not include the right "${right}"`)
   }
   if (key.patterns === undefined || covers(key.patterns, resource)) return ALLOWED
-  return refused('the API key is limited to other parts of its namespace')
+  return refused(OTHER_PARTS)
+}
+
+/** The decision about a part of a namespace, given that about the namespace itself. Only patterns make them differ. */
+export function decideWithin(whole: Decision, principal: Principal, resource: Resource): Decision {
+  if (whole.allowed || whole.reason !== OTHER_PARTS || principal.kind !== 'key') return whole
+  return covers(principal.patterns ?? {}, resource) ? ALLOWED : whole
 }
 
 function covers(patterns: Patterns, resource: Resource): boolean {

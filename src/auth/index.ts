@@ -8,7 +8,7 @@ export {
 } from './authorization.ts'
 export { fromBase62, toBase62 } from './base62.ts'
 export { type CredentialsFile, createAuthorizer, readCredentialsFile } from './credentials-file.ts'
-export { decide, ownerName, type Policy } from './decide.ts'
+export { decide, decideWithin, ownerName, type Policy } from './decide.ts'
 export {
   checkKeySettings,
   KEY_NAME_LENGTH_MAX,

@@ -100,6 +100,7 @@ export { STATEMENT_CHARS_MAX, type Statement, StatementCollector } from './state
 export { StatementEnd } from './statement-end.ts'
 export { editDistance, suggest } from './suggest.ts'
 export { TIMER_MS_MAX } from './timer.ts'
+export { type Took, tookFor } from './took.ts'
 export { type TransactionStep, transactionStepOf } from './transaction-step.ts'
 export { TransitMap } from './transit-map.ts'
 export { isOriginPattern, OriginList, singleOrigin } from './web-origins.ts'

@@ -1,11 +1,10 @@
 /** The entry point of the threads that serve clients beside the main thread (src/threads). */
 import { getPriority, setPriority } from 'node:os'
-import { type MessagePort, parentPort } from 'node:worker_threads'
+import { parentPort } from 'node:worker_threads'
 import { assert } from '../base/index.ts'
-import { errorBody } from '../gateway/index.ts'
 import { type FrontData, serveFront } from '../http/index.ts'
-import { directAnswers } from '../rqlite/index.ts'
-import { DirectReads, type DirectReadsInit, encodePlainWrite } from '../sql/index.ts'
+import type { PeerFrontData } from '../p2p/index.ts'
+import { createFrontApi } from '../rqlite/index.ts'
 import { serveParts } from '../threads/index.ts'
 
 /** While processors are scarce, Raft's thread gets three times as much of them as a front thread. */
@@ -20,26 +19,19 @@ function giveWayToRaft(): void {
   }
 }
 
-function serveApi(port: MessagePort, data: FrontData): void {
-  serveFront(port, data, {
-    open: (context) =>
-      directAnswers(context, {
-        openReads: (ask, init) => new DirectReads({ ask }, init as DirectReadsInit),
-        encodeWrite: encodePlainWrite,
-        servedBy: data.advertised,
-        authEnabled: data.headers['www-authenticate'] !== undefined,
-      }),
-  })
-}
-
 assert(parentPort !== null, 'this file is a worker')
 giveWayToRaft()
 serveParts(parentPort, {
-  api: serveApi,
-  gateway: (port, data: FrontData) => serveFront(port, data, { errorBody }),
-  // libp2p takes longer to load than all the rest.
-  peers: async (port, data) => {
+  api: (port, data: FrontData) =>
+    serveFront(port, data, { createApplication: (context) => createFrontApi(context, data) }),
+  // The libraries of the other two take longer to load than all the rest.
+  gateway: async (port, data: FrontData) => {
+    const { createFrontGateway, errorBody } = await import('../gateway/index.ts')
+    serveFront(port, data, { createApplication: (context) => createFrontGateway(context, data), errorBody })
+  },
+  peers: async (port, data: PeerFrontData) => {
     const { servePeers } = await import('../p2p/index.ts')
-    servePeers(port, data)
+    const { createFrontClients } = await import('../client-protocol/index.ts')
+    servePeers(port, data, (context) => createFrontClients(context, data.thread))
   },
 })

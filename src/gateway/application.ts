@@ -1,6 +1,7 @@
 /** Answers requests: origin, route, caller, body, handler, in this order. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { ownerName, pageAddress, proxiedAddress } from '../auth/index.ts'
+import type { IdentityService } from '../api/index.ts'
+import { ownerName, type Principal, pageAddress, proxiedAddress } from '../auth/index.ts'
 import { decodeText, parseJson } from '../base/index.ts'
 import {
   BodyRefused,
@@ -12,33 +13,34 @@ import {
   type HttpUpgrade,
   type ShortReply,
 } from '../http/index.ts'
-import type { Caller } from './authentication.ts'
+import { type Caller, createAuthentication } from './authentication.ts'
 import { optionsOf, rightsOf } from './caller-rights.ts'
-import type { ClientAddresses } from './client-address.ts'
-import type { ConfiguredKeys } from './configured-keys.ts'
-import { describeError, errorReply, GatewayError, invalidRequest, notConnected } from './errors.ts'
-import { type Origins, preflightHeaders } from './origins.ts'
-import { RateLimiter } from './rate-limiter.ts'
-import type { RequestLog } from './request-log.ts'
+import { ClientAddresses } from './client-address.ts'
+import { connected, describeError, errorReply, GatewayError, invalidRequest, notConnected } from './errors.ts'
+import type { NodeWide } from './node-wide.ts'
+import { Origins, preflightHeaders } from './origins.ts'
 import type { Call, GatewayContext, Route } from './route.ts'
-import { allowedMethods, ROUTES, RouteTable, routeFor } from './routes.ts'
+import { allowedMethods, RouteTable, routeFor } from './route-table.ts'
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { Sockets } from './sockets/sockets.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
-import type { OpenSocket } from './sockets/types.ts'
-import type { GatewayServices } from './types.ts'
+import type { OpenSocket, SocketCall } from './sockets/types.ts'
+import type { GatewayServices, GatewaySettings } from './types.ts'
 
 const SOCKET_PATHS: ReadonlyMap<string, OpenSocket> = new Map([
   ['/v1/pubsub/ws', openTopicSocket],
   ['/v1/ws', openSharedSocket],
 ])
 
-export interface ApplicationParts {
-  readonly origins: Origins
-  readonly configuredKeys: ConfiguredKeys
-  readonly addresses: ClientAddresses
-  readonly requestLog: RequestLog | undefined
-  readonly console: HttpPart | undefined
+type Decider = Pick<IdentityService, 'decide'>
+
+export interface ApplicationParts
+  extends Pick<GatewayContext, 'host' | 'logger' | 'counters' | 'services' | 'resolveName' | 'subscribe'> {
+  readonly routes: readonly Route[]
+  readonly nodeWide: NodeWide
+  readonly console?: HttpPart | undefined
+  /** For a thread whose identity service cannot decide at once. @default it can */
+  readonly deciderFor?: (principal: Principal, namespace: string) => Promise<Decider>
 }
 
 /** The facts about a request that are known by the time it is answered. */
@@ -54,28 +56,58 @@ export class GatewayApplication implements HttpApplication {
   readonly #lifetime = new AbortController()
   readonly #context: GatewayContext
   readonly #origins: Origins
-  readonly #table = new RouteTable(ROUTES)
+  readonly #addresses: ClientAddresses
+  readonly #table: RouteTable
   readonly #sockets = new Sockets()
-  readonly #rates = new RateLimiter()
   readonly #parts: ApplicationParts
+  readonly #logsRequests: boolean
   readonly headers: Readonly<Record<string, string>>
 
-  constructor(context: GatewayContext, parts: ApplicationParts) {
-    const { origins, configuredKeys } = parts
-    this.#context = context
+  constructor(parts: ApplicationParts, settings: GatewaySettings) {
+    const { host, logger, counters, services, resolveName, subscribe, nodeWide } = parts
+    const { build, namespace, requireAuth, apiKeys, wsFormat, socksProxy } = settings
+    const origins = new Origins(settings.allowedOrigins)
+    const untilKeys = (): Promise<void> => nodeWide.untilKeys()
+    this.#context = {
+      ...{
+        host,
+        logger,
+        counters,
+        services,
+        resolveName,
+        subscribe,
+        build,
+        namespace,
+        wsFormat,
+        socksProxy,
+        origins,
+      },
+      authentication: createAuthentication({ namespace, requireAuth, apiKeys, untilKeys }),
+      requireAuth: requireAuth === true,
+      startedAt: new Date(),
+    }
     this.#parts = parts
     this.#origins = origins
+    this.#addresses = new ClientAddresses(settings.trustedProxies)
+    this.#table = new RouteTable(parts.routes)
+    this.#logsRequests = settings.logsRequests
     this.headers = origins.headers
-    parts.console?.begin(context.host)
-    parts.requestLog?.begin()
-    configuredKeys.start(context.services, this.#lifetime.signal)
+    parts.console?.begin(host)
+  }
+
+  /** Aborted when it stops. */
+  get signal(): AbortSignal {
+    return this.#lifetime.signal
   }
 
   stop(): void {
     this.#lifetime.abort()
     this.#sockets.stop()
     this.#parts.console?.end()
-    void this.#parts.requestLog?.flush()
+  }
+
+  hasRoute(url: string): boolean {
+    return this.#table.find(splitUrl(url)[0] ?? '') !== undefined
   }
 
   async upgrade(upgrade: HttpUpgrade): Promise<ShortReply | undefined> {
@@ -102,11 +134,24 @@ export class GatewayApplication implements HttpApplication {
     const { request } = upgrade
     const { headers, url = '' } = request
     const { remoteAddress } = noted
-    this.#admit(remoteAddress, headers)
+    await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_PATHS.get(path)
     if (open === undefined) throw notFound()
-    this.#sockets.check(upgrade, remoteAddress)
+    this.#sockets.check(upgrade)
+    const counted = await this.#parts.nodeWide.addSocket(remoteAddress)
+    try {
+      this.#sockets.accept(upgrade, await open(await this.#socketCall(request, search, noted)))
+    } catch (error) {
+      counted.close()
+      throw error
+    }
+    if (upgrade.socket.destroyed) counted.close()
+    else upgrade.socket.once('close', () => counted.close())
+  }
+
+  async #socketCall(request: HttpUpgrade['request'], search: string, noted: Noted): Promise<SocketCall> {
+    const { headers } = request
     const gateway = this.#context
     const services = connected(gateway.services())
     const query = new URLSearchParams(search)
@@ -114,21 +159,12 @@ export class GatewayApplication implements HttpApplication {
     const caller = await gateway.authentication.identify(services, asked)
     noted.caller = caller
     const { principal, namespace } = caller
-    const opened = await open({
-      gateway,
-      services,
-      request,
-      query,
-      remoteAddress,
-      caller,
-      ...rightsOf(() => services.identity, caller),
-      options: { principal, namespace, signal: this.#lifetime.signal },
-    })
-    this.#sockets.accept(upgrade, remoteAddress, opened)
+    const options = { principal, namespace, signal: this.#lifetime.signal }
+    return { gateway, services, request, query, remoteAddress: noted.remoteAddress, caller, options }
   }
 
   #locate(peer: string, headers: IncomingHttpHeaders): Noted {
-    const place = this.#parts.addresses.find(peer, headers)
+    const place = this.#addresses.find(peer, headers)
     return { remoteAddress: place.ip, address: place.isProxied ? proxiedAddress(place.ip) : place.ip }
   }
 
@@ -137,8 +173,8 @@ export class GatewayApplication implements HttpApplication {
   }
 
   /** Throws if the caller sends too much, or is a web page that may not call. */
-  #admit(remoteAddress: string, { origin }: IncomingHttpHeaders): void {
-    this.#rates.admit(remoteAddress)
+  async #admit(remoteAddress: string, { origin }: IncomingHttpHeaders): Promise<void> {
+    await this.#parts.nodeWide.admit(remoteAddress)
     this.#origins.check(origin)
   }
 
@@ -148,7 +184,7 @@ export class GatewayApplication implements HttpApplication {
     try {
       const { console } = this.#parts
       if (console !== undefined && request.url.startsWith(console.path)) {
-        this.#rates.admit(noted.remoteAddress)
+        await this.#parts.nodeWide.admit(noted.remoteAddress)
         return await console.answer(request, this.#context.host, noted.address)
       }
       const reply = await this.#answer(request, noted)
@@ -169,10 +205,9 @@ export class GatewayApplication implements HttpApplication {
     noted: Noted,
     { status, body }: Pick<HttpReply, 'status' | 'body'>,
   ): void {
-    const { requestLog } = this.#parts
-    if (requestLog === undefined) return
+    if (!this.#logsRequests) return
     const { remoteAddress: ip, caller } = noted
-    requestLog.add({
+    this.#parts.nodeWide.log({
       method,
       path: splitUrl(url)[0] ?? '',
       status,
@@ -187,7 +222,7 @@ export class GatewayApplication implements HttpApplication {
   async #answer(request: HttpRequest, noted: Noted): Promise<HttpReply> {
     const { method, url, headers } = request
     if (method === 'OPTIONS') return emptyReply(204, preflightHeaders(headers))
-    this.#admit(noted.remoteAddress, headers)
+    await this.#admit(noted.remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const found = this.#table.find(path)
     if (found === undefined) throw notFound()
@@ -228,17 +263,30 @@ export class GatewayApplication implements HttpApplication {
         ? authentication.stranger
         : await authentication.identify(services, asked)
     noted.caller = caller
+    let decider: Decider | undefined
+    // Rights may be taken away while a body arrives.
+    const decideAnew = async (): Promise<void> => {
+      decider = await this.#parts.deciderFor?.(caller.principal, caller.namespace)
+    }
+    const body =
+      route.body === undefined ? undefined : await readBody(request, route.body, route.exactNumbers)
+    await decideAnew()
     return await route.handle({
       gateway,
       request,
       remoteAddress,
       ...where,
       caller,
-      ...rightsOf(() => connected(services).identity, caller),
+      ...rightsOf(() => decider ?? connected(services).identity, caller),
       recognize: async () => {
         return await authentication.recognize(connected(services), asked)
       },
-      body: route.body === undefined ? undefined : await readBody(request, route.body, route.exactNumbers),
+      body,
+      readBody: async () => {
+        const bytes = await request.body.read()
+        await decideAnew()
+        return bytes
+      },
       options: {
         ...optionsOf(request, caller),
         ...(route.isLasting && { signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }),
@@ -248,11 +296,6 @@ export class GatewayApplication implements HttpApplication {
       },
     })
   }
-}
-
-function connected(services: GatewayServices | undefined): GatewayServices {
-  if (services === undefined) throw notConnected()
-  return services
 }
 
 function notFound(): GatewayError {

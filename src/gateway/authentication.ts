@@ -1,12 +1,11 @@
 /** Identifies the caller of a request, and its namespace. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { ANONYMOUS, type Credentials, isBound, type Principal } from '../auth/index.ts'
-import { hasErrorCode } from '../base/index.ts'
+import { DebrosError, hasErrorCode } from '../base/index.ts'
 import { readCredentials } from '../http/index.ts'
-import { type ConfiguredKeys, keyTextOf } from './configured-keys.ts'
+import { isConfigured, keyTextOf } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
-import { verifyToken } from './login/index.ts'
-import type { GatewayServices } from './types.ts'
+import type { ConfiguredKey, GatewayServices } from './types.ts'
 
 /**
  * - `public`: open to everybody. Credentials are not even read.
@@ -50,7 +49,9 @@ export interface AuthenticationInit {
   readonly namespace: string
   /** Undefined: callers on this machine need no credential. */
   readonly requireAuth: boolean | undefined
-  readonly configuredKeys: ConfiguredKeys
+  readonly apiKeys: readonly ConfiguredKey[]
+  /** See `NodeWide`. */
+  readonly untilKeys: () => Promise<void>
 }
 
 export function createAuthentication(init: AuthenticationInit): Authentication {
@@ -102,15 +103,15 @@ class GatewayAuthentication implements Authentication {
 
   /** The first valid key counts. Texts that are no keys of this cluster may be meant for a proxy on the way. */
   async #recognizeKey(services: GatewayServices, keys: readonly string[], address: string): Promise<Caller> {
-    const { configuredKeys } = this.#init
+    const { apiKeys, untilKeys } = this.#init
     for (const key of keys) {
-      await configuredKeys.known(key)
+      if (isConfigured(apiKeys, key)) await untilKeys()
       const text = await keyTextOf(key)
       try {
         const principal = await services.identity.authenticate({ kind: 'key', text }, address)
         return { principal, namespace: this.#namespaceOf(principal), method: 'api_key', credential: key }
       } catch (error) {
-        const isForeign = text !== key && !configuredKeys.has(key)
+        const isForeign = text !== key && !isConfigured(apiKeys, key)
         if (!hasErrorCode(error, 'AUTH_INVALID') || !isForeign) throw error
       }
     }
@@ -135,6 +136,23 @@ class GatewayAuthentication implements Authentication {
 
   #namespaceOf(principal: Principal): string {
     return isBound(principal) ? principal.namespace : this.#init.namespace
+  }
+}
+
+/** The caller that presents this token, and its namespace, or why the token is not valid. */
+async function verifyToken(
+  { identity }: GatewayServices,
+  token: string,
+  remoteAddress: string,
+): Promise<{ readonly principal: Principal; readonly namespace: string } | { readonly refusal: string }> {
+  try {
+    const principal = await identity.authenticate({ kind: 'token', text: token }, remoteAddress)
+    return isBound(principal)
+      ? { principal, namespace: principal.namespace }
+      : { refusal: 'this is not an access token' }
+  } catch (error) {
+    if (error instanceof DebrosError && error.code === 'AUTH_INVALID') return { refusal: error.message }
+    throw error
   }
 }
 

@@ -28,6 +28,11 @@ export function parseConfiguredKeys(list: string, namespace: string): readonly C
     .filter(({ text }) => text !== '')
 }
 
+export function isConfigured(keys: readonly ConfiguredKey[], text: string): boolean {
+  const [key] = text.split(':')
+  return keys.some((one) => one.text === key)
+}
+
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 
 /** The key that this text stands for: itself, if it has the form of a key. */
@@ -50,7 +55,7 @@ const PATIENCE_MS = 10_000
 export class ConfiguredKeys {
   readonly #keys: readonly ConfiguredKey[]
   readonly #logger: Logger
-  #registered: Promise<void> = Promise.resolve()
+  #registering: Promise<void> | undefined
 
   constructor(keys: readonly ConfiguredKey[], logger: Logger) {
     this.#keys = keys
@@ -58,18 +63,16 @@ export class ConfiguredKeys {
   }
 
   start(services: () => GatewayServices | undefined, signal: AbortSignal): void {
-    if (this.#keys.length > 0) this.#registered = this.#register(services, signal)
+    if (this.#keys.length === 0) return
+    this.#registering = this.#register(services, signal).finally(() => {
+      this.#registering = undefined
+    })
   }
 
-  has(text: string): boolean {
-    const [key] = text.split(':')
-    return this.#keys.some((one) => one.text === key)
-  }
-
-  /** If the key is one of these, resolves when it can be used. */
-  async known(text: string): Promise<void> {
-    if (!this.has(text)) return
-    await Promise.race([this.#registered, sleep(PATIENCE_MS, undefined, { ref: false })])
+  /** Resolves when they can be used, or if that takes too long. */
+  async untilRegistered(): Promise<void> {
+    if (this.#registering === undefined) return
+    await Promise.race([this.#registering, sleep(PATIENCE_MS, undefined, { ref: false })])
   }
 
   async #register(services: () => GatewayServices | undefined, signal: AbortSignal): Promise<void> {

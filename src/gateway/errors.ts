@@ -30,6 +30,8 @@ const STATUS: Readonly<Record<string, number>> = {
   AUTH_REQUIRED: 401,
   AUTH_INVALID: 401,
   AUTH_THROTTLED: 429,
+  GATEWAY_RATE_EXCEEDED: 429,
+  GATEWAY_LIMIT_REACHED: 429,
   NOT_AUTHORIZED: 403,
   NAMESPACE_INVALID: 400,
   REQUEST_INVALID: 400,
@@ -85,6 +87,12 @@ export function errorReply(error: unknown): ShortReply {
 
 export function notConnected(message = 'client not initialized'): GatewayError {
   return new GatewayError('GATEWAY_NOT_CONNECTED', 503, message, { retryable: true })
+}
+
+/** Throws a 503 while the node is not open. */
+export function connected<Services>(services: Services | undefined): Services {
+  if (services === undefined) throw notConnected()
+  return services
 }
 
 /** For WebSockets, whose callers get no status, and for metrics. */

@@ -23,8 +23,20 @@ export function gatewayOfNode(
 export function servicesOfNode(node: NodeServices): GatewayServices {
   const made = known.get(node)
   if (made !== undefined) return made
-  const { database, storage, identity, login, apps, pubsub, peers } = node
-  const services = { database, storage, identity, login, apps, pubsub, peers, network: networkOf(node) }
+  const { database, storage, identity, login, apps, pubsub, peers, lookups, encodedWrites } = node
+  const network = networkOf(node)
+  const services = {
+    database,
+    storage,
+    identity,
+    login,
+    apps,
+    pubsub,
+    peers,
+    network,
+    lookups,
+    encodedWrites,
+  }
   known.set(node, services)
   return services
 }

@@ -1,6 +1,7 @@
 /** A route: its parameters, who may call it, and its handler. The OpenAPI document is generated from it. */
 import type { z } from 'zod'
 import type { Counters, Logger } from '../base/index.ts'
+import type { FrontServices } from '../bridge/index.ts'
 import type { HttpHost, HttpReply, HttpRequest } from '../http/index.ts'
 import type { Access, Authentication, Caller } from './authentication.ts'
 import type { CallerOptions, CallerRights } from './caller-rights.ts'
@@ -26,6 +27,8 @@ export interface GatewayContext {
   readonly authentication: Authentication
   readonly origins: Origins
   readonly services: () => GatewayServices | undefined
+  /** Subscribes to a topic so that another credential can take over. */
+  readonly subscribe: FrontServices['subscribe']
 }
 
 /** The information about a request that handlers need. */
@@ -45,6 +48,8 @@ export interface Call<Body = unknown> extends CallerRights {
   readonly query: URLSearchParams
   /** The result of the route's schema. Undefined if the route has none. */
   readonly body: Body
+  /** For handlers that need the body to know which rights to check. These are then as they are after it has arrived. */
+  readonly readBody: () => Promise<Buffer>
   readonly options: CallerOptions
 }
 

@@ -1,66 +1,62 @@
 import { checkNamespace, DEFAULT_NAMESPACE } from '../base/index.ts'
-import { createHttpServer, type HttpServer } from '../http/index.ts'
-import { planRelayingFronts } from '../threads/index.ts'
+import { bridgeTo, RenewableSubscription } from '../bridge/index.ts'
+import { createHttpServer, type HttpApplication, type HttpHost, type HttpServer } from '../http/index.ts'
+import { planFronts } from '../threads/index.ts'
 import { GatewayApplication } from './application.ts'
-import { createAuthentication } from './authentication.ts'
-import { ClientAddresses } from './client-address.ts'
 import { ConfiguredKeys } from './configured-keys.ts'
-import { errorBody } from './errors.ts'
+import { connected, errorBody } from './errors.ts'
+import type { GatewayCallable } from './front-gateway.ts'
 import { GATEWAY_CONNECTIONS } from './limits.ts'
+import { createNodeWide } from './node-wide.ts'
 import { Origins } from './origins.ts'
 import { resolveName } from './proxy/index.ts'
 import { RequestLog } from './request-log.ts'
-import type { GatewayBuild, GatewayComponents, GatewayInit } from './types.ts'
+import { ROUTES } from './routes.ts'
+import type { GatewayBuild, GatewayComponents, GatewayInit, GatewaySettings } from './types.ts'
 
 const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' }
 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
   const { services, logger, counters, fronts } = components
-  const plan = planRelayingFronts(init.threads)
-  const { requireAuth, build = UNKNOWN_BUILD, requestLog, wsFormat = 'raw' } = init
-  const namespace = checkNamespace(init.namespace ?? DEFAULT_NAMESPACE)
-  const origins = new Origins(init.allowedOrigins ?? ['*'])
-  const configuredKeys = new ConfiguredKeys(init.apiKeys ?? [], logger)
-  const authentication = createAuthentication({ namespace, requireAuth, configuredKeys })
-  const parts = {
-    origins,
-    configuredKeys,
-    addresses: new ClientAddresses(init.trustedProxies ?? []),
-    console: init.console,
-    requestLog: requestLog === undefined ? undefined : new RequestLog(requestLog, logger),
+  const settings = settingsOf(init)
+  const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
+  const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
+  const nodeWide = createNodeWide({ configuredKeys, requestLog })
+  const createApplication = (host: HttpHost): HttpApplication => {
+    const application = new GatewayApplication(
+      {
+        ...{ host, logger, counters, services, nodeWide, routes: ROUTES, console: init.console },
+        resolveName: init.resolveName ?? resolveName,
+        subscribe: (topic, options) =>
+          RenewableSubscription.open(connected(services()).pubsub, topic, options),
+      },
+      settings,
+    )
+    configuredKeys.start(services, application.signal)
+    requestLog?.begin()
+    application.signal.addEventListener('abort', () => void requestLog?.flush())
+    return application
   }
+  const plan = planFronts(init.threads)
+  const callable: GatewayCallable = { ...nodeWide, services: () => bridgeTo(connected(services())) }
   return createHttpServer(
+    { logger, counters, createApplication },
     {
-      logger,
-      counters,
-      createApplication: (host) =>
-        new GatewayApplication(
-          {
-            host,
-            logger,
-            counters,
-            build,
-            namespace,
-            authentication,
-            origins,
-            services,
-            startedAt: new Date(),
-            requireAuth: requireAuth === true,
-            wsFormat,
-            socksProxy: init.socksProxy,
-            resolveName: init.resolveName ?? resolveName,
-          },
-          parts,
-        ),
-    },
-    {
-      ...init,
-      build,
-      refusalHeaders: origins.headers,
-      errorBody,
-      threads: fronts && plan && { ...plan, open: fronts, part: 'gateway' },
+      ...{ ...init, build: settings.build, errorBody },
+      refusalHeaders: new Origins(settings.allowedOrigins).headers,
+      threads: fronts && plan && { ...plan, open: fronts, part: 'gateway', settings, callable },
       limits: { connectionsMax: GATEWAY_CONNECTIONS, ...init.limits },
     },
   )
+}
+
+function settingsOf(init: GatewayInit): GatewaySettings {
+  const { requireAuth, socksProxy, build = UNKNOWN_BUILD, wsFormat = 'raw' } = init
+  const { allowedOrigins = ['*'], apiKeys = [], trustedProxies = [] } = init
+  return {
+    ...{ requireAuth, socksProxy, build, wsFormat, allowedOrigins, apiKeys, trustedProxies },
+    namespace: checkNamespace(init.namespace ?? DEFAULT_NAMESPACE),
+    logsRequests: init.requestLog !== undefined,
+  }
 }

@@ -157,8 +157,8 @@ async function readKey(call: Call): Promise<Asked> {
   return { name: key, key: Buffer.from(key), value }
 }
 
-async function readDocument({ request }: Call): Promise<z.output<typeof DOCUMENT>> {
-  const bytes = await request.body.read()
+async function readDocument(call: Call): Promise<z.output<typeof DOCUMENT>> {
+  const bytes = await call.readBody()
   try {
     return DOCUMENT.parse(JSON.parse(bytes.toString()))
   } catch {

@@ -2,8 +2,10 @@
 import type {
   AppService,
   DatabaseService,
+  EncodedWriteService,
   IdentityService,
   LoginService,
+  LookupService,
   NetworkView,
   PeerService,
   PubSubService,
@@ -24,11 +26,15 @@ export interface GatewayServices {
     'get' | 'exists' | 'list' | 'put' | 'delete' | 'batch' | 'changed' | 'watch'
   >
   readonly pubsub: PubSubService
-  readonly identity: Pick<IdentityService, 'authenticate' | 'decide' | 'watch' | 'register'>
+  readonly identity: Pick<IdentityService, 'authenticate' | 'decide' | 'watch' | 'register'> &
+    Partial<Pick<IdentityService, 'revision'>>
   readonly login: LoginService
   readonly apps: AppService
   readonly peers: PeerService
   readonly network: NetworkView
+  /** These two let front threads do more of the work. */
+  readonly lookups?: LookupService
+  readonly encodedWrites?: EncodedWriteService
 }
 
 export interface GatewayComponents {
@@ -82,6 +88,16 @@ export interface GatewayInit
   readonly console?: HttpPart
   /** Like the option of the HTTP API. @default as that */
   readonly threads?: number | undefined
+}
+
+/** The options with their defaults, as plain data for every thread. */
+export interface GatewaySettings
+  extends Required<
+    Pick<GatewayInit, 'namespace' | 'build' | 'allowedOrigins' | 'apiKeys' | 'trustedProxies' | 'wsFormat'>
+  > {
+  readonly requireAuth: boolean | undefined
+  readonly socksProxy: string | undefined
+  readonly logsRequests: boolean
 }
 
 export type ResolveName = (name: string) => Promise<readonly string[]>

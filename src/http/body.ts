@@ -1,9 +1,9 @@
 /** Reads request bodies, with a limit for each one and for all together. */
 import type { IncomingMessage } from 'node:http'
+import type { Counted, HttpCounts } from './counts.ts'
 import { Deadline, type Deadlines } from './deadlines.ts'
 import { GatheredBody } from './gathered-body.ts'
 import { HttpError } from './reply.ts'
-import type { Counted, SharedCounts } from './threads/shared-counts.ts'
 import type { HttpLimits, RequestBody } from './types.ts'
 
 const NOTHING = Buffer.alloc(0)
@@ -21,12 +21,12 @@ export class BodyRefused extends HttpError {
  */
 export class ByteBudget {
   readonly #bytesMax: number
-  readonly #shared: SharedCounts | undefined
+  readonly #shared: HttpCounts | undefined
   readonly #name: Counted
   #bytes = 0
 
   /** `shared`: counts of other threads with the same limit. */
-  constructor(bytesMax: number, shared?: SharedCounts, name: Counted = 'bodyBytes') {
+  constructor(bytesMax: number, shared?: HttpCounts, name: Counted = 'bodyBytes') {
     this.#bytesMax = bytesMax
     this.#shared = shared
     this.#name = name

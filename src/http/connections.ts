@@ -4,8 +4,8 @@
  */
 import type { Socket } from 'node:net'
 import { DebrosError, Linked, LinkedList } from '../base/index.ts'
+import type { HttpCounts } from './counts.ts'
 import { type Answering, probeCaller } from './half-closed.ts'
-import type { SharedCounts } from './threads/shared-counts.ts'
 
 /** A request that is being served. */
 export abstract class Served extends Linked {
@@ -119,10 +119,10 @@ export class Connection implements Answering {
 
 /** Requests being served, over all connections. */
 export class InFlight {
-  readonly #shared: SharedCounts
+  readonly #shared: HttpCounts
   #count = 0
 
-  constructor(shared: SharedCounts) {
+  constructor(shared: HttpCounts) {
     this.#shared = shared
   }
 
@@ -137,10 +137,10 @@ export class InFlight {
 }
 
 export class Connections {
-  readonly #shared: SharedCounts
+  readonly #shared: HttpCounts
   readonly #connections = new Map<Socket, Connection>()
 
-  constructor(shared: SharedCounts) {
+  constructor(shared: HttpCounts) {
     this.#shared = shared
   }
 

@@ -15,10 +15,9 @@ export {
   STREAM_HEADERS,
 } from './reply.ts'
 export { createHttpServer } from './server.ts'
-export { type DirectAnswers, type FrontContext, serveFront } from './threads/serve-front.ts'
+export { type FrontContext, serveFront } from './threads/serve-front.ts'
 export type {
   FrontData,
-  FrontPart,
   FrontThreadsInit,
   HttpAddress,
   HttpApplication,

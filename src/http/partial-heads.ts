@@ -5,15 +5,15 @@
  */
 import type { Socket } from 'node:net'
 import type { Connections } from './connections.ts'
+import type { HttpCounts } from './counts.ts'
 import { LARGE_HEAD_BYTES } from './defaults.ts'
-import type { SharedCounts } from './threads/shared-counts.ts'
 
 const INTERVAL_MS = 250
 
 export interface PartialHeadsInit {
   /** Over all connections. */
   readonly bytesMax: number
-  readonly shared: SharedCounts
+  readonly shared: HttpCounts
   readonly refuse: (socket: Socket) => void
 }
 

@@ -1,4 +1,5 @@
 /** A handler's answer, independent of the server that sends it. */
+import type { Took } from '../base/index.ts'
 
 export interface HttpReply {
   readonly status: number
@@ -17,7 +18,7 @@ export interface HttpReply {
    * What a single query needed, in another thread. With it, the caller may make such a query again without being checked
    * again.
    */
-  readonly took?: { readonly seconds: number; readonly rows: number } | undefined
+  readonly took?: Took | undefined
   /** The reply confirms that something was done, so a refusal must not replace it. */
   readonly mustBeSent?: boolean
 }

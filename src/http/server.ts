@@ -8,11 +8,12 @@ import {
   PacedWarning,
   withDefaults,
 } from '../base/index.ts'
-import { sharePort } from '../threads/index.ts'
+import { SharedCounts, sharePort } from '../threads/index.ts'
 import { CertificateFiles } from '../tls/index.ts'
 import { ByteBudget, TOO_MUCH_DATA } from './body.ts'
 import { answerBrokenRequest, type RefusalInit, refuseConnection } from './broken-requests.ts'
 import { Connections, InFlight, requestAborted } from './connections.ts'
+import { COUNTED, type HttpCounts } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { createRequestListener } from './exchange.ts'
 import { HttpMetrics } from './http-metrics.ts'
@@ -22,7 +23,6 @@ import { RawUrls } from './raw-url.ts'
 import { FrontThreads } from './threads/front-threads.ts'
 import { PassedRequests } from './threads/passed-requests.ts'
 import { sharedClockMs } from './threads/shared-clock.ts'
-import { SharedCounts } from './threads/shared-counts.ts'
 import type {
   HttpAddress,
   HttpApplication,
@@ -52,7 +52,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #init: HttpServerInit
   readonly limits: HttpLimits
   readonly metrics: HttpMetrics
-  readonly #counts: SharedCounts
+  readonly #counts: HttpCounts
   readonly #connections: Connections
   readonly #rawUrls = new RawUrls()
   readonly #inFlight: InFlight
@@ -68,19 +68,19 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #dropped: PacedWarning
   #running: Running | undefined
   #address: HttpAddress | undefined
-  /** Over all threads, with those that are being opened. */
+  /** Of this thread, with those that are being opened. */
   #webSockets = 0
   #stopping = false
   /** The last start or stop. The next one waits for it. */
   #transition: Promise<void> = Promise.resolve()
 
   /** `counts`: those that the server shares with the main thread, if this is another one. */
-  constructor(components: HttpServerComponents, init: HttpServerInit, counts?: SharedCounts) {
+  constructor(components: HttpServerComponents, init: HttpServerInit, counts?: HttpCounts) {
     this.#components = components
     this.#init = init
     this.limits = withDefaults(DEFAULT_LIMITS, init.limits)
     this.#isFront = counts !== undefined
-    this.#counts = counts ?? SharedCounts.create(1 + (init.threads?.count ?? 0))
+    this.#counts = counts ?? SharedCounts.create(COUNTED, init.threads?.count ?? 0)
     this.#connections = new Connections(this.#counts)
     this.#inFlight = new InFlight(this.#counts)
     this.#bodies = new ByteBudget(this.limits.bodyBytesInFlightMax, this.#counts, 'bodyBytes')
@@ -197,7 +197,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }
     this.#running = { listeners, certificate, application }
     this.#partialHeads.start()
-    if (sharesPort && !this.#isFront) this.#openFronts(application, onUpgrade, this.#address)
+    if (sharesPort && !this.#isFront) this.#openFronts(application, this.#address)
     const { url } = this.#address
     const fields = { url, ...(certificate && { certificateValidTo: certificate.validTo }) }
     this.#components.logger.info(fields, 'HTTP API is listening')
@@ -240,11 +240,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     return this.#init.tls === undefined ? 'http' : 'https'
   }
 
-  #openFronts(
-    application: HttpApplication,
-    onUpgrade: UpgradeListener | undefined,
-    { port }: HttpAddress,
-  ): void {
+  #openFronts(application: HttpApplication, { port }: HttpAddress): void {
     const { threads, host, tls, refusalHeaders } = this.#init
     const { version, commit } = this.#init.build
     if (threads === undefined) return
@@ -254,14 +250,14 @@ export class ApplicationServer implements HttpServer, HttpHost {
     const clockMs = sharedClockMs()
     const fronts = new FrontThreads(
       {
-        ...{ logger, counters, totals: this.metrics.totals, onUpgrade },
+        ...{ logger, counters, totals: this.metrics.totals },
         requests: (post) => new PassedRequests({ application, logger, budget, post }, { limits, clockMs }),
       },
       threads,
       {
         ...{ host, port, advertised: this.advertised, tls, limits, refusalHeaders },
         build: { version, commit },
-        ...{ headers: application.headers, counts: this.#counts.memory },
+        ...{ headers: application.headers, counts: this.#counts.table },
       },
     )
     this.#fronts = fronts
@@ -329,9 +325,9 @@ export class ApplicationServer implements HttpServer, HttpHost {
       isStopping: () => this.#stopping,
     })
     return (request, socket, head) => {
-      this.#webSockets++
-      this.#fronts?.provideFor(this.#webSockets)
-      socket.once('close', () => this.#webSockets--)
+      this.#counts.set('webSockets', ++this.#webSockets)
+      this.#fronts?.provideFor(this.#webSockets + this.#counts.others('webSockets'))
+      socket.once('close', () => this.#counts.set('webSockets', --this.#webSockets))
       listener(request, socket, head)
     }
   }

@@ -2,7 +2,8 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Counters, Logger } from '../base/index.ts'
-import type { FrontPlan, OpenFront, PartData } from '../threads/index.ts'
+import type { CountsTable, FrontPlan, OpenFront, PartData } from '../threads/index.ts'
+import type { Counted } from './counts.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
 /** The body of a request. Read it once, with `read` or `stream`. */
@@ -216,7 +217,7 @@ export interface HttpLimits {
 /** What a front thread needs to serve the same port. */
 export interface FrontData extends PartData {
   /** Shared by all threads. `thread` is this one's row. */
-  readonly counts: SharedArrayBuffer
+  readonly counts: CountsTable<Counted>
   readonly host: string
   readonly port: number
   readonly advertised: string
@@ -226,24 +227,18 @@ export interface FrontData extends PartData {
   readonly refusalHeaders: HttpServerInit['refusalHeaders']
   /** Those of the main thread's application. */
   readonly headers: Readonly<Record<string, string>>
-  /** Whether the main thread's application takes WebSockets. */
-  readonly upgrades: boolean
+  readonly settings: unknown
   readonly logsDebug: boolean
-}
-
-/** The main thread's counterpart of what a front thread answers itself. */
-export interface FrontPart {
-  receive(message: unknown): void
-  /** Called when the thread has ended. */
-  close(): void
 }
 
 export interface FrontThreadsInit extends FrontPlan {
   readonly open: OpenFront
   /** The name under which the threads' program serves this kind of server. */
   readonly part: string
-  /** Called for each thread. `post` sends a message to its direct answers. @default it passes everything on */
-  readonly openPart?: (post: (message: unknown) => void) => FrontPart
+  /** Plain data for the threads' application. @default none */
+  readonly settings?: unknown
+  /** What the threads can call in the main thread; see `CallServer`. */
+  readonly callable: object
 }
 
 export interface HttpAddress {

@@ -2,12 +2,10 @@
 
 import type { DebrosNode, NodeAdjustment, NodeServices } from '../api/index.ts'
 import { DebrosError, errorMessage, type Logger, toError } from '../base/index.ts'
+import { ClientServer, type ClientsCallable, clientsMax, StorageProtocol } from '../client-protocol/index.ts'
 import type { Member, NodeIdentity } from '../raft/index.ts'
 import { fullState } from './archive/full-state.ts'
 import { Cleanup } from './cleanup.ts'
-import { ClientServer } from './clients/client-server.ts'
-import { clientsMax } from './clients/limits.ts'
-import { StorageProtocol } from './clients/storage-protocol.ts'
 import { type DataDir, MemoryDataDir, openDataDir } from './data-dir.ts'
 import { WRITE_QUEUE_DRAIN_MS } from './defaults.ts'
 import { type NodeInit, type ResolvedNodeInit, resolveNodeInit } from './init.ts'
@@ -137,13 +135,21 @@ class Node implements DebrosNode {
         hasOthers: stored?.clusterId !== undefined || this.#joinAddresses.exist,
       },
     )
-    const network = await openNetwork({ dataDir, secret, joinHandler, cleanup }, init)
+    // Threads only call it for clients that were welcomed.
+    const callable: ClientsCallable = {
+      clients: (thread) => (this.#clients as ClientServer).forThread(thread),
+    }
+    const network = await openNetwork({ dataDir, secret, joinHandler, cleanup, callable }, init)
     this.#network = network
     const serveClients: CreateServer = (node) => {
       const connectionsMax = clientsMax(init.maxConnections)
       const limits = { connectionsMax, connectionsPerHostMax: init.maxClientsPerAddress }
       const components = { host: network.host, node, logger: network.logger }
-      this.#clients = new ClientServer(components, { version: init.version, limits })
+      this.#clients = new ClientServer(components, {
+        version: init.version,
+        limits,
+        threads: network.threads,
+      })
       return this.#clients
     }
     const serveStorage: CreateServer = (node) =>

@@ -24,6 +24,8 @@ export interface Network {
   readonly rpc: RpcService
   readonly members: MemberTable
   readonly logger: Logger
+  /** The most front threads that accept connections. */
+  readonly threads: number
   /** Undefined: connections are direct. */
   readonly proxy: SocksProxy | undefined
 }
@@ -35,6 +37,8 @@ export async function openNetwork(
     readonly secret: ClusterSecret
     readonly joinHandler: JoinHandler
     readonly cleanup: Cleanup
+    /** For front threads. */
+    readonly callable: object
   },
   init: ResolvedNodeInit,
 ): Promise<Network> {
@@ -46,6 +50,7 @@ export async function openNetwork(
   const guard = certificate && (await CertificateGuard.open({ identity, logger }, certificate))
   if (guard !== undefined) cleanup.add('certificate', () => guard.stop())
   const proxy = await openProxy({ logger }, init)
+  const threads = threadsOf(init, components.callable)
   const host = createPeerHost(
     {
       identity,
@@ -54,7 +59,7 @@ export async function openNetwork(
       guard,
       proxy,
     },
-    { listenAddresses, trustedOrigins, nodeAddress, strangersMax, threads: threadsOf(init) },
+    { listenAddresses, trustedOrigins, nodeAddress, strangersMax, threads },
   )
   const members = new MemberTable()
   // Counted like rqlite does: a pooled connection was found dead and replaced.
@@ -69,12 +74,12 @@ export async function openNetwork(
   cleanup.add('network', () => host.stop())
   await rpc.start()
   cleanup.add('rpc', () => rpc.stop())
-  return { host, rpc, members, logger, proxy }
+  return { host, rpc, members, logger, proxy, threads: threads?.count ?? 0 }
 }
 
-function threadsOf({ fronts }: ResolvedNodeInit): PeerHostInit['threads'] {
+function threadsOf({ fronts }: ResolvedNodeInit, callable: object): PeerHostInit['threads'] {
   const plan = fronts && planRelayingFronts(fronts.threads)
-  return fronts && plan && { ...plan, open: fronts.open }
+  return fronts && plan && { ...plan, open: fronts.open, callable }
 }
 
 async function openProxy(

@@ -262,7 +262,7 @@ function createData(
   )
   const lookups = new Lookups({ consensus, router, sql })
   const encodedWrites: EncodedWriteService = {
-    execute: (content, options) => database.executeEncoded(content, options),
+    execute: (write, options) => database.executeEncoded(write, options),
   }
   const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
   const storage = new Storage({

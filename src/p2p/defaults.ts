@@ -44,6 +44,24 @@ export const HOST_DEFAULTS = Object.freeze({
   streamWriteBufferBytesMax: 4 * 1024 * 1024,
 })
 
+/** Whether a multiaddr is within `unlimitedFrom`. */
+export function isUnlimited(address: string): boolean {
+  return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
+}
+
+export const YAMUX_PROTOCOL = '/yamux/1.0.0'
+
+export const YAMUX_OPTIONS = Object.freeze({
+  keepAliveInterval: HOST_DEFAULTS.muxerKeepAliveMs,
+  maxInboundStreams: HOST_DEFAULTS.muxerStreamsMax,
+  maxOutboundStreams: HOST_DEFAULTS.muxerStreamsMax,
+  streamOptions: {
+    maxStreamWindowSize: HOST_DEFAULTS.streamWindowBytesMax,
+    maxReadBufferLength: HOST_DEFAULTS.streamReadBufferBytesMax,
+    maxWriteBufferLength: HOST_DEFAULTS.streamWriteBufferBytesMax,
+  },
+})
+
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: HOST_DEFAULTS.tcpKeepAliveMs }
 
 export const TCP_OPTIONS = Object.freeze({

@@ -27,7 +27,7 @@ import {
   CERTIFICATE_STREAM_LIMITS,
   type CertificateGuard,
 } from './certificates/certificate-guard.ts'
-import { HOST_DEFAULTS, TCP_OPTIONS } from './defaults.ts'
+import { HOST_DEFAULTS, TCP_OPTIONS, YAMUX_OPTIONS } from './defaults.ts'
 import type { PeerIdentity } from './identity.ts'
 import { ListenRecorder, tcpTransport } from './listen-recorder.ts'
 import { muxer } from './muxer.ts'
@@ -284,18 +284,7 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
       addresses: { listen: [...new Set(listen.map(String))] },
       transports,
       connectionEncrypters: [encryption],
-      streamMuxers: [
-        muxer({
-          keepAliveInterval: HOST_DEFAULTS.muxerKeepAliveMs,
-          maxInboundStreams: HOST_DEFAULTS.muxerStreamsMax,
-          maxOutboundStreams: HOST_DEFAULTS.muxerStreamsMax,
-          streamOptions: {
-            maxStreamWindowSize: HOST_DEFAULTS.streamWindowBytesMax,
-            maxReadBufferLength: HOST_DEFAULTS.streamReadBufferBytesMax,
-            maxWriteBufferLength: HOST_DEFAULTS.streamWriteBufferBytesMax,
-          },
-        }),
-      ],
+      streamMuxers: [muxer(YAMUX_OPTIONS)],
       connectionManager: {
         maxConnections: Math.max(HOST_DEFAULTS.connectionsMax, 2 * this.#strangersMax),
         inboundConnectionThreshold: HOST_DEFAULTS.inboundConnectionsPerSecondMax,

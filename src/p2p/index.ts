@@ -35,7 +35,9 @@ export {
   type RaftTransportInit,
 } from './raft/raft-transport.ts'
 export { createRpc, type RpcComponents, type RpcService } from './rpc.ts'
-export { servePeers } from './threads/serve-peers.ts'
+export type { FrontProtocol } from './threads/front-streams.ts'
+export type { PeerFrontData } from './threads/messages.ts'
+export { type PeerFrontContext, servePeers } from './threads/serve-peers.ts'
 export type {
   MemberTransportStats,
   PeerAddress,

@@ -6,8 +6,10 @@ import {
   decodeFrame,
   errorToWire,
   malformed,
+  RPC_PART_BYTES,
   RPC_RESPONSE_BYTES_MAX,
   RpcFrame,
+  type RpcRequest,
 } from '../wire/index.ts'
 import type { CallHead } from './caller.ts'
 import { FrameStream, type FrameStreamComponents } from './frame-stream.ts'
@@ -59,6 +61,17 @@ export interface AnswererInit {
   readonly onClosed: (error: Error | undefined) => void
   /** How long the reader of a stream may pause. @default forever */
   readonly pauseMsMax?: number
+  /** Somebody else who answers calls on this stream. @default nobody */
+  readonly other?: OtherAnswerer
+}
+
+/** It sends its frames with `Answerer.send`. */
+export interface OtherAnswerer {
+  /** Whether this call is for it. It also gets all frames of calls that are not known here. */
+  answers(call: number, request: RpcRequest): boolean
+  receive(frame: Uint8Array): void
+  /** Called when everything has been passed to the connection. */
+  onDrained(): void
 }
 
 interface Call {
@@ -81,6 +94,8 @@ export class Answerer {
   readonly #calls = new TransitMap<number, Call>()
   readonly #stream: FrameStream
   readonly #sender: TurnSender
+  /** When bytes were last sent or received, and the total at that time. */
+  #activity = { ms: performance.now(), bytes: 0 }
 
   constructor(components: FrameStreamComponents & { readonly logger: Logger }, init: AnswererInit) {
     this.#logger = components.logger
@@ -88,7 +103,10 @@ export class Answerer {
     this.#stream = new FrameStream(components, {
       frameBytesMax: init.frameBytesMax,
       onFrame: (frame) => this.#onFrame(frame),
-      onDrained: () => this.#sender.sendMore(),
+      onDrained: () => {
+        this.#sender.sendMore()
+        init.other?.onDrained()
+      },
       onClosed: (error) => this.#onClosed(error),
       waitsForTurn: true,
     })
@@ -101,22 +119,27 @@ export class Answerer {
     return this.#calls.size
   }
 
-  /** Whether part of a request is still missing. */
-  get isReceiving(): boolean {
-    return [...this.#calls.values()].some(({ request }) => !request.finished)
+  /** Whether part of a request is still missing, or data is waiting to be sent because the caller does not read. */
+  get waitsForCaller(): boolean {
+    return this.#stream.queuedBytes > 0 || [...this.#calls.values()].some(({ request }) => !request.finished)
   }
 
   get bytesSent(): number {
     return this.#stream.bytesSent
   }
 
-  get bytesReceived(): number {
-    return this.#stream.bytesReceived
+  /** How long the caller has neither sent nor read anything, as far as earlier calls of this have shown. */
+  silentMs(): number {
+    const nowMs = performance.now()
+    const bytes = this.bytesSent + this.#stream.bytesReceived
+    if (bytes !== this.#activity.bytes) this.#activity = { ms: nowMs, bytes }
+    return nowMs - this.#activity.ms
   }
 
-  /** Whether data is waiting to be sent, because the caller does not read. */
-  get isBlocked(): boolean {
-    return this.#stream.queuedBytes > 0
+  /** Sends a frame of the other answerer. Returns false if that should wait for `onDrained`. */
+  send(frame: Uint8Array): boolean {
+    this.#stream.send(frame)
+    return this.#stream.queuedBytes < RPC_PART_BYTES
   }
 
   close(): void {
@@ -150,7 +173,14 @@ export class Answerer {
     const frame = decodeFrame('RPC frame', () => RpcFrame.decode(bytes))
     const id = checkInteger(frame.call, 'call')
     const call = this.#calls.get(id)
-    if (frame.request !== undefined) {
+    const { other } = this.#init
+    const isOthers =
+      other !== undefined &&
+      call === undefined &&
+      (frame.request === undefined || other.answers(id, frame.request))
+    if (isOthers) {
+      other.receive(bytes)
+    } else if (frame.request !== undefined) {
       if (call !== undefined) throw malformed(`call ${id} begins twice`)
       const { method, sizeBytes, data, ...head } = frame.request
       const name = checkName(method, 'method')

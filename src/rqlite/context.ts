@@ -56,7 +56,7 @@ export interface RequestContext {
 export type Handler = (context: RequestContext) => Promise<HttpReply> | HttpReply
 
 /** Throws a 503 while the node is starting, and after it has stopped. */
-export function openNode({ node }: ServerContext): HttpNode {
+export function openNode({ node }: Pick<ServerContext, 'node'>): HttpNode {
   const opened = node()
   if (opened === undefined) throw new HttpError(503, 'store not open')
   return opened

@@ -1,5 +1,5 @@
 export { createRqliteServer } from './server.ts'
-export { directAnswers } from './threads/front-program.ts'
+export { createFrontApi } from './threads/front-program.ts'
 export type {
   HttpBuildInfo,
   HttpNode,

@@ -1,12 +1,13 @@
 import { DEFAULT_LOGIN_LIMITS, LoginLimiter } from '../auth/index.ts'
 import { withDefaults } from '../base/index.ts'
+import { bridgeTo, type HasServices } from '../bridge/index.ts'
 import { createHttpServer, type HttpServer, PacedRefusals } from '../http/index.ts'
 import { planFronts } from '../threads/index.ts'
 import { createApplication } from './application.ts'
+import { openNode } from './context.ts'
 import { DEFAULT_RQLITE_VERSION, REFUSALS_PER_SECOND } from './defaults.ts'
 import { declareCounters } from './handlers/counter-names.ts'
 import { PragmaReader } from './pragmas.ts'
-import { openPart } from './threads/front-program.ts'
 import type { HttpBuildInfo, RqliteServerComponents, RqliteServerInit } from './types.ts'
 
 const UNKNOWN_BUILD: HttpBuildInfo = { version: 'unknown', commit: '', buildTime: '' }
@@ -19,6 +20,7 @@ export function createRqliteServer(
   const { rqliteVersion = DEFAULT_RQLITE_VERSION, build = UNKNOWN_BUILD } = init
   const { allowOrigin, authorizer, tls, discovery, limits } = init
   const plan = planFronts(init.threads)
+  const callable: HasServices = { services: () => bridgeTo(openNode({ node })) }
   declareCounters(counters)
   return createHttpServer(
     {
@@ -49,8 +51,7 @@ export function createRqliteServer(
       ...init,
       build,
       refusalHeaders: { 'X-RQLITE-VERSION': rqliteVersion },
-      threads: fronts &&
-        plan && { ...plan, open: fronts, part: 'api', openPart: (post) => openPart({ node, logger }, post) },
+      threads: fronts && plan && { ...plan, open: fronts, part: 'api', callable },
     },
   )
 }

@@ -1,6 +1,6 @@
 /**
- * Carries the bytes of many connections between two threads. Sockets cannot be sent to another thread, so a front thread
- * keeps them, with their encryption, and the main thread gets what they carry.
+ * Carries the bytes of many connections or streams between two threads. Sockets cannot be sent to another thread, so a front
+ * thread keeps them, with their encryption, and the main thread gets what they carry.
  *
  * Everything written in one turn of the event loop shares a packet, which wakes the other thread once. Each connection
  * has a window of its own in each direction, so a slow reader holds up only its own writer.
@@ -13,7 +13,7 @@ const CREDIT_BYTES = WINDOW_BYTES / 4
 const PACKET_BYTES = 128 * 1024
 /** Kind (1 byte), connection (4) and a count (4): of the bytes that follow, or of the credit. */
 const HEADER_BYTES = 9
-const KIND = { data: 0, credit: 1, close: 2 } as const
+const KIND = { data: 0, credit: 1, close: 2, end: 3 } as const
 const NOTHING = new Uint8Array(0)
 
 export interface RelayListener {
@@ -21,6 +21,8 @@ export interface RelayListener {
   readonly onData: (bytes: Uint8Array) => void
   /** The writer need not wait any longer. */
   readonly onDrain: () => void
+  /** The other end writes no more, but still reads. */
+  readonly onEnd?: () => void
   /** The other end was closed, after all its data. An error keeps its `code`. Not called after `close`. */
   readonly onClosed: (error: Error | undefined) => void
 }
@@ -31,6 +33,8 @@ export interface RelayEnd {
   write(bytes: Uint8Array): boolean
   pause(): void
   resume(): void
+  /** Ends this direction only. */
+  end(): void
   /** Ends both directions. What was written still arrives. */
   close(error?: Error): void
 }
@@ -54,11 +58,6 @@ export class Relay {
     this.#post = post
   }
 
-  /** Open connections. */
-  get size(): number {
-    return this.#flows.size
-  }
-
   /** `id` has 32 bits. The other thread has to open it before it receives the next packet. */
   open(id: number, listener: RelayListener): RelayEnd {
     const flow: Flow = { listener, unconfirmedBytes: 0, owedBytes: 0, isPaused: false }
@@ -71,6 +70,9 @@ export class Relay {
       resume: () => {
         flow.isPaused = false
         this.#confirm(id, flow)
+      },
+      end: () => {
+        if (this.#flows.has(id)) this.#add(KIND.end, id, 0, NOTHING)
       },
       close: (error) => {
         if (!this.#flows.delete(id)) return
@@ -91,6 +93,7 @@ export class Relay {
       const flow = this.#flows.get(id)
       if (flow === undefined) continue // closed here meanwhile
       if (kind === KIND.credit) credit(flow, count)
+      else if (kind === KIND.end) flow.listener.onEnd?.()
       else if (kind === KIND.close) this.#closed(id, flow, packet.subarray(from, at))
       // Whoever keeps a few bytes must not keep those of all other connections with them.
       else

@@ -28,7 +28,7 @@ async function serve(init = {}) {
   const used = new Set()
   const fronts = (data, listener) => {
     const onMessage = (messages) => {
-      if (messages.some(({ kind }) => kind === 'upgrade')) used.add(data.thread)
+      if (messages.some(({ method }) => method === 'addSocket')) used.add(data.thread)
       listener.onMessage(messages)
     }
     links.push(pool(data, { ...listener, onMessage }))

@@ -5,10 +5,10 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { copyRequestToWire, liveQueryToWire, rowFilterToWire } from '../../src/api/index.ts'
 import type { Principal } from '../../src/auth/index.ts'
+import { CLIENT_METHODS } from '../../src/client-protocol/client-methods.ts'
 import { CALLS } from '../../src/console/calls.ts'
 import { ROUTES } from '../../src/gateway/routes.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
-import { CLIENT_METHODS } from '../../src/node/clients/client-methods.ts'
 import {
   ClientFeedRequest,
   ClientReadLevel,

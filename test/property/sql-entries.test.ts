@@ -5,6 +5,7 @@ import { sqlRequestFromWire, sqlRequestToWire, toStatement } from '../../src/api
 import { FIRST_RULES, NEWEST_RULES, SALT_RULES, SYSTEM_NAMESPACE } from '../../src/base/index.ts'
 import { EncodedRequest } from '../../src/node/services/encoded-request.ts'
 import { prepare } from '../../src/node/services/prepare-request.ts'
+import { namedRequestId } from '../../src/node/services/requests.ts'
 import {
   encodePlainWrite,
   encodeSqlEntry,
@@ -136,19 +137,27 @@ describe('sql entries', () => {
     })
     let encoded = 0
     fc.assert(
-      fc.property(entry, statements, ({ request, command }, statements) => {
-        const { transaction, stepsMax, timeMs, seed, rules } = command
-        const content = encodePlainWrite(statements, transaction)
-        if (content === undefined) return
-        encoded++
-        const prepared = prepare('execute', statements, { transaction })
-        expect(prepared.usesSession).toBe(false)
-        const stamp = { stepsMax, timeMs, seed, rules }
-        const bytes = encodeSqlEntry({ request, command: { content, ...stamp } })
-        expect(bytes).toEqual(encodeSqlEntry({ request, command: { ...prepared.request, ...stamp } }))
-        const forwarded = sqlRequestToWire(new EncodedRequest(content))
-        expect(SqlRequest.encode(forwarded)).toEqual(SqlRequest.encode(sqlRequestToWire(prepared.request)))
-      }),
+      fc.property(
+        entry,
+        statements,
+        fc.constantFrom('execute', 'request'),
+        ({ request, command }, statements, mode) => {
+          const { transaction, stepsMax, timeMs, seed, rules } = command
+          const namespace = seed % 2 === 0 ? 'default' : 'other'
+          const content = encodePlainWrite({ namespace, mode, transaction, statements })
+          if (content === undefined) return
+          encoded++
+          const prepared = prepare(mode, statements, { transaction, namespace, requestId: 'name' })
+          // Or a write that is repeated through another thread would be applied twice.
+          expect(namedRequestId('name', namespace, content)).toBe(prepared.requestId)
+          expect(prepared.usesSession).toBe(false)
+          const stamp = { stepsMax, timeMs, seed, rules }
+          const bytes = encodeSqlEntry({ request, command: { content, ...stamp } })
+          expect(bytes).toEqual(encodeSqlEntry({ request, command: { ...prepared.request, ...stamp } }))
+          const forwarded = sqlRequestToWire(new EncodedRequest({ content, namespace, mode }))
+          expect(SqlRequest.encode(forwarded)).toEqual(SqlRequest.encode(sqlRequestToWire(prepared.request)))
+        },
+      ),
       { numRuns: runs(500) },
     )
     expect(encoded).toBeGreaterThan(0)

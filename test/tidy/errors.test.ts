@@ -158,6 +158,7 @@ describe('this tree', () => {
 
   test('errors - a code that is not a literal comes from another error', () => {
     expect(passedOn(sources, classes)).toEqual([
+      'src/client-protocol/session-callers.ts: doubt.code',
       'src/client/cluster-link.ts: code',
       'src/client/remote-copies.ts: code',
       'src/client/replica/channel-calls.ts: code',
@@ -165,11 +166,11 @@ describe('this tree', () => {
       'src/client/replica/copy/copy-sync.ts: code',
       'src/client/replica/local-replica.ts: problem.code',
       'src/kv/refusal.ts: code',
-      'src/node/clients/session-callers.ts: doubt.code',
       'src/node/membership/founding.ts: refusal.code',
       'src/node/pubsub/kept-topics.ts: result.code',
       'src/raft/state-loss.ts: code',
       'src/sql/threads/protocol.ts: code',
+      'src/threads/calls.ts: code',
       'src/wire/errors.ts: code',
     ])
   })

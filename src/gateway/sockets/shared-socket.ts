@@ -3,18 +3,17 @@
  * the client is a JSON object with an `op` and an `id`, which the answer repeats. The kind of data to follow is named
  * by a field (`topic`), so that other kinds can be added.
  */
-import type { ReplayEvent, TopicSubscription } from '../../api/index.ts'
+import type { ReplayEvent } from '../../api/index.ts'
 import type { Principal } from '../../auth/index.ts'
 import { DebrosError, hasErrorCode, TIMER_MS_MAX } from '../../base/index.ts'
 import type { Caller } from '../authentication.ts'
-import { describeError, GatewayError, invalidRequest } from '../errors.ts'
+import { describeError, GatewayError, invalidRequest, notConnected } from '../errors.ts'
 import { eventText, FEED_KINDS, type FeedKind } from '../feeds/kinds.ts'
 import { SOCKET_SUBSCRIPTIONS } from '../limits.ts'
 import { decodeBase64 } from '../storage.ts'
 import { FAILED, NOT_VALID } from './close-codes.ts'
 import type { SocketConnection } from './connection.ts'
 import { FollowedFeed } from './followed-feed.ts'
-import { FollowedTopic } from './followed-topic.ts'
 import { envelopeOf } from './format.ts'
 import {
   type FollowRequest,
@@ -23,7 +22,7 @@ import {
   parseRequest,
   type TopicRequest,
 } from './shared-requests.ts'
-import type { OpenedSocket, SocketCall } from './types.ts'
+import type { OpenedSocket, SocketCall, Subscription } from './types.ts'
 
 /** How long before its credential expires a client is reminded to renew it. */
 const REMINDER_MS = 60_000
@@ -32,15 +31,10 @@ export async function openSharedSocket(call: SocketCall): Promise<OpenedSocket> 
   return { serve: (connection) => new SharedSocket(call, connection).run(), cancel: () => {} }
 }
 
-interface Followed {
-  readonly topic: FollowedTopic
-  readonly request: Extract<TopicRequest, { op: 'subscribe' }>
-}
-
 class SharedSocket {
   readonly #call: SocketCall
   readonly #connection: SocketConnection
-  readonly #followed = new Map<string, Followed>()
+  readonly #followed = new Map<string, Subscription>()
   readonly #feeds = new Map<string, FollowedFeed>()
   #caller: Caller
   #unwatch = (): void => {}
@@ -56,7 +50,7 @@ class SharedSocket {
     this.#connection.onMessage((data) => this.#receive(data))
     this.#connection.onClose(() => {
       this.#unwatch()
-      for (const { topic } of this.#followed.values()) topic.close()
+      for (const id of [...this.#followed.keys()]) this.#unsubscribe(id)
       for (const feed of this.#feeds.values()) feed.close()
     })
   }
@@ -97,8 +91,7 @@ class SharedSocket {
       case 'subscribe':
         return await this.#subscribe(request)
       case 'unsubscribe':
-        this.#followed.get(request.id)?.topic.close()
-        this.#followed.delete(request.id)
+        this.#unsubscribe(request.id)
         this.#feeds.get(request.id)?.close()
         this.#feeds.delete(request.id)
         break
@@ -122,10 +115,11 @@ class SharedSocket {
     return { principal: this.#caller.principal, namespace: this.#caller.namespace }
   }
 
-  async #subscribe(request: Followed['request']): Promise<void> {
-    const { id, topic, since } = request
+  async #subscribe(request: Extract<TopicRequest, { op: 'subscribe' }>): Promise<void> {
+    const { id, topic, since, presence = false, member, from } = request
     this.#checkRoom(id)
-    const source = await this.#subscription(request)
+    const options = { ...this.#options, presence, from, ...(member && { member }) }
+    const source = await this.#call.gateway.subscribe(topic, options)
     if (!this.#connection.isOpen) {
       await source.close()
       return
@@ -135,17 +129,32 @@ class SharedSocket {
     if (since !== undefined) {
       this.#send({ type: 'lost', id, topic, messages: null, since, timestamp: Date.now() })
     }
-    const followed = new FollowedTopic(source, {
-      onEvent: async (event) => {
+    this.#followed.set(id, source)
+    this.#forward(id, topic, source).catch((error: unknown) => this.#end(id, source, error))
+  }
+
+  /** Rejects when the subscription ends. */
+  async #forward(id: string, topic: string, subscription: Subscription): Promise<void> {
+    for (let events = await subscription.read(); events.length > 0; events = await subscription.read()) {
+      for (const event of events) {
+        if (this.#followed.get(id) !== subscription) return
         this.#send({ id, ...this.#describe(topic, event) })
         await this.#connection.hasRoom()
-      },
-      onEnd: (error) => {
-        this.#followed.delete(id)
-        this.#send({ type: 'ended', id, ...describeError(error) })
-      },
-    })
-    this.#followed.set(id, { topic: followed, request })
+      }
+    }
+    throw notConnected('the subscription was interrupted')
+  }
+
+  /** Tells the client, unless it has unsubscribed. */
+  #end(id: string, subscription: Subscription, error: unknown): void {
+    if (this.#followed.get(id) !== subscription) return
+    this.#unsubscribe(id)
+    this.#send({ type: 'ended', id, ...describeError(error) })
+  }
+
+  #unsubscribe(id: string): void {
+    void this.#followed.get(id)?.close()
+    this.#followed.delete(id)
   }
 
   #checkRoom(id: string): void {
@@ -192,19 +201,6 @@ class SharedSocket {
     }
   }
 
-  #subscription({
-    topic,
-    presence = false,
-    member,
-    from,
-  }: Followed['request']): Promise<TopicSubscription<ReplayEvent> | TopicSubscription> {
-    const { pubsub } = this.#call.services
-    const options = { ...this.#options, presence, ...(member && { member }) }
-    return from === undefined
-      ? pubsub.subscribe(topic, options)
-      : pubsub.subscribe(topic, { ...options, from })
-  }
-
   #describe(topic: string, event: ReplayEvent): object {
     if (event.type !== 'lost') {
       return event.type === 'message'
@@ -227,13 +223,11 @@ class SharedSocket {
     this.#caller = caller
     this.#watch(caller.principal)
     await this.#renewFeeds()
-    for (const [id, { topic, request }] of [...this.#followed]) {
+    for (const [id, subscription] of [...this.#followed]) {
       try {
-        await topic.replace(() => this.#subscription({ ...request, from: topic.cursor ?? request.from }))
+        await subscription.renew(this.#options)
       } catch (error) {
-        topic.close()
-        this.#followed.delete(id)
-        this.#send({ type: 'ended', id, ...describeError(error) })
+        this.#end(id, subscription, error)
       }
     }
   }

@@ -1,11 +1,11 @@
 /** `GET /v1/pubsub/ws?topic=`: one topic. Messages from the client are published there. */
-import type { ReplayEvent, TopicMemberInit, TopicSubscription } from '../../api/index.ts'
+import type { ReplayEvent, TopicMemberInit } from '../../api/index.ts'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { FAILED, NOT_ALLOWED, NOT_VALID, TOO_SLOW } from './close-codes.ts'
 import type { SocketConnection } from './connection.ts'
 import { envelopeOf, type Format, formatFor, protocolsIn } from './format.ts'
-import type { OpenedSocket, SocketCall } from './types.ts'
+import type { OpenedSocket, SocketCall, Subscription } from './types.ts'
 
 /**
  * Some clients start listening to messages a moment after they have connected, and would miss messages that arrive with
@@ -15,17 +15,15 @@ const FIRST_FRAME_DELAY_MS = 20
 
 /** Subscribes before the client is connected, so that it receives everything from then on. */
 export async function openTopicSocket(call: SocketCall): Promise<OpenedSocket> {
-  const { query, services, options, request, gateway } = call
+  const { query, options, request, gateway } = call
   const topic = query.get('topic') ?? ''
   if (topic === '') throw invalidRequest(`missing 'topic'`)
   const format = formatFor(query, protocolsIn(request.headers['sec-websocket-protocol']), gateway.wsFormat)
   const member = memberIn(query)
   const since = sinceIn(query)
-  const from = query.get('from')
-  const all = { ...options, ...(member !== undefined && { member, presence: true }) }
-  const subscription = await (from === null
-    ? services.pubsub.subscribe(topic, all)
-    : services.pubsub.subscribe(topic, { ...all, from }))
+  const from = query.get('from') ?? undefined
+  const all = { ...options, from, ...(member !== undefined && { member, presence: true }) }
+  const subscription = await gateway.subscribe(topic, all)
   return {
     serve: (connection) => new TopicSocket(call, connection, { topic, format, subscription, since }).run(),
     cancel: () => void subscription.close(),
@@ -55,7 +53,7 @@ function sinceIn(query: URLSearchParams): number | undefined {
 interface TopicSocketInit {
   readonly topic: string
   readonly format: Format
-  readonly subscription: TopicSubscription<ReplayEvent> | TopicSubscription
+  readonly subscription: Subscription
   /** When the client last received something from the topic, on a connection that it has lost. */
   readonly since: number | undefined
 }

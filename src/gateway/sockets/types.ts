@@ -4,7 +4,7 @@ import type { SocketConnection } from './connection.ts'
 
 /** A WebSocket request, as its handler sees it. */
 export interface SocketCall
-  extends Pick<Call, 'caller' | 'services' | 'query' | 'options' | 'may' | 'check' | 'remoteAddress'> {
+  extends Pick<Call, 'caller' | 'services' | 'query' | 'options' | 'remoteAddress'> {
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
 }
@@ -15,5 +15,7 @@ export interface OpenedSocket {
   /** Called instead if the client has left before that. */
   cancel(): void
 }
+
+export type Subscription = Awaited<ReturnType<GatewayContext['subscribe']>>
 
 export type OpenSocket = (call: SocketCall) => Promise<OpenedSocket>

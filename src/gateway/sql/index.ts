@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import type { MessageOptions, SqlResult, SqlStatement } from '../../api/index.ts'
 import { limitedCaller } from '../../auth/index.ts'
-import { DebrosError, KEPT, outcomeOfFailure, type RowCaller } from '../../base/index.ts'
+import { DebrosError, KEPT, outcomeOfFailure, type RowCaller, tookFor } from '../../base/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import { GatewayError, invalidRequest } from '../errors.ts'
 import { type Call, json, type Route, route } from '../route.ts'
@@ -71,8 +71,9 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: STATEMENT, refusal: 'invalid body: {sql, args?}' },
     replies: { 200: ROWS },
     handle: async (call) => {
-      const { columns, rows, items } = rowsOf(await run(call, statementOf(call.body)))
-      return answer({ columns, rows, items, count: rows.length })
+      const result = await run(call, statementOf(call.body))
+      const { columns, rows, items } = rowsOf(result)
+      return found(result, { columns, rows, items, count: rows.length })
     },
   }),
   post(`${mount}/exec`, {
@@ -89,8 +90,9 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: FIND, refusal: FIND_REFUSAL },
     replies: { 200: ITEMS },
     handle: async (call) => {
-      const { items } = rowsOf(await run(call, findOf(call.body)))
-      return answer({ items, count: items.length })
+      const result = await run(call, findOf(call.body))
+      const { items } = rowsOf(result)
+      return found(result, { items, count: items.length })
     },
   }),
   post(`${mount}/find-one`, {
@@ -98,9 +100,10 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: FIND, refusal: FIND_REFUSAL },
     replies: { 200: ITEM },
     handle: async (call) => {
-      const { items } = rowsOf(await run(call, findOf(call.body, 1)))
+      const result = await run(call, findOf(call.body, 1))
+      const { items } = rowsOf(result)
       if (items[0] === undefined) throw new GatewayError('GATEWAY_ROW_MISSING', 404, 'not found')
-      return answer(items[0])
+      return found(result, items[0])
     },
   }),
   post(`${mount}/select`, {
@@ -115,10 +118,14 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       const { table, alias, where, one, ...parts } = call.body
       const from = alias ? `${table} AS ${quoted(alias)}` : table
       const limited = one ? { ...parts, limit: 1 } : parts
-      const { items } = rowsOf(await run(call, selectOf(from, whereOf(where ?? []), limited)))
+      const result = await run(call, selectOf(from, whereOf(where ?? []), limited))
+      const { items } = rowsOf(result)
       // Some clients read the row's columns directly, others the first item. A column named `items` or `count` takes
       // precedence.
-      return answer(one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
+      return found(
+        result,
+        one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length },
+      )
     },
   }),
   post(`${mount}/transaction`, {
@@ -170,6 +177,11 @@ function post<Body>(path: string, rest: Omit<Route<Body>, 'path' | 'methods' | '
 function answer(value: object, status = 200): HttpReply {
   const reply = json(value, status)
   return { ...reply, heldBytes: String(reply.body).length }
+}
+
+/** Tells the server what the query took, so that it knows when front threads would help. */
+function found(result: SqlResult | undefined, value: object): HttpReply {
+  return { ...answer(value), took: result && tookFor([result]) }
 }
 
 function statementOf({

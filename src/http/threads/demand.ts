@@ -21,8 +21,8 @@ const FUTILE_MS = 300_000
 export interface Usage extends Totals {
   /** The time during which their event loops were not idle. */
   readonly busyMs: number
-  /** Requests that front threads have passed to the main thread. */
-  readonly passed: number
+  /** Look-ups that front threads have answered themselves. */
+  readonly answered: number
 }
 
 export class Demand {
@@ -48,13 +48,11 @@ export class Demand {
     const { inFlight, busy, share } = this.#isWanted ? TO_CONTINUE : TO_BEGIN
     const isCrowded = added('ms') >= inFlight * elapsedMs && added('busyMs') >= busy * elapsedMs
     const looksUp = added('lookups') >= TO_BEGIN.share * requests
-    // Writes that the threads encode are not passed on, but take processors from the main thread all the same.
-    const answered = Math.min(requests - added('passed'), added('lookups'))
     if (!this.#isWanted) {
       const mayHelp = this.#hasSpareProcessors || (looksUp && nowMs >= this.#pausedUntilMs)
       this.#isWanted = isCrowded && mayHelp && requests >= REQUESTS_MIN
       this.#doubts = { reviews: 0, requests: 0 }
-    } else if (isCrowded && (this.#hasSpareProcessors || answered >= share * requests)) {
+    } else if (isCrowded && (this.#hasSpareProcessors || added('answered') >= share * requests)) {
       this.#doubts = { reviews: 0, requests: 0 }
     } else {
       this.#doubts = { reviews: this.#doubts.reviews + 1, requests: this.#doubts.requests + requests }

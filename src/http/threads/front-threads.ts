@@ -8,16 +8,19 @@
  */
 import { performance } from 'node:perf_hooks'
 import type { Counters, Logger } from '../../base/index.ts'
-import { type FrontLink, Relay, Replacements, threadsForConnections } from '../../threads/index.ts'
+import {
+  CallServer,
+  type FrontLink,
+  Outbox,
+  Replacements,
+  SharedCounts,
+  threadsForConnections,
+} from '../../threads/index.ts'
 import { sumOfMetrics } from '../http-metrics.ts'
-import type { FrontData, FrontPart, FrontThreadsInit, OpenConnection } from '../types.ts'
-import type { UpgradeListener } from '../upgrade.ts'
+import type { FrontData, FrontThreadsInit, OpenConnection } from '../types.ts'
 import { Demand, REVIEW_MS } from './demand.ts'
 import type { FrontMessage, FullReport, MainMessage, ThreadReport } from './messages.ts'
-import { Outbox } from './outbox.ts'
 import type { PassedRequests, PassedRequestsComponents } from './passed-requests.ts'
-import { acceptUpgrade } from './passed-upgrades.ts'
-import { SharedCounts } from './shared-counts.ts'
 
 /** How long to wait for the threads' reports. A thread without a report is missing in the answer. */
 const COLLECT_MS = 1_000
@@ -30,18 +33,15 @@ export interface FrontThreadsComponents {
   readonly totals: { requests: number; ms: number; lookups: number }
   /** Answers what one thread passes on. */
   readonly requests: (post: PassedRequestsComponents['post']) => PassedRequests
-  /** Undefined if the application takes no WebSockets. */
-  readonly onUpgrade: UpgradeListener | undefined
 }
 
-export type FrontServerData = Omit<FrontData, 'part' | 'thread' | 'counts' | 'upgrades' | 'logsDebug'>
+export type FrontServerData = Omit<FrontData, 'part' | 'thread' | 'counts' | 'settings' | 'logsDebug'>
 
 interface Front {
   readonly link: FrontLink
-  readonly relay: Relay
   readonly post: (message: MainMessage) => void
   readonly requests: PassedRequests
-  readonly part: FrontPart | undefined
+  readonly calls: CallServer
   readonly sinceMs: number
   isListening: boolean
   report: FullReport | undefined
@@ -52,7 +52,7 @@ interface Front {
 export class FrontThreads {
   readonly #components: FrontThreadsComponents
   readonly #init: FrontThreadsInit
-  readonly #counts: SharedArrayBuffer
+  readonly #counts: FrontData['counts']
   readonly #data: FrontServerData
   /** By the thread's row in the shared counts, from 1 on. */
   readonly #fronts = new Map<number, Front>()
@@ -60,7 +60,7 @@ export class FrontThreads {
   #past: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
   /** What the threads have done, besides the server's totals. */
-  readonly #usage = { busyMs: 0, passed: 0 }
+  readonly #usage = { busyMs: 0, answered: 0 }
   #reviewing: NodeJS.Timeout | undefined
   #areWanted = false
   /** Threads that were started, or are about to be replaced. */
@@ -196,11 +196,11 @@ export class FrontThreads {
   }
 
   #add(row: number): void {
-    const { open, part, openPart } = this.#init
-    const { logger, requests, onUpgrade } = this.#components
+    const { open, part, settings, callable } = this.#init
+    const { logger, requests } = this.#components
     const data: FrontData = {
       ...{ ...this.#data, part, thread: row, counts: this.#counts },
-      ...{ upgrades: onUpgrade !== undefined, logsDebug: logger.wantsDebug?.() ?? true },
+      ...{ settings, logsDebug: logger.wantsDebug?.() ?? true },
     }
     const link = open(data, {
       onMessage: (messages) => {
@@ -211,8 +211,7 @@ export class FrontThreads {
     const outbox = new Outbox<MainMessage>((messages, transfer) => link.post(messages, transfer))
     const front: Front = {
       ...{ link, post: outbox.add, requests: requests(outbox.add), sinceMs: performance.now() },
-      relay: new Relay((packet) => outbox.send({ kind: 'relay', packet }, packet.buffer)),
-      part: openPart?.((message) => outbox.add({ kind: 'own', message })),
+      calls: new CallServer(callable, (answer) => outbox.add({ kind: 'answer', answer })),
       ended: Promise.withResolvers<void>(),
       ...{ isListening: false, report: undefined, collecting: undefined },
     }
@@ -221,19 +220,11 @@ export class FrontThreads {
   }
 
   #receive(front: Front, message: FrontMessage): void {
-    if (message.kind === 'request') this.#usage.passed++
     if (front.requests.handle(message)) return
     switch (message.kind) {
       case 'listening':
         front.isListening = message.error === undefined
         if (message.error !== undefined) this.#giveUp(front, message.error)
-        return
-      case 'upgrade':
-        // Threads only take them if there is a listener.
-        acceptUpgrade(front.relay, message.upgrade, this.#components.onUpgrade as UpgradeListener)
-        return
-      case 'relay':
-        front.relay.receive(message.packet)
         return
       case 'report':
         this.#count(message.report)
@@ -248,11 +239,15 @@ export class FrontThreads {
       case 'log':
         this.#components.logger[message.level](message.fields, message.message)
         return
-      case 'own':
-        front.part?.receive(message.message)
-        return
       case 'stopped':
         front.link.close()
+        return
+      case 'call':
+      case 'open':
+      case 'tell':
+      case 'abort':
+      case 'close':
+        front.calls.receive(message)
     }
   }
 
@@ -262,6 +257,7 @@ export class FrontThreads {
     totals.ms += ms
     totals.lookups += lookups
     this.#usage.busyMs += busyMs
+    this.#usage.answered += counters.http?.lookups ?? 0
     for (const [group, counts] of Object.entries(counters)) {
       for (const [name, count] of Object.entries(counts)) all.add(group, name, count)
     }
@@ -280,8 +276,7 @@ export class FrontThreads {
     this.#fronts.delete(row)
     new SharedCounts(this.#counts, row).clear()
     front.requests.close()
-    front.relay.close()
-    front.part?.close()
+    front.calls.close()
     front.collecting?.done()
     const { report } = front
     if (report !== undefined) this.#past = this.#past.then((past) => sumOfMetrics([past, report.metrics]))

@@ -1,7 +1,8 @@
 /** How requests are passed from the threads that have their connections to the main thread, and answers back. */
 import type { IncomingHttpHeaders } from 'node:http'
+import type { CallAnswer, CallMessage } from '../../threads/index.ts'
 import type { HttpReply } from '../reply.ts'
-import type { HttpUpgrade, OpenConnection, Totals } from '../types.ts'
+import type { OpenConnection, Totals } from '../types.ts'
 
 /** An `HttpError`. */
 export interface PassedError {
@@ -24,11 +25,6 @@ export interface PassedRequest {
   readonly receivedMs: number
   /** The whole body. Undefined: the main thread asks for it if it wants it. */
   readonly body: Uint8Array | undefined
-}
-
-/** A request for WebSockets. What follows on its connection comes through the relay. */
-export interface PassedUpgrade extends Pick<HttpUpgrade, 'request' | 'remoteAddress'> {
-  readonly id: number
 }
 
 export interface PassedReply extends Omit<HttpReply, 'body'> {
@@ -56,8 +52,6 @@ export type FrontMessage =
   /** The thread accepts connections, or cannot. */
   | { readonly kind: 'listening'; readonly error?: string }
   | { readonly kind: 'request'; readonly request: PassedRequest }
-  | { readonly kind: 'upgrade'; readonly upgrade: PassedUpgrade }
-  | { readonly kind: 'relay'; readonly packet: Uint8Array }
   /** The next part of a body. Undefined after the last. */
   | {
       readonly kind: 'body'
@@ -79,8 +73,7 @@ export type FrontMessage =
       readonly message: string
     }
   | { readonly kind: 'stopped' }
-  /** For the application's own part in the main thread. */
-  | { readonly kind: 'own'; readonly message: unknown }
+  | CallMessage
 
 export type MainMessage =
   | { readonly kind: 'reply'; readonly id: number; readonly route: string; readonly reply: PassedReply }
@@ -99,10 +92,9 @@ export type MainMessage =
       readonly piece?: string | Uint8Array | undefined
       readonly failed?: string
     }
-  | { readonly kind: 'relay'; readonly packet: Uint8Array }
   | { readonly kind: 'collect'; readonly id: number }
   | { readonly kind: 'close'; readonly connection: number }
   /** Whether the thread should keep its connections, or send its clients away. */
   | { readonly kind: 'wanted'; readonly isWanted: boolean }
   | { readonly kind: 'stop' }
-  | { readonly kind: 'own'; readonly message: unknown }
+  | { readonly kind: 'answer'; readonly answer: CallAnswer }

@@ -1,12 +1,12 @@
 /** In the main thread: answers the requests of one thread that has connections. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { type Logger, TransitMap } from '../../base/index.ts'
+import { ownBytes } from '../../threads/index.ts'
 import type { ByteBudget } from '../body.ts'
 import { requestAborted } from '../connections.ts'
 import { HttpError, type HttpReply } from '../reply.ts'
 import type { HttpApplication, HttpLimits, HttpRequest } from '../types.ts'
 import type { FrontMessage, MainMessage, PassedRequest } from './messages.ts'
-import { ownBytes } from './outbox.ts'
 import { PassedBody } from './passed-body.ts'
 import { passedError } from './passing-application.ts'
 

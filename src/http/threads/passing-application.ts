@@ -1,10 +1,10 @@
 /** In a thread that has connections: passes their requests to the main thread's application, and its answers back. */
 import { errorMessage, TransitMap } from '../../base/index.ts'
+import { ownBytes } from '../../threads/index.ts'
 import { BodyRefused } from '../body.ts'
 import { HttpError, type HttpReply } from '../reply.ts'
 import type { HttpApplication, HttpRequest } from '../types.ts'
 import type { FrontMessage, MainMessage, PassedError, PassedReply } from './messages.ts'
-import { ownBytes } from './outbox.ts'
 
 /**
  * A body up to this size is sent with its request, if it is here. The main thread asks for others, if it wants them. It

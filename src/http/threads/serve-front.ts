@@ -2,55 +2,47 @@
 import { performance } from 'node:perf_hooks'
 import type { MessagePort } from 'node:worker_threads'
 import { Counters, errorMessage, type Logger } from '../../base/index.ts'
-import { Relay } from '../../threads/index.ts'
-import type { HttpReply } from '../reply.ts'
+import { CallClient, Outbox, SharedCounts } from '../../threads/index.ts'
 import { ApplicationServer } from '../server.ts'
-import type { FrontData, HttpApplication, HttpRequest, HttpServerInit } from '../types.ts'
+import type { FrontData, HttpApplication, HttpHost, HttpServerInit } from '../types.ts'
 import { REVIEW_MS } from './demand.ts'
 import type { FrontMessage, MainMessage, ThreadReport } from './messages.ts'
-import { Outbox } from './outbox.ts'
-import { passUpgrades } from './passed-upgrades.ts'
 import { PassingApplication } from './passing-application.ts'
 import { sharedClockMs } from './shared-clock.ts'
-import { SharedCounts } from './shared-counts.ts'
-
-/** What the thread can do without the main thread. */
-export interface DirectAnswers {
-  answer(request: HttpRequest): HttpReply | Promise<HttpReply>
-  /** A message of the program's part in the main thread. */
-  receive(message: unknown): void
-}
 
 export interface FrontContext {
   /** Answers whatever the thread cannot answer itself. */
   readonly main: PassingApplication
-  /** Sends a message to the program's part in the main thread. */
-  readonly post: (message: unknown) => void
+  /** Its root is the `callable` of the server's threads. */
+  readonly calls: CallClient
+  readonly host: HttpHost
+  readonly logger: Logger
   readonly counters: Counters
 }
 
 /** What cannot be sent to another thread. */
 export interface FrontInit extends Pick<HttpServerInit, 'errorBody'> {
-  /** @default the main thread answers everything */
-  readonly open?: (context: FrontContext) => DirectAnswers
+  readonly createApplication: (context: FrontContext) => HttpApplication
 }
 
-export function serveFront(port: MessagePort, data: FrontData, { open, errorBody }: FrontInit = {}): void {
+export function serveFront(
+  port: MessagePort,
+  data: FrontData,
+  { createApplication, errorBody }: FrontInit,
+): void {
   const outbox = new Outbox<FrontMessage>((messages, transfer) => port.postMessage(messages, transfer))
   const post = outbox.add
   const counters = new Counters()
+  const logger = loggerOf(post, data.logsDebug)
   const main = new PassingApplication(post, { headers: data.headers, clockMs: sharedClockMs() })
-  const direct = open?.({ main, post: (message) => post({ kind: 'own', message }), counters })
-  const relay = new Relay((packet) => outbox.send({ kind: 'relay', packet }, packet.buffer))
-  const passUpgrade = passUpgrades(relay, (upgrade) => post({ kind: 'upgrade', upgrade }))
-  const application: HttpApplication = {
-    headers: data.headers,
-    answer: (request) => (direct ?? main).answer(request),
-    ...(data.upgrades && { upgrade: async (upgrade) => void passUpgrade(upgrade) }),
-  }
+  const calls = new CallClient(post)
   const { host, tls, limits, build, refusalHeaders } = data
   const server = new ApplicationServer(
-    { createApplication: () => application, logger: loggerOf(post, data.logsDebug), counters },
+    {
+      createApplication: (host) => createApplication({ main, calls, host, logger, counters }),
+      logger,
+      counters,
+    },
     {
       ...{ host, port: data.port, advertise: data.advertised, limits, build },
       ...(tls && { tls }),
@@ -76,8 +68,7 @@ export function serveFront(port: MessagePort, data: FrontData, { open, errorBody
   port.on('message', (messages: readonly MainMessage[]) => {
     for (const message of messages) {
       if (main.handle(message)) continue
-      if (message.kind === 'own') direct?.receive(message.message)
-      else if (message.kind === 'relay') relay.receive(message.packet)
+      if (message.kind === 'answer') calls.receive(message.answer)
       else if (message.kind === 'wanted') server.isWanted = message.isWanted
       else if (message.kind === 'stop') void stop()
       else if (message.kind === 'close') server.closeConnection(message.connection)
@@ -87,10 +78,7 @@ export function serveFront(port: MessagePort, data: FrontData, { open, errorBody
       }
     }
   })
-  port.on('close', () => {
-    relay.close()
-    void stop()
-  })
+  port.on('close', () => void stop())
   server.start().then(
     () => post({ kind: 'listening' }),
     (error: unknown) => post({ kind: 'listening', error: errorMessage(error) }),

@@ -73,6 +73,7 @@ export interface IdentityComponents {
 }
 
 export class Identity implements IdentityService {
+  readonly revision = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   readonly #components: IdentityComponents
   readonly #ring = new KeyRing()
   readonly #watch = new KeyWatch((id) => this.#watchedStanding(id))
@@ -101,6 +102,7 @@ export class Identity implements IdentityService {
         {},
         'no leader for a while: API keys and access tokens are refused until there is one',
       )
+      this.#revise()
       this.#watch.lookAtAll()
     })
   }
@@ -122,6 +124,7 @@ export class Identity implements IdentityService {
 
   /** Call this with the results of every log entry for `_system`. */
   applied(results: readonly SqlResult[]): void {
+    this.#revise()
     this.#components.secrets.applied(results)
     for (const id of this.#ring.learn(results)) this.#watch.look(id)
     const { regranted } = this.#ring
@@ -132,7 +135,12 @@ export class Identity implements IdentityService {
 
   /** Call this when the databases have been replaced. */
   restored(): void {
+    this.#revise()
     this.#loading = this.#loading.then(() => this.#load())
+  }
+
+  #revise(): void {
+    Atomics.add(this.revision, 0, 1)
   }
 
   /** Resolves once the stored keys have been read. */

@@ -69,7 +69,7 @@ import { Backups } from './backups.ts'
 import { decidedBy, prepareDeviceWrites } from './device-writes.ts'
 import { isUnderRepair, retryDuringRepair } from './during-repair.ts'
 import { EncodedRequest } from './encoded-request.ts'
-import { type CallerChecks, checkClient, NEEDED } from './forwarded.ts'
+import { type CallerChecks, checkClient, NEEDED, principalIn } from './forwarded.ts'
 import { LargeRequests } from './large-requests.ts'
 import type { LeftOutComponents } from './left-out.ts'
 import type { LoadShedders } from './load-shedder.ts'
@@ -204,18 +204,24 @@ export class Database implements DatabaseService {
   }
 
   /** See {@link EncodedWriteService}. */
-  executeEncoded(
-    ...[content, { principal, timeoutMs }]: Parameters<EncodedWriteService['execute']>
+  async executeEncoded(
+    ...[encoded, options]: Parameters<EncodedWriteService['execute']>
   ): Promise<DatabaseResponse> {
     const { shedders, rules } = this.#components
     const write = {
-      request: new EncodedRequest(content),
+      request: new EncodedRequest(encoded),
       logged: true,
       executionTimeoutMs: 0,
       usesSession: false,
     }
+    const { requestId: name } = options
+    const requestId =
+      name === undefined ? undefined : namedRequestId(name, encoded.namespace, encoded.content)
+    const principal = principalIn(options)
     const caller = () => principalToWire(principal, rules)
-    return shedders.writes.run(() => this.#leader.write(write, { caller }, { timeoutMs }))
+    return await shedders.writes.run(() =>
+      this.#leader.write(write, { requestId, caller }, limitsOf(options)),
+    )
   }
 
   async query(

@@ -1,18 +1,18 @@
-import { type SqlRequest, sqlRequestFromWire } from '../../api/index.ts'
-import { DEFAULT_NAMESPACE } from '../../base/index.ts'
+import { type EncodedWrite, type SqlRequest, sqlRequestFromWire } from '../../api/index.ts'
 import { SqlRequest as WireContent } from '../../wire/index.ts'
 
 /** A write that a front thread has encoded. It is only decoded to forward it, or to report that it was slow. */
 export class EncodedRequest implements SqlRequest {
-  readonly namespace = DEFAULT_NAMESPACE
-  readonly mode = 'execute'
+  readonly namespace: string
+  readonly mode: EncodedWrite['mode']
   readonly stepsMax = 0
   readonly qualifyColumns = false
   readonly content: Uint8Array
   #decoded: SqlRequest | undefined
 
-  /** `content`: from `encodePlainWrite`. */
-  constructor(content: Uint8Array) {
+  constructor({ content, namespace, mode }: EncodedWrite) {
+    this.namespace = namespace
+    this.mode = mode
     this.content = content
   }
 

@@ -1,5 +1,8 @@
-/** Between the main thread and the front threads that accept connections of clients. Bytes are packets of their relay. */
-import type { PartData } from '../../threads/index.ts'
+/**
+ * Between the main thread and the front threads that accept connections of clients. Each connection and each of its streams
+ * has an id in their relay. Only streams carry bytes.
+ */
+import type { CallAnswer, CallMessage, PartData } from '../../threads/index.ts'
 
 export interface PeerFrontData extends PartData {
   readonly part: 'peers'
@@ -14,18 +17,44 @@ export interface PeerFrontData extends PartData {
 /** A connection whose handshake is complete. */
 export interface SecuredPeer {
   readonly kind: 'secured'
-  /** In the relay. */
   readonly id: number
   readonly remoteAddress: string
   readonly peerId: string
-  /** The multiplexer, if the handshake has agreed on one. */
-  readonly muxer: string | undefined
+}
+
+/** From the front thread: the peer has opened it. From the main thread: it is to be opened. */
+export interface NewStream {
+  readonly kind: 'stream'
+  readonly id: number
+  readonly connection: number
+}
+
+interface Packet {
+  readonly kind: 'relay'
+  readonly packet: Uint8Array
 }
 
 export type PeerFrontMessage =
-  | Uint8Array
+  | Packet
   | SecuredPeer
+  | NewStream
+  | CallMessage
   | { readonly kind: 'cannot-listen'; readonly error: string }
+  /** A call that the thread has answered itself has failed unexpectedly. */
+  | { readonly kind: 'failed'; readonly fields: object; readonly message: string }
   | { readonly kind: 'stopped' }
 
-export type PeerMainMessage = Uint8Array | { readonly kind: 'stop' }
+export type PeerMainMessage =
+  | Packet
+  | NewStream
+  | { readonly kind: 'answer'; readonly answer: CallAnswer }
+  | { readonly kind: 'stop' }
+
+/** Returns ids of 32 bits for one side, which the other never uses. */
+export function relayIds(side: 'main' | 'front'): () => number {
+  let last = side === 'main' ? 0 : 1
+  return () => {
+    last = (last + 2) >>> 0
+    return last
+  }
+}

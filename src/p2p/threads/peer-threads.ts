@@ -1,7 +1,7 @@
 /**
  * Front threads that share the ports for clients with the main thread. The system spreads new connections over all that
- * listen. A thread has the sockets, handshakes and encryption of its connections, and libp2p treats them like any other
- * from there on. The port for members stays with the main thread.
+ * listen. A thread has the sockets, handshakes, encryption and multiplexers of its connections, and libp2p treats their
+ * streams like any other. The port for members stays with the main thread.
  */
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { Transport, Upgrader } from '@libp2p/interface'
@@ -9,15 +9,24 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Logger, toError } from '../../base/index.ts'
 import {
+  CallServer,
   type FrontLink,
   type FrontPlan,
   type OpenFront,
+  Outbox,
   Relay,
   Replacements,
   threadsForConnections,
 } from '../../threads/index.ts'
 import type { PeerIdentity } from '../identity.ts'
-import type { PeerFrontData, PeerFrontMessage, PeerMainMessage, SecuredPeer } from './messages.ts'
+import {
+  type NewStream,
+  type PeerFrontData,
+  type PeerFrontMessage,
+  type PeerMainMessage,
+  relayIds,
+  type SecuredPeer,
+} from './messages.ts'
 import { RelayedConnection } from './relayed-connection.ts'
 import { SharedListener } from './shared-listener.ts'
 
@@ -31,11 +40,17 @@ export interface PeerThreadsComponents {
 
 export interface PeerThreadsInit extends FrontPlan {
   readonly open: OpenFront
+  /** What the threads can call here; see `CallServer`. @default nothing */
+  readonly callable?: object
 }
 
 interface Front {
   readonly link: FrontLink
+  readonly outbox: Outbox<PeerMainMessage>
   readonly relay: Relay
+  readonly nextId: () => number
+  readonly connections: Map<number, RelayedConnection>
+  readonly calls: CallServer
   readonly sinceMs: number
   readonly ended: PromiseWithResolvers<void>
 }
@@ -92,9 +107,9 @@ export class PeerThreads {
   async stop(): Promise<void> {
     this.refuse()
     const fronts = [...this.#fronts.values()]
-    for (const { link, relay } of fronts) {
+    for (const { outbox, relay } of fronts) {
       relay.flush()
-      link.post({ kind: 'stop' } satisfies PeerMainMessage)
+      outbox.send({ kind: 'stop' })
     }
     const late = setTimeout(() => {
       for (const { link } of this.#fronts.values()) link.terminate()
@@ -110,44 +125,68 @@ export class PeerThreads {
       handshakes: this.#handshakes,
     }
     const link = this.#init.open(data, {
-      onMessage: (message) => this.#receive(front, message as PeerFrontMessage), // of serve-peers.ts
+      onMessage: (messages) => {
+        for (const message of messages as readonly PeerFrontMessage[]) this.#receive(front, message) // of serve-peers.ts
+      },
       onEnded: (failure) => this.#ended(thread, front, failure),
     })
-    const relay = new Relay((packet) => link.post(packet, [packet.buffer]))
-    const front: Front = { link, relay, sinceMs: performance.now(), ended: Promise.withResolvers<void>() }
+    const outbox = new Outbox<PeerMainMessage>((messages, transfer) => link.post(messages, transfer))
+    const front: Front = {
+      ...{ link, outbox, nextId: relayIds('main'), connections: new Map(), sinceMs: performance.now() },
+      relay: new Relay((packet) => outbox.send({ kind: 'relay', packet }, packet.buffer)),
+      calls: new CallServer(this.#init.callable ?? {}, (answer) => outbox.add({ kind: 'answer', answer })),
+      ended: Promise.withResolvers<void>(),
+    }
     this.#fronts.set(thread, front)
   }
 
-  #receive({ link, relay }: Front, message: PeerFrontMessage): void {
-    if (message instanceof Uint8Array) relay.receive(message)
-    else if (message.kind === 'secured') void this.#accept(relay, message)
-    else if (message.kind === 'stopped') link.close()
-    else this.#components.logger.warn({ error: message.error }, 'a thread cannot listen for clients')
+  #receive(front: Front, message: PeerFrontMessage): void {
+    const { logger } = this.#components
+    if (message.kind === 'relay') front.relay.receive(message.packet)
+    else if (message.kind === 'secured') void this.#accept(front, message)
+    else if (message.kind === 'stream') acceptStream(front, message)
+    else if (message.kind === 'stopped') front.link.close()
+    else if (message.kind === 'failed') logger.error(message.fields, message.message)
+    else if (message.kind === 'cannot-listen')
+      logger.warn({ error: message.error }, 'a thread cannot listen for clients')
+    else front.calls.receive(message)
   }
 
-  async #accept(relay: Relay, secured: SecuredPeer): Promise<void> {
-    const connection = new RelayedConnection(relay, secured)
+  async #accept({ relay, outbox, nextId, connections }: Front, secured: SecuredPeer): Promise<void> {
+    const openStream = (): number => {
+      const id = nextId()
+      outbox.add({ kind: 'stream', id, connection: secured.id })
+      return id
+    }
+    const connection = new RelayedConnection({ relay, openStream }, secured)
+    connections.set(secured.id, connection)
+    connection.addEventListener('close', () => connections.delete(secured.id))
     const upgrader = this.#upgrader as Upgrader // there are listeners
     const { signal } = this.#accepting
     try {
       signal.throwIfAborted()
-      await upgrader.upgradeInbound(connection, {
-        ...{ signal, skipEncryption: true, remotePeer: peerIdFromString(secured.peerId) },
-        muxerFactory: upgrader.getStreamMuxers().get(secured.muxer ?? ''),
-      })
+      const { muxerFactory } = connection
+      const remotePeer = peerIdFromString(secured.peerId)
+      await upgrader.upgradeInbound(connection, { signal, skipEncryption: true, remotePeer, muxerFactory })
     } catch (error) {
       connection.abort(toError(error))
     }
   }
 
-  #ended(thread: number, { relay, sinceMs, ended }: Front, failure: Error | undefined): void {
+  #ended(thread: number, { relay, calls, sinceMs, ended }: Front, failure: Error | undefined): void {
     this.#fronts.delete(thread)
     Atomics.store(this.#handshakes, thread - 1, 0)
     relay.close()
+    calls.close()
     ended.resolve()
     if (this.#accepting.signal.aborted) return
     const replacedInMs = this.#replacements.schedule(sinceMs, () => this.#add(thread))
     const fields = { error: failure?.message ?? 'it was ended', replacedInMs }
     this.#components.logger.error(fields, 'a thread for clients ended, with its connections')
   }
+}
+
+/** If the connection was closed here meanwhile, the thread ends the stream with it. */
+function acceptStream({ connections }: Front, { id, connection }: NewStream): void {
+  connections.get(connection)?.acceptStream(id)
 }

@@ -1,27 +1,105 @@
-import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
+/** In the main thread: libp2p's view of a connection whose socket, encryption and multiplexer are in a front thread. */
+import type { MessageStreamDirection, StreamMuxerFactory } from '@libp2p/interface'
+import {
+  AbstractMultiaddrConnection,
+  AbstractStream,
+  AbstractStreamMuxer,
+  type SendResult,
+} from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { gatherWrites, NO_LOGS, takeShortcuts } from '../../rpc/index.ts'
+import { NO_LOGS } from '../../rpc/index.ts'
 import type { Relay, RelayEnd } from '../../threads/index.ts'
+import { HOST_DEFAULTS, YAMUX_OPTIONS, YAMUX_PROTOCOL } from '../defaults.ts'
+import { keepingRequests } from '../muxer.ts'
 import type { SecuredPeer } from './messages.ts'
 
-/** In the main thread: the plain bytes of a connection whose socket and encryption are in a front thread. */
+const log = NO_LOGS.forComponent('relayed')
+
+export interface RelayedComponents {
+  readonly relay: Relay
+  /** Tells the front thread to open a stream on this connection. Returns its id. */
+  readonly openStream: () => number
+}
+
 export class RelayedConnection extends AbstractMultiaddrConnection {
   readonly #end: RelayEnd
+  readonly #muxer: RelayedMuxer
+  readonly muxerFactory: StreamMuxerFactory = {
+    protocol: YAMUX_PROTOCOL,
+    createStreamMuxer: () => this.#muxer,
+  }
 
-  constructor(relay: Relay, { id, remoteAddress }: SecuredPeer) {
-    super({
-      remoteAddr: multiaddr(remoteAddress),
-      direction: 'inbound',
-      log: NO_LOGS.forComponent('relayed'),
+  constructor(components: RelayedComponents, { id, remoteAddress }: SecuredPeer) {
+    super({ remoteAddr: multiaddr(remoteAddress), direction: 'inbound', log })
+    this.#end = components.relay.open(id, {
+      onData: () => {},
+      onDrain: () => {},
+      onClosed: (error) => this.onTransportClosed(error),
     })
+    this.#muxer = new RelayedMuxer(components, this)
+    keepingRequests(this.#muxer)
+  }
+
+  /** The peer has opened it. */
+  acceptStream(id: number): void {
+    this.#muxer.accept(id)
+  }
+
+  sendData(): SendResult {
+    throw new Error('only the streams of this connection carry data')
+  }
+
+  async sendClose(): Promise<void> {
+    this.#end.close()
+  }
+
+  sendReset(error: Error): void {
+    this.#end.close(error)
+  }
+
+  sendPause(): void {}
+
+  sendResume(): void {}
+}
+
+class RelayedMuxer extends AbstractStreamMuxer<RelayedStream> {
+  readonly #components: RelayedComponents
+
+  constructor(components: RelayedComponents, connection: RelayedConnection) {
+    // Streams may arrive before libp2p has accepted the connection.
+    super(connection, {
+      protocol: YAMUX_PROTOCOL,
+      name: 'relayed',
+      maxEarlyStreams: HOST_DEFAULTS.muxerStreamsMax,
+    })
+    this.#components = components
+  }
+
+  accept(id: number): void {
+    this.onRemoteStream(new RelayedStream(this.#components.relay, id, 'inbound'))
+  }
+
+  onCreateStream(): RelayedStream {
+    const { relay, openStream } = this.#components
+    return new RelayedStream(relay, openStream(), 'outbound')
+  }
+
+  onData(): void {}
+}
+
+class RelayedStream extends AbstractStream {
+  readonly #end: RelayEnd
+
+  constructor(relay: Relay, id: number, direction: MessageStreamDirection) {
+    super({ ...YAMUX_OPTIONS.streamOptions, id: String(id), direction, log })
     this.#end = relay.open(id, {
       onData: (bytes) => this.onData(bytes),
       onDrain: () => this.safeDispatchEvent('drain'),
-      onClosed: (error) => this.onTransportClosed(error),
+      onEnd: () => this.onRemoteCloseWrite(),
+      onClosed: (error) => (error === undefined ? this.onTransportClosed() : this.onRemoteReset()),
     })
-    takeShortcuts(this)
-    gatherWrites(this, this)
+    this.addEventListener('close', () => this.#end.close())
   }
 
   sendData(data: Uint8ArrayList): SendResult {
@@ -30,9 +108,12 @@ export class RelayedConnection extends AbstractMultiaddrConnection {
     return { sentBytes: data.byteLength, canSendMore }
   }
 
-  async sendClose(): Promise<void> {
-    this.#end.close()
+  async sendCloseWrite(): Promise<void> {
+    this.#end.end()
   }
+
+  /** Yamux cannot tell the peer. */
+  async sendCloseRead(): Promise<void> {}
 
   sendReset(error: Error): void {
     this.#end.close(error)

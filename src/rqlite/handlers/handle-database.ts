@@ -1,6 +1,7 @@
 /** POST /db/execute, GET and POST /db/query, POST /db/request. */
 
 import type { DatabaseResponse } from '../../api/index.ts'
+import { tookFor } from '../../base/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import type { SqlStatement } from '../../sql/index.ts'
 import { readOptions, writeOptions } from '../call-options.ts'
@@ -77,11 +78,6 @@ async function statementsOf(context: RequestContext): Promise<readonly SqlStatem
 
 function nothingDone({ server }: RequestContext): DatabaseResponse {
   return { results: [], raftIndex: undefined, servedBy: server.host.advertised }
-}
-
-function tookFor([result, ...others]: DatabaseResponse['results']): HttpReply['took'] {
-  if (result?.kind !== 'rows' || others.length > 0) return undefined
-  return { seconds: result.time, rows: result.values.length }
 }
 
 export function documentReply(

@@ -1,38 +1,18 @@
-/** What the API does in front threads, and its counterpart in the main thread. */
-import type { DirectAnswers, FrontContext, FrontPart } from '../../http/index.ts'
-import { LookupApplication, type LookupApplicationInit } from './lookup-application.ts'
-import type { LookupAnswer, LookupQuestion } from './lookup-messages.ts'
-import { LookupPart } from './lookup-part.ts'
-import { WriteApplication, type WriteApplicationInit } from './write-application.ts'
-import type { WriteAnswer, WriteQuestion } from './write-messages.ts'
-import { answerWrite, type WritePartComponents } from './write-part.ts'
+/** What the API does in front threads. */
+import { FrontNode, type HasServices } from '../../bridge/index.ts'
+import type { FrontContext, FrontData, HttpApplication } from '../../http/index.ts'
+import { LookupApplication } from './lookup-application.ts'
+import { WriteApplication } from './write-application.ts'
 
-/** In a front thread. */
-export function directAnswers(
-  context: FrontContext,
-  init: LookupApplicationInit & WriteApplicationInit,
-): DirectAnswers {
-  const lookups = new LookupApplication(context, init)
-  const writes = new WriteApplication(context, init)
+export function createFrontApi(context: FrontContext, { headers, advertised }: FrontData): HttpApplication {
+  const { main, calls, counters } = context
+  const node = new FrontNode(calls.root<HasServices>(), counters)
+  const init = { servedBy: advertised, authEnabled: headers['www-authenticate'] !== undefined }
+  const lookups = new LookupApplication({ main, counters, node }, init)
+  const writes = new WriteApplication({ main, counters, node }, init)
   return {
-    answer: (request) => lookups.answer(request) ?? writes.answer(request) ?? context.main.answer(request),
-    receive: (message) => {
-      const answer = message as LookupAnswer | WriteAnswer // of `openPart`
-      if (answer.kind === 'written') writes.receive(answer)
-      else lookups.receive(answer)
-    },
-  }
-}
-
-/** In the main thread, for each front thread. */
-export function openPart(components: WritePartComponents, post: (message: unknown) => void): FrontPart {
-  const lookups = new LookupPart(() => components.node()?.lookups, post)
-  return {
-    receive: (message) => {
-      const question = message as LookupQuestion | WriteQuestion // of `directAnswers`
-      if (question.kind === 'write') void answerWrite(components, question).then(post)
-      else lookups.receive(question)
-    },
-    close: () => lookups.close(),
+    headers,
+    answer: (request) => lookups.answer(request) ?? writes.answer(request) ?? main.answer(request),
+    stop: () => node.close(),
   }
 }

@@ -1,12 +1,24 @@
 /** Recognizes the requests that a front thread may handle itself. The main thread says what is wrong with any other. */
 import { decodeText } from '../../base/index.ts'
-import type { HttpRequest } from '../../http/index.ts'
+import type { FrontNode } from '../../bridge/index.ts'
+import type { FrontContext, HttpRequest } from '../../http/index.ts'
 import type { SqlStatement } from '../../sql/index.ts'
 import { parseStatements } from '../statements.ts'
 import type { Target, Targets } from '../target.ts'
 
 const BODY_BYTES_MAX = 16 * 1024
 const CALLERS_MAX = 10_000
+
+export interface FrontApiComponents extends Pick<FrontContext, 'main' | 'counters'> {
+  readonly node: FrontNode
+}
+
+export interface FrontApiInit {
+  /** `host:port` of the node, as its answers name it. */
+  readonly servedBy: string
+  /** Whether passwords are checked. */
+  readonly authEnabled: boolean
+}
 
 /** Undefined if the request is not small and ordinary. Requests of web pages are checked in the main thread. */
 export function plainTarget({ method, url, headers }: HttpRequest, targets: Targets): Target | undefined {

@@ -86,7 +86,7 @@ const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 const writer = new ByteWriter()
 
 /** The beginning of the message `SqlRequest`, which does not depend on the leader. */
-type SqlContent = Pick<SqlCommand, 'namespace' | 'mode' | 'transaction' | 'statements'>
+export type SqlContent = Pick<SqlCommand, 'namespace' | 'mode' | 'transaction' | 'statements'>
 
 export function encodeSqlContent(content: SqlContent): Uint8Array<ArrayBuffer> {
   writer.begin()

@@ -1,11 +1,12 @@
 /** Look-ups by key in a thread that serves clients, on versions that it gets from the node's main thread. */
+import type { Took } from '../../base/index.ts'
 import { PublishedState } from '../engine/publication.ts'
 import { PageFile, type SharedPageFile } from '../files/page-disk.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
 import { compileSqlite } from '../sqlite/sqlite-binary.ts'
 import type { SqlResult } from '../types.ts'
 import type { QuickEngine } from './quick-engine.ts'
-import { type QuickRead, QuickReads, type QuickReadsComponents, type Took } from './quick-reads.ts'
+import { type QuickRead, QuickReads, type QuickReadsComponents } from './quick-reads.ts'
 import type { VersionUpdate } from './version-feed.ts'
 
 /** What the thread gets from the main thread at its start. */

@@ -9,6 +9,7 @@
  * - the schema is small, because SQLite has to read it first.
  * A read that needs many pages after all (for a large value) is given up, and a reader thread answers it.
  */
+import type { Took } from '../../base/index.ts'
 import type { PublishedState } from '../engine/publication.ts'
 import { Recent } from '../text/recent.ts'
 import { analyzeSql } from '../text/sql-filter.ts'
@@ -44,12 +45,6 @@ export interface QuickReadsComponents {
 export interface QuickReadsInit {
   /** With more reads than this in one turn of the event loop, all go to the reader threads for a while. @default 2 */
   readonly atOnceMax?: number
-}
-
-/** What somebody else needed to answer a single query. */
-export interface Took {
-  readonly seconds: number
-  readonly rows: number
 }
 
 export interface QuickRead {
@@ -191,10 +186,4 @@ export class QuickReads {
     this.#idle = undefined
     this.#engine = undefined
   }
-}
-
-/** See {@link QuickReads.answered}. */
-export function tookFor([result, ...others]: readonly SqlResult[]): Took | undefined {
-  if (result?.kind !== 'rows' || others.length > 0) return undefined
-  return { seconds: result.time, rows: result.values.length }
 }

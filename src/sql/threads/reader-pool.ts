@@ -8,7 +8,7 @@
  * with databases of their own, which follow the log, would take twice the memory and do every write again.
  */
 import type { Worker } from 'node:worker_threads'
-import { type Logger, toError } from '../../base/index.ts'
+import { type Logger, toError, tookFor } from '../../base/index.ts'
 import type { CopyPiece } from '../copies/copy-read.ts'
 import { type Publication, PublishedState } from '../engine/publication.ts'
 import type { ReaderVersions } from '../engine/versions.ts'
@@ -27,7 +27,7 @@ import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { RunningRead, SqlActivity, SqlResult, SqlRows } from '../types.ts'
 import { errorOf } from './protocol.ts'
-import { type QuickRead, QuickReads, type QuickReadsComponents, tookFor } from './quick-reads.ts'
+import { type QuickRead, QuickReads, type QuickReadsComponents } from './quick-reads.ts'
 import { ReadFlags } from './read-flags.ts'
 import { CONTROL, type ReadAnswers, type ReadRequest, type ResultPiece } from './reader-protocol.ts'
 import { type Read, ReaderThread } from './reader-thread.ts'

@@ -64,8 +64,8 @@ test("gateway conformance - Autobahn's cases pass on the same WebSockets", { tim
         answer: () => ({ status: 404 }),
         stop: () => sockets.stop(),
         upgrade: async (upgrade) => {
-          sockets.check(upgrade, upgrade.remoteAddress)
-          sockets.accept(upgrade, upgrade.remoteAddress, {
+          sockets.check(upgrade)
+          sockets.accept(upgrade, {
             cancel: () => {},
             serve: (connection) =>
               connection.onMessage(async (data, isText) => {

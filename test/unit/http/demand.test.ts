@@ -3,11 +3,11 @@ import { expect, test } from 'vitest'
 import { Demand, REVIEW_MS } from '../../../src/http/threads/demand.ts'
 
 /** What happens between two reviews. */
-const LOOKUPS = { requests: 2_000, lookups: 2_000, ms: 16 * REVIEW_MS, busyMs: REVIEW_MS, passed: 0 }
-const WRITES = { ...LOOKUPS, lookups: 0, passed: 2_000 }
+const LOOKUPS = { requests: 2_000, lookups: 2_000, ms: 16 * REVIEW_MS, busyMs: REVIEW_MS, answered: 2_000 }
+const WRITES = { ...LOOKUPS, lookups: 0, answered: 0 }
 const ONE_CLIENT = { ...LOOKUPS, ms: 0.7 * REVIEW_MS }
 const SLOW_DISK = { ...WRITES, busyMs: 0.1 * REVIEW_MS }
-const NOTHING = { requests: 0, lookups: 0, ms: 0, busyMs: 1, passed: 0 }
+const NOTHING = { requests: 0, lookups: 0, ms: 0, busyMs: 1, answered: 0 }
 
 /** Returns a function that lets a load last for some seconds, and says whether threads are wanted then. */
 function watch(hasSpareProcessors = false) {
@@ -37,7 +37,6 @@ test.each([
 
 test.each([
   ['writes', WRITES],
-  ['writes that the threads encode', { ...WRITES, passed: 0 }],
   ['one client', ONE_CLIENT],
 ])('demand - the main thread gets the connections back for %s, until look-ups return', (_, load) => {
   const after = watch()
@@ -49,13 +48,13 @@ test.each([
 
 test('demand - pauses and a few probes between bursts move no connections', () => {
   const after = watch()
-  const probes = { ...NOTHING, requests: 1, passed: 1 }
+  const probes = { ...NOTHING, requests: 1 }
   expect([after(LOOKUPS, 1), after(NOTHING, 3_600), after(probes, 30)]).toEqual([true, true, true])
 })
 
 test('demand - threads that cannot answer the look-ups are not tried again for a while', () => {
   const after = watch()
-  const unknown = { ...LOOKUPS, passed: LOOKUPS.requests }
+  const unknown = { ...LOOKUPS, answered: 0 }
   const wanted = Array.from({ length: 1_000 }, () => after(unknown, 1))
   expect(wanted[0]).toBe(true)
   expect(wanted.filter(Boolean).length).toBeLessThan(12)

@@ -44,7 +44,7 @@ async function serve(handle: Handle, init: Partial<HttpServerInit> = {}, when = 
     },
     {
       ...{ host: '127.0.0.1', port: 0, build: { version: '1', commit: 'a' } },
-      threads: { open, part: 'passing', count: THREADS, when: when as 'always' },
+      threads: { open, part: 'passing', callable: {}, count: THREADS, when: when as 'always' },
       ...init,
     },
   )

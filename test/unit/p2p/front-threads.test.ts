@@ -18,9 +18,9 @@ async function serve({ port = 0, when = 'always', ...init } = {}) {
   /** The threads that have had connections. */
   const used = new Set()
   const open = (data, listener) => {
-    const onMessage = (message) => {
-      if (message.kind === 'secured') used.add(data.thread)
-      listener.onMessage(message)
+    const onMessage = (messages) => {
+      if (messages.some(({ kind }) => kind === 'secured')) used.add(data.thread)
+      listener.onMessage(messages)
     }
     links.push(pool(data, { ...listener, onMessage }))
     return links.at(-1)

@@ -188,7 +188,7 @@ test('calls - answers to a caller that does not read stay with the answering sid
   answers().stall(true)
   const waiting = caller.call({ method: 'large', request: NOTHING, timeoutMs })
   await until(() => load().responseBytes === 5_000_000)
-  await until(() => answerer().isBlocked)
+  await until(() => answerer().waitsForCaller)
   answers().stall(false)
   expect(await waiting).toHaveLength(5_000_000)
   expect(load().responseBytes).toBe(0)

@@ -98,7 +98,7 @@ describe('a relay', () => {
   })
 
   test('closes after the last bytes, with the code of the error', () => {
-    const { connect, deliver, front, main } = pair()
+    const { connect, deliver } = pair()
     const [orderly, reset] = [connect(1), connect(2)]
     orderly[0].write(Uint8Array.of(7))
     orderly[0].close()
@@ -109,7 +109,6 @@ describe('a relay', () => {
     expect(orderly[1].onClosed.mock.calls).toEqual([[undefined]])
     expect(reset[1].onClosed.mock.calls).toMatchObject([[{ code: 'ECONNRESET' }]])
     expect([orderly[0].chunks, orderly[0].onClosed.mock.calls]).toEqual([[], []])
-    expect([front.size, main.size]).toEqual([0, 0])
   })
 
   test('fails all connections when the other thread has ended', () => {

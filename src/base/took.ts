@@ -1,0 +1,16 @@
+/** What a single query has needed. Threads for clients make quick ones themselves. */
+export interface Took {
+  readonly seconds: number
+  readonly rows: number
+}
+
+/** Of an `SqlResult`. */
+type Result =
+  | { readonly kind: 'rows'; readonly time: number; readonly values: readonly unknown[] }
+  | { readonly kind: 'write' | 'empty' | 'error' }
+
+/** Undefined unless the only result has rows. */
+export function tookFor([result, ...others]: readonly Result[]): Took | undefined {
+  if (result?.kind !== 'rows' || others.length > 0) return undefined
+  return { seconds: result.time, rows: result.values.length }
+}

@@ -1,0 +1,135 @@
+/** In a front thread: the services of the node. What it cannot do itself, it asks of the main thread. */
+import type {
+  CallOptions,
+  DatabaseService,
+  PubSubService,
+  ReplayEvent,
+  StorageService,
+} from '../api/index.ts'
+import { type Counters, EventStream } from '../base/index.ts'
+import type { Remote } from '../threads/index.ts'
+import type { Bridge, ServiceCall } from './bridge.ts'
+import { sendOptions, trimmed } from './copies.ts'
+import { FrontCallers } from './front-callers.ts'
+import { FrontDatabase, type UseService } from './front-database.ts'
+import { FrontLookups } from './front-lookups.ts'
+import type { RenewableOptions, RenewableSubscription } from './renewable-subscription.ts'
+import type { sentEvents } from './sent-events.ts'
+
+/** The root of a server's `CallServer`, or a part of it. */
+export interface HasServices {
+  /** Throws while the node is not open. */
+  readonly services: () => Bridge
+}
+
+export interface FrontServices {
+  readonly database: Pick<DatabaseService, 'execute' | 'query' | 'request' | 'changes' | 'live'> &
+    Pick<FrontDatabase, 'write'>
+  readonly lookups: FrontLookups | undefined
+  readonly storage: Omit<StorageService, 'compareAndSwap'>
+  readonly pubsub: Omit<PubSubService, 'subscribe'>
+  readonly identity: FrontCallers
+  subscribe(
+    topic: string,
+    options: RenewableOptions,
+  ): Promise<Pick<RenewableSubscription, 'read' | 'renew' | 'close'>>
+}
+
+/** Threads may serve before the node is open. */
+export class FrontNode {
+  readonly #root: Pick<Remote<HasServices>, 'open'>
+  readonly #counters: Counters
+  /** Undefined until `open` has found them. */
+  services: FrontServices | undefined
+
+  constructor(root: Pick<Remote<HasServices>, 'open'>, counters: Counters) {
+    this.#root = root
+    this.#counters = counters
+  }
+
+  /** Resolves with undefined if the node was not open when this was called. */
+  async open(): Promise<FrontServices | undefined> {
+    if (this.services !== undefined) return this.services
+    const bridge = await this.#root.open('services', undefined).catch(() => undefined)
+    if (bridge === undefined) return undefined
+    const description = await bridge.call('describe', undefined)
+    if (this.services === undefined) this.services = servicesOf(bridge, description, this.#counters)
+    else bridge.close() // another call was quicker
+    return this.services
+  }
+
+  close(): void {
+    this.services?.lookups?.close()
+  }
+}
+
+function servicesOf(
+  bridge: Remote<Bridge>,
+  { revision, hasLookups, takesEncodedWrites }: ReturnType<Bridge['describe']>,
+  counters: Counters,
+): FrontServices {
+  const callOf = (...[service, method, args, options = {}]: Parameters<UseService>): ServiceCall => {
+    return { service, method, args: trimmed(args), options: sendOptions(options) }
+  }
+  const use = ((...call) => bridge.call('use', callOf(...call), call[3]?.signal)) as UseService
+  const follow = async <Event>(...call: Parameters<UseService>): Promise<RemoteEvents<Event>> =>
+    new RemoteEvents(await bridge.open('follow', callOf(...call), call[3]?.signal))
+  const lookups = hasLookups ? new FrontLookups(bridge, counters) : undefined
+  const sql = new FrontDatabase({ use, counters, lookups, takesEncodedWrites })
+  return {
+    lookups,
+    identity: new FrontCallers(bridge, revision),
+    database: {
+      execute: (statements, options) => sql.run('execute', statements, options),
+      query: (statements, options) => sql.run('query', statements, options),
+      request: (statements, options) => sql.run('request', statements, options),
+      write: (mode, statements, options) => sql.write(mode, statements, options),
+      changes: (filter, options) => follow('database', 'changes', [filter], options),
+      live: (statement, options) => follow('database', 'live', [statement], options),
+    },
+    storage: {
+      get: (key, options) => use('storage', 'get', [key], options),
+      exists: (key, options) => use('storage', 'exists', [key], options),
+      list: (options) => use('storage', 'list', [], options),
+      put: (key, value, options) => use('storage', 'put', [key, value], options),
+      delete: (key, options) => use('storage', 'delete', [key], options),
+      batch: (operations, options) => use('storage', 'batch', [operations], options),
+      changed: (key, revision, options) => use('storage', 'changed', [key, revision], options),
+      watch: (prefix, options) => follow('storage', 'watch', [prefix], options),
+    },
+    pubsub: {
+      publish: (topic, data, options) => use('pubsub', 'publish', [topic, data], options),
+      keep: (topic, memory, options) => use('pubsub', 'keep', [topic, memory], options),
+      history: (topic, options) => use('pubsub', 'history', [topic], options),
+      topics: (options) => use('pubsub', 'topics', [], options),
+      presence: (topic, options) => use('pubsub', 'presence', [topic], options),
+    },
+    subscribe: async (topic, options) => {
+      const remote = await bridge.open('subscribe', { topic, options: sendOptions(options) }, options.signal)
+      const events = new RemoteEvents<ReplayEvent>(remote)
+      const renew = (caller: CallOptions): Promise<void> => remote.call('renew', sendOptions(caller))
+      return { read: () => events.read(), close: () => events.close(), renew }
+    },
+  }
+}
+
+class RemoteEvents<Event> extends EventStream<Event> {
+  readonly #remote: Remote<ReturnType<typeof sentEvents>>
+  #isClosed = false
+
+  constructor(remote: Remote<ReturnType<typeof sentEvents>>) {
+    super()
+    this.#remote = remote
+  }
+
+  async read(): Promise<readonly Event[]> {
+    if (this.#isClosed) return []
+    const events = await this.#remote.call('read', undefined)
+    return this.#isClosed ? [] : (events as readonly Event[]) // of the method that was called
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#remote.close()
+  }
+}

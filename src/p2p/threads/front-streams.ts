@@ -1,0 +1,159 @@
+/** In a front thread: the streams of its connections. It relays their bytes, unless it serves their protocol itself. */
+import type { MessageStream, Stream, StreamMessageEvent, StreamMuxer } from '@libp2p/interface'
+import { toError } from '../../base/index.ts'
+import { takeShortcuts } from '../../rpc/index.ts'
+import type { Relay, RelayEnd, RelayListener } from '../../threads/index.ts'
+import { framePrefix } from '../../wire/index.ts'
+import { HOST_DEFAULTS } from '../defaults.ts'
+import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
+
+/** A protocol of which a front thread does a part. */
+export interface FrontProtocol {
+  readonly name: string
+  /**
+   * The main thread has been asked for this protocol, and serves the stream as it would any other. `main` carries what it
+   * reads, and the result gets what it writes, beginning with its two answers to the negotiation.
+   */
+  serve(stream: Stream, main: RelayEnd, remoteAddress: string): RelayListener
+}
+
+export interface FrontStreamsComponents {
+  readonly relay: Relay
+  readonly post: (message: SecuredPeer | NewStream) => void
+  readonly protocol: FrontProtocol
+}
+
+export class FrontStreams {
+  readonly #components: FrontStreamsComponents
+  /** How a peer asks for the protocol with multistream-select. Those that send it in parts are only relayed. */
+  readonly #asking: Buffer
+  readonly #muxers = new Map<number, StreamMuxer>()
+  readonly #nextId = relayIds('front')
+
+  constructor(components: FrontStreamsComponents) {
+    this.#components = components
+    const lines = ['/multistream/1.0.0', components.protocol.name].map((line) => Buffer.from(`${line}\n`))
+    this.#asking = Buffer.concat(lines.flatMap((line) => [framePrefix(line.length), line]))
+  }
+
+  /** Tells the main thread about a connection whose handshake is complete. */
+  add(
+    connection: MessageStream,
+    muxer: StreamMuxer,
+    peer: Pick<SecuredPeer, 'remoteAddress' | 'peerId'>,
+  ): void {
+    const { relay, post } = this.#components
+    const id = this.#nextId()
+    post({ kind: 'secured', id, ...peer })
+    const end = relay.open(id, {
+      onData: () => {},
+      onDrain: () => {},
+      onClosed: (error) => {
+        if (error !== undefined) connection.abort(error)
+        else setImmediate(() => void finish(muxer).then(() => finish(connection))) // after the writes of this turn
+      },
+    })
+    this.#muxers.set(id, muxer)
+    muxer.addEventListener('stream', ({ detail }) => this.#accept(detail, id, peer.remoteAddress))
+    connection.addEventListener('close', ({ error }) => {
+      this.#muxers.delete(id)
+      end.close(error)
+    })
+  }
+
+  /** Opens a stream for the main thread, whose first bytes follow at once. */
+  open({ id, connection }: NewStream): void {
+    const early: ((listener: RelayListener) => void)[] = []
+    let listener: RelayListener | undefined
+    const end = this.#relay(id, (event) => (listener === undefined ? early.push(event) : event(listener)))
+    const opened =
+      this.#muxers.get(connection)?.createStream() ?? Promise.reject(new Error('the connection is closed'))
+    Promise.resolve(opened).then(
+      (stream) => {
+        listener = carry(stream, end)
+        for (const event of early) event(listener)
+      },
+      (error: unknown) => end.close(toError(error)),
+    )
+  }
+
+  /** Whoever opens a stream speaks first. */
+  #accept(stream: Stream, connection: number, remoteAddress: string): void {
+    const late = setTimeout(
+      () => stream.abort(new Error('no protocol was named')),
+      HOST_DEFAULTS.negotiationTimeoutMs,
+    )
+    stream.addEventListener('close', () => clearTimeout(late))
+    const begin = ({ data }: StreamMessageEvent): void => {
+      clearTimeout(late)
+      stream.removeEventListener('message', begin)
+      const id = this.#nextId()
+      this.#components.post({ kind: 'stream', id, connection })
+      const end = this.#relay(id, (event) => event(listener))
+      const first = data.subarray()
+      const isServed = this.#asking.equals(first.subarray(0, this.#asking.length))
+      end.write(isServed ? this.#asking : first)
+      const listener = isServed
+        ? this.#components.protocol.serve(stream, end, remoteAddress)
+        : carry(stream, end)
+      if (isServed) stream.unshift(first.subarray(this.#asking.length))
+    }
+    stream.addEventListener('message', begin)
+  }
+
+  /** For a listener that needs the end before it exists. */
+  #relay(id: number, deliver: (event: (listener: RelayListener) => void) => void): RelayEnd {
+    return this.#components.relay.open(id, {
+      onData: (bytes) => deliver((listener) => listener.onData(bytes)),
+      onDrain: () => deliver((listener) => listener.onDrain()),
+      onEnd: () => deliver((listener) => listener.onEnd?.()),
+      onClosed: (error) => deliver((listener) => listener.onClosed(error)),
+    })
+  }
+}
+
+/** Passes all bytes on, in both directions. */
+function carry(stream: Stream, end: RelayEnd): RelayListener {
+  takeShortcuts(stream)
+  let isAllHere = false
+  const resume = (): void => {
+    if (stream.readStatus === 'paused') stream.resume()
+  }
+  /** What waits during a pause is no more than the stream's window. */
+  const passRest = (): void => {
+    isAllHere = true
+    resume()
+  }
+  stream.addEventListener('message', ({ data }) => {
+    if (!end.write(data.subarray()) && !isAllHere && stream.readStatus === 'readable') stream.pause()
+  })
+  stream.addEventListener('drain', () => end.resume())
+  stream.addEventListener('remoteCloseWrite', () => {
+    passRest()
+    end.end()
+  })
+  stream.addEventListener('close', ({ error }) => {
+    passRest()
+    end.close(error)
+  })
+  return {
+    onData: (bytes) => {
+      try {
+        if (!stream.send(bytes)) end.pause()
+      } catch (error) {
+        stream.abort(toError(error))
+      }
+    },
+    onDrain: resume,
+    onEnd: () => void finish(stream),
+    onClosed: (error) => (error === undefined ? void finish(stream) : stream.abort(error)),
+  }
+}
+
+async function finish(part: Pick<MessageStream, 'close' | 'abort'>): Promise<void> {
+  try {
+    await part.close({ signal: AbortSignal.timeout(HOST_DEFAULTS.socketInactivityMs) })
+  } catch (error) {
+    part.abort(toError(error))
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * What a server counts to limit it, such as connections. Each thread writes its own numbers, and a limit holds for the sum.
+ * Threads that count at the same moment may exceed it by one request each.
+ */
+
+/** A thread that holds more bytes than this counts as holding so many. */
+const COUNT_MAX = 2 ** 31 - 1
+
+/** Can be sent to other threads. */
+export interface CountsTable<Name extends string> {
+  readonly names: readonly Name[]
+  /** One row for each thread. */
+  readonly words: Int32Array
+}
+
+export class SharedCounts<Name extends string> {
+  readonly table: CountsTable<Name>
+  readonly #own: number
+
+  /** `thread`: 0 is the main thread. */
+  constructor(table: CountsTable<Name>, thread: number) {
+    this.table = table
+    this.#own = thread * table.names.length
+  }
+
+  /** For the main thread, with room for so many others. */
+  static create<Name extends string>(names: readonly Name[], fronts: number): SharedCounts<Name> {
+    const memory = new SharedArrayBuffer((1 + fronts) * names.length * Int32Array.BYTES_PER_ELEMENT)
+    return new SharedCounts({ names, words: new Int32Array(memory) }, 0)
+  }
+
+  set(what: Name, count: number): void {
+    const { names, words } = this.table
+    Atomics.store(words, this.#own + names.indexOf(what), Math.min(count, COUNT_MAX))
+  }
+
+  /** The sum of the other threads. */
+  others(what: Name): number {
+    return this.#fold(what, (sum, count) => sum + count)
+  }
+
+  /** The highest count of another thread. */
+  highest(what: Name): number {
+    return this.#fold(what, Math.max)
+  }
+
+  #fold(what: Name, join: (a: number, b: number) => number): number {
+    const { names, words } = this.table
+    const column = names.indexOf(what)
+    let result = 0
+    for (let row = 0; row < words.length; row += names.length) {
+      if (row !== this.#own) result = join(result, Atomics.load(words, row + column))
+    }
+    return result
+  }
+
+  /** Call this when the thread has ended, with all that it had. */
+  clear(): void {
+    for (const what of this.table.names) this.set(what, 0)
+  }
+}
