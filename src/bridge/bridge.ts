@@ -18,6 +18,7 @@ import {
   receivePrincipal,
   type SentOptions,
   type SentPrincipal,
+  sendMember,
   sendPrincipal,
   trimmed,
 } from './copies.ts'
@@ -75,6 +76,8 @@ export function bridgeTo(services: BridgedServices) {
         renew: (caller: SentOptions) => subscription.renew(receiveOptions(caller, undefined) as CallOptions),
       }
     },
+    presence: async ({ topic, options }: { topic: string; options: SentOptions }, signal?: AbortSignal) =>
+      (await needed(services.pubsub).presence(topic, receiveOptions(options, signal))).map(sendMember),
     lookups: () => lookupsOf(needed(services.lookups)),
     ...callersOf(() => needed(services.identity)),
   }

@@ -1,5 +1,5 @@
 /** Prepares values for another thread, which gets a copy. */
-import type { CallOptions, SubscribeOptions } from '../api/index.ts'
+import type { CallOptions, SubscribeOptions, TopicMemberInit } from '../api/index.ts'
 import { type Credentials, givenCredentials, type Principal, principalOf } from '../auth/index.ts'
 import { ownBytes } from '../threads/index.ts'
 
@@ -20,14 +20,13 @@ export function receivePrincipal(sent: SentPrincipal): Principal {
 /** Further options of the method come with it, as they are. */
 export interface SentOptions {
   readonly principal?: SentPrincipal
-  /** `meta` as JSON, because a stranger's may be nested too deeply to be copied. Null if it is too deep even for that. */
-  readonly member?: { readonly id: string; readonly meta: string | null | undefined }
+  readonly member?: TopicMemberInit
 }
 
 export function sendOptions({ signal: _, principal, member, ...rest }: SubscribeOptions): SentOptions {
   const sent: { -readonly [Name in keyof SentOptions]: SentOptions[Name] } & typeof rest = rest
   if (principal !== undefined) sent.principal = sendPrincipal(principal)
-  if (member !== undefined) sent.member = { id: member.id, meta: jsonOf(member.meta) }
+  if (member !== undefined) sent.member = sendMember(member)
   return sent
 }
 
@@ -35,22 +34,32 @@ export function receiveOptions(sent: SentOptions, signal: AbortSignal | undefine
   const { principal, member } = sent
   const options: Record<string, unknown> = sent as Record<string, unknown> // this thread's own copy
   if (principal !== undefined) options.principal = receivePrincipal(principal)
-  if (member !== undefined) options.member = { id: member.id, meta: metaOf(member.meta) }
+  if (member !== undefined) options.member = receiveMember(member)
   if (signal !== undefined) options.signal = signal
   return options
 }
 
-function jsonOf(value: unknown): string | null | undefined {
+/** `meta` travels as JSON, because a stranger's may be nested too deeply to be copied. Null if it is too deep even for that. */
+export function sendMember<Member extends TopicMemberInit>(member: Member): Member {
   try {
-    return JSON.stringify(value)
+    return { ...member, meta: JSON.stringify(member.meta) }
   } catch {
-    return null
+    return { ...member, meta: null }
   }
 }
 
-function metaOf(json: string | null | undefined): unknown {
-  if (json === null) return Symbol('no JSON') // the service refuses it for the same reason
-  return json === undefined ? undefined : JSON.parse(json)
+export function receiveMember<Member extends TopicMemberInit>(member: Member): Member {
+  const { meta } = member
+  if (meta === null) return { ...member, meta: Symbol('no JSON') } // the service refuses it for the same reason
+  return typeof meta === 'string' ? { ...member, meta: JSON.parse(meta) } : member
+}
+
+/** Applies one of the two above to an event of a topic or feed. */
+export function withMember<Event extends object>(
+  event: Event,
+  convert: (member: TopicMemberInit) => TopicMemberInit,
+): Event {
+  return 'member' in event ? { ...event, member: convert(event.member as TopicMemberInit) } : event
 }
 
 /** What a number, or an object without its members, is taken to weigh. */

@@ -9,7 +9,7 @@ import type {
 import { type Counters, EventStream } from '../base/index.ts'
 import type { Remote } from '../threads/index.ts'
 import type { Bridge, ServiceCall } from './bridge.ts'
-import { sendOptions, trimmed } from './copies.ts'
+import { receiveMember, sendOptions, trimmed, withMember } from './copies.ts'
 import { FrontCallers } from './front-callers.ts'
 import { FrontDatabase, type UseService } from './front-database.ts'
 import { FrontLookups } from './front-lookups.ts'
@@ -102,7 +102,10 @@ function servicesOf(
       keep: (topic, memory, options) => use('pubsub', 'keep', [topic, memory], options),
       history: (topic, options) => use('pubsub', 'history', [topic], options),
       topics: (options) => use('pubsub', 'topics', [], options),
-      presence: (topic, options) => use('pubsub', 'presence', [topic], options),
+      presence: async (topic, options = {}) =>
+        (await bridge.call('presence', { topic, options: sendOptions(options) }, options.signal)).map(
+          receiveMember,
+        ),
     },
     subscribe: async (topic, options) => {
       const remote = await bridge.open('subscribe', { topic, options: sendOptions(options) }, options.signal)
@@ -125,7 +128,7 @@ class RemoteEvents<Event> extends EventStream<Event> {
   async read(): Promise<readonly Event[]> {
     if (this.#isClosed) return []
     const events = await this.#remote.call('read', undefined)
-    return this.#isClosed ? [] : (events as readonly Event[]) // of the method that was called
+    return this.#isClosed ? [] : events.map((event) => withMember(event, receiveMember) as Event) // of the method that was called
   }
 
   async close(): Promise<void> {

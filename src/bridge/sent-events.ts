@@ -1,5 +1,5 @@
 import type { Events } from '../base/index.ts'
-import { Trimmer } from './copies.ts'
+import { sendMember, Trimmer, withMember } from './copies.ts'
 
 /** A thread gets about this much at a time. The rest waits here, where all slow readers share one copy of it. */
 const READ_BYTES = 256 * 1024
@@ -31,7 +31,7 @@ function sent(event: object): { readonly event: object; readonly bytes: number }
   let known = SENT.get(event)
   if (known === undefined) {
     const trimmer = new Trimmer()
-    known = { event: trimmer.trim(event), bytes: trimmer.bytes }
+    known = { event: trimmer.trim(withMember(event, sendMember)), bytes: trimmer.bytes }
     SENT.set(event, known)
   }
   return known

@@ -6,7 +6,7 @@ import type { Stream } from '@libp2p/interface'
 import type { Credential } from '../api/index.ts'
 import { assert, type DebrosError, errorMessage, type Logger } from '../base/index.ts'
 import type { FrontServices } from '../bridge/index.ts'
-import { Answerer, type CallHandler, type IncomingCall } from '../rpc/index.ts'
+import { Answerer, type CallHandler, type IncomingCall, pauseReading, resumeReading } from '../rpc/index.ts'
 import type { RelayEnd, RelayListener } from '../threads/index.ts'
 import {
   FrameDecoder,
@@ -70,10 +70,7 @@ export class FrontSession {
         this.#answerer.abort(errorMessage(error)) // the main thread has not agreed to this protocol
       }
     },
-    onDrain: () => {
-      const { stream } = this.#components
-      if (stream.readStatus === 'paused') stream.resume()
-    },
+    onDrain: () => resumeReading(this.#components.stream),
     onEnd: () => this.#answerer.close(),
     onClosed: (error) =>
       error === undefined ? this.#answerer.close() : this.#answerer.abort(errorMessage(error)),
@@ -124,7 +121,7 @@ export class FrontSession {
   #pass(frame: Uint8Array): void {
     const { main, stream } = this.#components
     main.write(framePrefix(frame.length))
-    if (!main.write(frame) && stream.readStatus === 'readable') stream.pause()
+    if (!main.write(frame)) pauseReading(stream)
   }
 
   #passBack(frame: Uint8Array): void {

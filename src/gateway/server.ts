@@ -52,7 +52,10 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
 }
 
 function settingsOf(init: GatewayInit): GatewaySettings {
-  const { requireAuth, socksProxy, build = UNKNOWN_BUILD, wsFormat = 'raw' } = init
+  const { requireAuth, socksProxy, wsFormat = 'raw' } = init
+  // What a program passes may have more members, which cannot be sent to a thread.
+  const { version, commit, buildTime } = init.build ?? UNKNOWN_BUILD
+  const build = { version, commit, buildTime }
   const { allowedOrigins = ['*'], apiKeys = [], trustedProxies = [] } = init
   return {
     ...{ requireAuth, socksProxy, build, wsFormat, allowedOrigins, apiKeys, trustedProxies },

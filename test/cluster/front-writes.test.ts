@@ -24,7 +24,16 @@ beforeAll(async () => {
   const file = join(directory, 'users.json')
   writeFileSync(file, JSON.stringify(USERS), { mode: 0o600 })
   cluster = await ProcessCluster.start({
-    flags: ['--http-threads', '2', '--auth-file', file, '--write-timeout', '200ms'],
+    flags: [
+      '--http-threads',
+      '2',
+      '--gateway-addr',
+      '127.0.0.1:0',
+      '--auth-file',
+      file,
+      '--write-timeout',
+      '200ms',
+    ],
   })
 })
 
@@ -116,6 +125,29 @@ test('front threads - give way to Raft', async () => {
   const lower = Math.min(own + 5, 19)
   await expect.poll(() => niceness('front')).toEqual([lower, lower])
   expect(new Set([own, ...niceness('sql'), ...niceness('libuv-worker')])).toEqual(new Set([getPriority()]))
+})
+
+test('the gateway - writes and reads for a user through a follower, whichever thread has the connection', async () => {
+  const session = await fetch(`${(await follower()).url}/console/api/session`, {
+    method: 'POST',
+    headers: { authorization: `Basic ${btoa(WRITER)}` },
+  })
+  const gatewayUrl = (await session.json()).places.gateway
+  const ask = async (path, sql, user = WRITER) => {
+    const headers = { authorization: `Basic ${btoa(user)}` }
+    const response = await fetch(gatewayUrl + path, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify({ sql }),
+    })
+    return { status: response.status, ...(await response.json()) }
+  }
+  await ask('/v1/db/exec', 'CREATE TABLE apps (n)')
+  const insert = (user) =>
+    Array.from({ length: 20 }, () => ask('/v1/db/exec', 'INSERT INTO apps VALUES (1)', user))
+  expect(await Promise.all(insert(WRITER))).toMatchObject(Array(20).fill({ status: 200, rows_affected: 1 }))
+  expect(await Promise.all(insert('reader:of the reader'))).toMatchObject(Array(20).fill({ status: 403 }))
+  expect((await ask('/v1/db/query', 'SELECT count(*) FROM apps')).rows).toEqual([[20]])
 })
 
 test('light clients - write, read and follow topics, whichever thread has their connection', async () => {

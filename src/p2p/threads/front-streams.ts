@@ -1,7 +1,7 @@
 /** In a front thread: the streams of its connections. It relays their bytes, unless it serves their protocol itself. */
 import type { MessageStream, Stream, StreamMessageEvent, StreamMuxer } from '@libp2p/interface'
 import { toError } from '../../base/index.ts'
-import { takeShortcuts } from '../../rpc/index.ts'
+import { pauseReading, resumeReading, takeShortcuts } from '../../rpc/index.ts'
 import type { Relay, RelayEnd, RelayListener } from '../../threads/index.ts'
 import { framePrefix } from '../../wire/index.ts'
 import { HOST_DEFAULTS } from '../defaults.ts'
@@ -115,25 +115,22 @@ export class FrontStreams {
 /** Passes all bytes on, in both directions. */
 function carry(stream: Stream, end: RelayEnd): RelayListener {
   takeShortcuts(stream)
-  let isAllHere = false
-  const resume = (): void => {
-    if (stream.readStatus === 'paused') stream.resume()
-  }
-  /** What waits during a pause is no more than the stream's window. */
-  const passRest = (): void => {
-    isAllHere = true
-    resume()
-  }
   stream.addEventListener('message', ({ data }) => {
-    if (!end.write(data.subarray()) && !isAllHere && stream.readStatus === 'readable') stream.pause()
+    if (!end.write(data.subarray())) pauseReading(stream)
   })
-  stream.addEventListener('drain', () => end.resume())
+  // Yamux drains with every bit of credit, even if more than that still waits.
+  const takeMore = (): void => {
+    if (stream.writeBufferLength === 0) end.resume()
+  }
+  stream.addEventListener('drain', takeMore)
+  stream.addEventListener('idle', takeMore)
+  // What has waited during a pause goes first. It is no more than the stream's window.
   stream.addEventListener('remoteCloseWrite', () => {
-    passRest()
+    resumeReading(stream)
     end.end()
   })
   stream.addEventListener('close', ({ error }) => {
-    passRest()
+    resumeReading(stream)
     end.close(error)
   })
   return {
@@ -144,7 +141,7 @@ function carry(stream: Stream, end: RelayEnd): RelayListener {
         stream.abort(toError(error))
       }
     },
-    onDrain: resume,
+    onDrain: () => resumeReading(stream),
     onEnd: () => void finish(stream),
     onClosed: (error) => (error === undefined ? void finish(stream) : stream.abort(error)),
   }

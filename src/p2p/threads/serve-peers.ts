@@ -17,6 +17,12 @@ import { muxer } from '../muxer.ts'
 import { type FrontProtocol, FrontStreams } from './front-streams.ts'
 import type { PeerFrontData, PeerFrontMessage, PeerMainMessage } from './messages.ts'
 
+/**
+ * For each address. The system spreads connections evenly over all listeners, so the main thread gets few with its only one.
+ * It cannot stop listening, because that would reset connections that wait to be accepted.
+ */
+const LISTENERS = 16
+
 export interface PeerFrontContext {
   /** Its root is the `callable` of the host's threads. */
   readonly calls: CallClient
@@ -41,14 +47,19 @@ export function servePeers(
   const { upgrader } = new Handshakes(streams, data)
   const transport = tcp(TCP_OPTIONS)({ logger: NO_LOGS })
   const listeners: Listener[] = []
+  let hasFailed = false
+  const cannotListen = (error: unknown): void => {
+    if (!hasFailed) post({ kind: 'cannot-listen', error: errorMessage(error) })
+    hasFailed = true
+  }
   const listening = Promise.allSettled(
-    data.addresses.map((address) => {
-      const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
-      listeners.push(listener)
-      return listener
-        .listen(multiaddr(address))
-        .catch((error: unknown) => post({ kind: 'cannot-listen', error: errorMessage(error) }))
-    }),
+    data.addresses
+      .flatMap((address) => Array<string>(LISTENERS).fill(address))
+      .map((address) => {
+        const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
+        listeners.push(listener)
+        return listener.listen(multiaddr(address)).catch(cannotListen)
+      }),
   )
   const stop = async (): Promise<void> => {
     await listening

@@ -45,13 +45,13 @@ export class LookupApplication {
 
   async #query(request: HttpRequest, { parameters }: Target): Promise<HttpReply> {
     const { main, counters, node } = this.#components
+    request.route = PATH
     const body = request.method === 'GET' ? undefined : await request.body.read()
     const read = readOf(body, parameters)
     if (read === undefined) return await main.pass(request, body ?? NOTHING)
     const level = parameters.level as LookupLevel // `answer` has checked it
     const results = this.#callers.has(request) ? await node.services?.lookups?.lookUp(level, read) : undefined
     if (results !== undefined) {
-      request.route = PATH
       if (this.#init.authEnabled) counters.add('http', 'auth_ok')
       counters.add('http', 'queries')
       const response = { results, raftIndex: undefined, servedBy: this.#init.servedBy }

@@ -9,6 +9,7 @@ import { ClientServer } from '../../../src/client-protocol/client-server.ts'
 import { CLIENT_LIMITS, type ClientLimits, clientsMax } from '../../../src/client-protocol/limits.ts'
 import { HOST_DEFAULTS } from '../../../src/p2p/defaults.ts'
 import { Caller, FrameStream } from '../../../src/rpc/index.ts'
+import { SharedCounts } from '../../../src/threads/index.ts'
 import { ClientHello, ClientReadLevel, ClientSqlRequest } from '../../../src/wire/index.ts'
 import { streamPair } from '../rpc/stream-pair.ts'
 
@@ -38,7 +39,7 @@ async function serve(limits: Partial<ClientLimits>, services: object = {}) {
   const warn = vi.fn()
   const node = { id: 'n', identity, database, ...services }
   const components = { host, node: () => node, logger: { ...silentLogger, warn } } as never // only the members that are used
-  const server = new ClientServer(components, { version: '1', limits })
+  const server = new ClientServer(components, { version: '1', limits, threads: 1 })
   await server.start()
   onTestFinished(() => server.stop())
   const connect = ({ address = '10.0.0.1', greeting = {} } = {}) => {
@@ -53,7 +54,7 @@ async function serve(limits: Partial<ClientLimits>, services: object = {}) {
     onTestFinished(() => caller.close())
     return caller
   }
-  return { connect, warn }
+  return { connect, warn, server }
 }
 
 const ping = { method: 'ping', request: new Uint8Array(), timeoutMs }
@@ -66,6 +67,18 @@ const query = {
   timeoutMs,
   request: ClientSqlRequest.encode({ sql, level: ClientReadLevel.NONE }),
 }
+
+test('client limits - count what front threads hold, until such a thread ends', async () => {
+  const { connect, server } = await serve({ allRequestsBytesMax: 1_000 })
+  const caller = connect()
+  await caller.call(ping)
+  const thread = server.forThread(1)
+  new SharedCounts(thread.describe().counts, 1).set('requestBytes', 950)
+  const large = { ...ping, request: new Uint8Array(100) }
+  await expect(caller.call(large)).rejects.toMatchObject({ code: 'RPC_BUSY' })
+  thread.close()
+  await caller.call(large)
+})
 
 test('client limits - connections, from one address and in all', async () => {
   const { connect, warn } = await serve({ connectionsMax: 5, connectionsPerHostMax: 2 })

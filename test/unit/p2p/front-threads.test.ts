@@ -10,6 +10,7 @@ import { freePorts } from '../../../src/testing/free-ports.ts'
 import { Cleanup, startHost } from './support.ts'
 
 const ECHO = '/test/echo/1.0.0'
+const COUNT = '/test/count/1.0.0'
 const SOON = { interval: 5 }
 
 async function serve({ port = 0, when = 'always', ...init } = {}) {
@@ -91,6 +92,50 @@ describe('a front thread for peers', () => {
     expect(own.remoteAddr.toString()).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+/)
     for (const size of [1, 65_519, 65_520, 20_000_000])
       expect(await isEchoed(connection, randomBytes(size))).toBe(true)
+  })
+
+  test.each([0, 10, 3_000_000])(
+    'answers a request of %i bytes that ends before the answer, whoever asks',
+    async (size) => {
+      const { host, dialFront } = await serve()
+      const { peer, connection, own } = await dialFront()
+      const sizeOf = async (stream) =>
+        (await Array.fromAsync(stream)).reduce((sum, data) => sum + data.byteLength, 0)
+      const count = async (stream) => {
+        stream.send(new Uint8Array((await sizeOf(stream)) + 1))
+        await stream.close()
+      }
+      for (const [answering, asking] of [
+        [host, connection],
+        [peer, own],
+      ]) {
+        await answering.handle(COUNT, count, { streamsMax: 4 })
+        const stream = await asking.newStream(COUNT)
+        const answer = sizeOf(stream)
+        if (size > 0) stream.send(new Uint8Array(size))
+        await stream.close()
+        expect(await answer).toBe(size + 1)
+      }
+      const left = () =>
+        [connection, own].flatMap(({ streams }) => streams.filter(({ protocol }) => protocol === COUNT))
+      await expect.poll(left).toEqual([])
+    },
+  )
+
+  test('passes resets of streams on, in both directions', async () => {
+    const { host, dialFront } = await serve()
+    const { connection } = await dialFront()
+    const accepted = []
+    await host.handle(COUNT, (stream) => void accepted.push(stream), { streamsMax: 4 })
+    const opened = [await connection.newStream(COUNT), await connection.newStream(COUNT)]
+    await vi.waitUntil(() => accepted.length === 2, SOON)
+    opened[0].abort(new Error('by the peer'))
+    accepted[1].abort(new Error('by the host'))
+    await expect.poll(() => [accepted[0].status, opened[1].status]).toEqual(['reset', 'reset'])
+    await expect(connection.newStream('/test/unknown/1.0.0')).rejects.toMatchObject({
+      name: 'UnsupportedProtocolError',
+    })
+    expect(await isEchoed(connection, randomBytes(10))).toBe(true)
   })
 
   test('says which side has ended a connection', async () => {

@@ -1,0 +1,20 @@
+/**
+ * Makes the sender of a stream wait. libp2p's own methods throw if the stream is being closed.
+ *
+ * Replaced if `resume` of `AbstractMessageStream` (`@libp2p/utils`) notices a pause that begins during it.
+ */
+import type { Stream } from '@libp2p/interface'
+
+/**
+ * Not at once, because this may be called while `resume` delivers what has waited. Yamux would grant credit again after that,
+ * until the stream is reset for the size of its buffer.
+ */
+export function pauseReading(stream: Stream): void {
+  queueMicrotask(() => {
+    if (stream.readStatus === 'readable') stream.pause()
+  })
+}
+
+export function resumeReading(stream: Stream): void {
+  if (stream.readStatus === 'paused') stream.resume()
+}

@@ -1,0 +1,198 @@
+/** Light clients whose connections a front thread has. It answers their reads and writes, and they must not notice. */
+import { randomBytes } from 'node:crypto'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { sqlRequestToWire, sqlResultFromWire } from '../../src/api/index.ts'
+import { CLIENT_PROTOCOL } from '../../src/client-protocol/front-clients.ts'
+import { openFronts } from '../../src/front/index.ts'
+import { createNode, MemoryDataDir } from '../../src/node/index.ts'
+import { Caller, FrameStream } from '../../src/rpc/index.ts'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import {
+  ClientHello,
+  ClientReadLevel,
+  ClientSqlRequest,
+  DatabaseResponse,
+  RpcFrame,
+} from '../../src/wire/index.ts'
+import { Cleanup, startHost } from '../unit/p2p/support.ts'
+
+const timeoutMs = 60_000
+const SOON = { interval: 0 }
+
+async function serve() {
+  const pool = openFronts()
+  const links = []
+  /** What the threads have told the main thread. */
+  const messages = []
+  const open = (data, listener) => {
+    const onMessage = (batch) => {
+      messages.push(...batch)
+      listener.onMessage(batch)
+    }
+    links.push(pool(data, { ...listener, onMessage }))
+    return links.at(-1)
+  }
+  const [port] = await freePorts(1)
+  const listenAddresses = [`/ip4/127.0.0.1/tcp/${port}`]
+  const node = await createNode({
+    dataDir: new MemoryDataDir(),
+    listenAddresses,
+    fronts: { open, threads: 2 },
+  })
+  const cleanup = new Cleanup()
+  onTestFinished(async () => {
+    await cleanup[Symbol.asyncDispose]()
+    await node.stop()
+  })
+  await node.database.execute(['CREATE TABLE t (id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES (1, 0)'])
+  const dial = async (address) => {
+    const peer = await startHost(cleanup)
+    return {
+      peer,
+      connection: await peer.connectAddress(address, { signal: AbortSignal.timeout(timeoutMs) }),
+    }
+  }
+  const dialFront = () =>
+    vi.waitUntil(async () => {
+      const { peer, connection } = await dial(`127.0.0.1:${port}`)
+      await (await connection.newStream(CLIENT_PROTOCOL)).close() // by then, the main thread knows the connection
+      return messages.some(({ peerId }) => peerId === peer.peerId) && connection
+    }, SOON)
+  /** How often the threads have used the node's services. */
+  const uses = () => messages.filter(({ method }) => method === 'use').length
+  /** Resolves once the thread answers the client itself. */
+  const connect = async (greeting = {}) => {
+    const client = clientOn(await dialFront(), greeting)
+    const before = uses()
+    await vi.waitUntil(async () => (await client.sql('SELECT 1')) && uses() > before, SOON)
+    return client
+  }
+  const connectMain = async (greeting = {}) => clientOn((await dial(node.raftAddress)).connection, greeting)
+  return { node, links, uses, dialFront, connect, connectMain }
+}
+
+function clientOn(connection, greeting) {
+  const caller = new Caller({
+    open: async (init) =>
+      new FrameStream({ stream: await connection.newStream(CLIENT_PROTOCOL), allows: () => true }, init),
+    greeting: () => ({ method: 'hello', request: ClientHello.encode(greeting) }),
+  })
+  onTestFinished(() => caller.close())
+  const call = (method, request = new Uint8Array(), rest = {}) =>
+    caller.call({ method, request, timeoutMs, ...rest })
+  const sql = async (text, positional = [], rest = {}) => {
+    const statements = [{ sql: text, positional, named: {} }]
+    const wire = sqlRequestToWire({ namespace: '', mode: 'request', transaction: false, statements })
+    const request = ClientSqlRequest.encode({ sql: wire, level: ClientReadLevel.LINEARIZABLE, messages: [] })
+    const [result] = DatabaseResponse.decode(await call('sql/run', request, rest)).results
+    return { ...sqlResultFromWire(result), time: 0 }
+  }
+  return { connection, call, sql }
+}
+
+const outcomeOf = (promise) => promise.catch(({ code, message, outcome }) => ({ code, message, outcome }))
+
+describe('a front thread for light clients', () => {
+  test('gives the answers of the main thread', async () => {
+    const { connect, connectMain } = await serve()
+    const [front, main] = [await connect(), await connectMain()]
+    const put = 'INSERT OR REPLACE INTO t VALUES (2, ?) RETURNING v'
+    const calls = [
+      ...[1.5, 2n ** 62n, 'ü😀', null, new Uint8Array(randomBytes(300))].map(
+        (v) =>
+          ({ sql }) =>
+            sql(put, [v]),
+      ),
+      ({ sql }) => sql('SELECT length(?), hex(zeroblob(400000))', ['x'.repeat(3_000_000)]),
+      ({ sql }) => sql('INSERT INTO t VALUES (3, 0); INSERT INTO t VALUES (1, 0)'),
+      ({ sql }) => sql('SELECT count(*) FROM t'),
+      ({ sql }) => sql('SELEKT'),
+      ({ sql }) => sql('PRAGMA journal_mode = off'),
+      ({ sql }) => sql('SELECT 1', [], { head: { namespace: 'no such name' } }),
+      ({ sql }) => sql(put, [1], { head: { requestId: 'x'.repeat(300) } }),
+      ...['sql/run', 'kv/read', 'kv/write'].map(
+        (method) =>
+          ({ call }) =>
+            call(method, Uint8Array.of(255)),
+      ),
+      ...['ping', 'constructor'].map(
+        (method) =>
+          ({ call }) =>
+            call(method),
+      ),
+    ]
+    for (const call of calls) expect(await outcomeOf(call(front))).toEqual(await outcomeOf(call(main)))
+  })
+
+  test('looks up rows itself, as they are after the last write, until the key is revoked', async () => {
+    const { node, connect, uses } = await serve()
+    const { id, text } = await node.identity.issue({ rights: ['read'] })
+    const { sql } = await connect({ apiKey: text })
+    const read = () => sql('SELECT v FROM t WHERE id = ?', [1])
+    await vi.waitUntil(async () => {
+      const before = uses()
+      return (await read()) && uses() === before
+    }, SOON)
+    for (let v = 1; v <= 50; v++) {
+      await node.database.execute([`UPDATE t SET v = ${v}`])
+      expect((await read()).values).toEqual([[v]])
+    }
+    expect(await sql('DELETE FROM t')).toMatchObject({ kind: 'error' })
+    await node.identity.revoke(id)
+    await expect(read()).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  })
+
+  test('goes by the last greeting, also if that was refused', async () => {
+    const { node, connect } = await serve()
+    const { sql, call } = await connect()
+    const { text } = await node.identity.issue({ rights: ['subscribe'] })
+    await call('hello', ClientHello.encode({ apiKey: text }))
+    await expect(sql('SELECT 1')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
+    await call('hello', ClientHello.encode({}))
+    await sql('SELECT 1')
+    await expect(call('hello', ClientHello.encode({ apiKey: 'wrong' }))).rejects.toThrow()
+    await expect(sql('SELECT 1')).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  })
+
+  test('ends a query whose caller gives up', async () => {
+    const { node, connect } = await serve()
+    const { sql } = await connect()
+    const controller = new AbortController()
+    const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
+    const asked = outcomeOf(sql(endless, [], { signal: controller.signal }))
+    const running = () => node.activity.running().length
+    await expect.poll(running).toBe(1)
+    controller.abort()
+    await asked
+    await expect.poll(running).toBe(0)
+  })
+
+  test('resets a stream with nonsense, and goes on', async () => {
+    const { links, dialFront, connect } = await serve()
+    const connection = await dialFront()
+    const hello = (data) => RpcFrame.encode({ call: 1, request: { method: 'hello', sizeBytes: 2, data } })
+    for (const frames of [
+      [randomBytes(0)],
+      [hello(Uint8Array.of(255, 255)), Uint8Array.of(255)],
+      [hello(Uint8Array.of(10)), hello(Uint8Array.of(10))],
+    ]) {
+      const stream = await connection.newStream(CLIENT_PROTOCOL)
+      for (const frame of frames) stream.send(Buffer.concat([Uint8Array.of(frame.length), frame]))
+      await expect.poll(() => stream.status).toBe('reset')
+    }
+    await connect()
+    expect(links).toHaveLength(2)
+  })
+
+  test('finishes its calls when the node stops', async () => {
+    const { node, connect, uses } = await serve()
+    const { sql } = await connect()
+    const before = uses()
+    const slow = sql(
+      'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 500000) SELECT max(i) FROM n',
+    )
+    await vi.waitUntil(() => uses() > before, SOON)
+    const [{ values }] = await Promise.all([slow, node.stop()])
+    expect(values).toEqual([[500_000]])
+  })
+})
