@@ -2,6 +2,7 @@
  * Saves visits to the database, each of which costs as much as the rest of a command:
  * - Writes are gathered. Nothing depends on them being stored at once: the Raft log has every command, and a process
  *   that ends without storing some applies them again. Reads and snapshots include what was gathered.
+ * - Keys that are asked for at the same moment are read together.
  * - It is known which keys there may be. So for a new key, nobody has to look.
  */
 import {
@@ -24,6 +25,11 @@ const HELD_BYTES_MAX = 16 * 1024 * 1024
 
 /** The last operation on each key, by the key as text. */
 type Gathered = Map<string, KvDatabaseOperation>
+
+interface Asked {
+  readonly keys: Uint8Array[]
+  readonly values: Promise<(Uint8Array | undefined)[]>
+}
 
 export function buffered(database: () => KvDatabase): () => KvDatabase {
   return () => new BufferedDatabase(database())
@@ -58,6 +64,8 @@ class BufferedDatabase implements KvDatabase {
   readonly #keys = new KeyFilter()
   /** Whether these are the keys of all namespaces. */
   #knowsKeys = false
+  /** Single keys that are about to be read. */
+  #asked: Asked | undefined
 
   constructor(db: KvDatabase) {
     this.#db = db
@@ -125,8 +133,20 @@ class BufferedDatabase implements KvDatabase {
 
   async get(key: Uint8Array, { snapshot }: KvDatabaseReadOptions): Promise<Uint8Array | undefined> {
     if (snapshot !== undefined) return await this.#db.get(key, { snapshot: await takenOf(snapshot) })
-    const [value] = await this.getMany([key])
-    return value
+    this.#asked ??= this.#askTogether()
+    const { keys, values } = this.#asked
+    const at = keys.push(key) - 1
+    return (await values)[at]
+  }
+
+  /** Reads that have waited for the same thing, such as a read index, arrive one right after the other. */
+  #askTogether(): Asked {
+    const keys: Uint8Array[] = []
+    const values = Promise.resolve().then(() => {
+      this.#asked = undefined
+      return this.getMany(keys)
+    })
+    return { keys, values }
   }
 
   getMany(keys: Uint8Array[]): Promise<(Uint8Array | undefined)[]> {

@@ -150,3 +150,14 @@ describe('key filter', () => {
     expect(mistaken).toBeLessThan(500)
   })
 })
+
+test('single keys that are asked for at the same moment take one visit, and each gets its own value', async () => {
+  const { db, visits } = counted()
+  await db.batch([put('a', '1'), put('b', '2')], { sync: false })
+  const buffer = buffered(() => db)()
+  await buffer.batch([put('c', '3')], { sync: false })
+  const get = async (key) => (await buffer.get(bytes(`ns::a::${key}`), {}))?.at(0)
+  expect(await Promise.all(['b', 'none', 'c', 'a', 'b'].map(get))).toEqual([50, undefined, 51, 49, 50])
+  expect(visits.getMany).toBe(1)
+  expect(await get('a')).toBe(49)
+})
