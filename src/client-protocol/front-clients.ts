@@ -3,6 +3,7 @@ import { Counters } from '../base/index.ts'
 import { FrontNode, type HasServices } from '../bridge/index.ts'
 import type { FrontProtocol, PeerFrontContext } from '../p2p/index.ts'
 import { SharedCounts } from '../threads/index.ts'
+import { callerAddress } from './caller-address.ts'
 import { FrontSession, type ThreadParts } from './front-session.ts'
 import { CHECK_INTERVAL_MS, type ClientLimits } from './limits.ts'
 import { type ClientCounts, NodeLoad } from './load.ts'
@@ -46,8 +47,8 @@ export function createFrontClients({ calls, logger }: PeerFrontContext, thread: 
   }, CHECK_INTERVAL_MS).unref()
   return {
     name: CLIENT_PROTOCOL,
-    serve: (stream, main, remoteAddress) => {
-      const host = remoteAddress.split('/')[2] ?? ''
+    serve: (stream, main, source) => {
+      const host = callerAddress(source)
       const session = new FrontSession(
         { stream, main, logger, parts },
         { host, onClosed: () => sessions.delete(session) },

@@ -44,7 +44,7 @@ export interface FrontSessionComponents {
 }
 
 export interface FrontSessionInit {
-  /** The client's IP address. */
+  /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
   readonly onClosed: () => void
 }

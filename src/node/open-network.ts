@@ -11,7 +11,7 @@ import {
   type RpcService,
 } from '../p2p/index.ts'
 import { SocksProxy } from '../socks/index.ts'
-import { planRelayingFronts } from '../threads/index.ts'
+import { planLastingFronts } from '../threads/index.ts'
 import type { Cleanup } from './cleanup.ts'
 import type { DataDir } from './data-dir.ts'
 import type { ResolvedNodeInit } from './init.ts'
@@ -78,7 +78,7 @@ export async function openNetwork(
 }
 
 function threadsOf({ fronts }: ResolvedNodeInit, callable: object): PeerHostInit['threads'] {
-  const plan = fronts && planRelayingFronts(fronts.threads)
+  const plan = fronts && planLastingFronts(fronts.threads)
   return fronts && plan && { ...plan, open: fronts.open, callable }
 }
 

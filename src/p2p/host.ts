@@ -6,6 +6,7 @@ import type {
   Stream,
   StreamCloseEvent,
   StreamHandler,
+  Transport,
 } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { ping } from '@libp2p/ping'
@@ -240,11 +241,15 @@ class Libp2pHost<Services extends ServiceMap> implements PeerHost<Services> {
       const listen = [...this.#init.listenAddresses.map(tcpMultiaddr), nodeMultiaddr]
       const recorder = new ListenRecorder()
       const tcp = tcpTransport(TCP_OPTIONS, this.#components.proxy)
-      const threads = this.#init.threads && new PeerThreads(this.#components, this.#init.threads)
-      const transports: Transports = [(parts) => threads?.share(tcp(parts), nodeMultiaddr) ?? tcp(parts)]
-      if (listen.some(isWebAddress)) transports.push(await pageTransport(this.#init.trustedOrigins ?? []))
+      const { trustedOrigins = [] } = this.#init
+      const threads =
+        this.#init.threads && new PeerThreads(this.#components, { ...this.#init.threads, trustedOrigins })
+      const transports: Transports = [tcp]
+      if (listen.some(isWebAddress)) transports.push(await pageTransport(trustedOrigins))
+      const shared = (transport: Transport): Transport =>
+        threads?.share(transport, nodeMultiaddr) ?? transport
       const libp2p = await this.#createLibp2p(
-        transports.map((create) => (components) => recorder.record(create(components))),
+        transports.map((create) => (components) => recorder.record(shared(create(components)))),
         listen,
       )
       for (const [protocol, { handler, limits }] of this.#handlers) {

@@ -49,4 +49,4 @@ export type {
   RpcHandler,
   SnapshotTransferStore,
 } from './types.ts'
-export { isStrangePage } from './web-pages.ts'
+export { isStrangePage, type Source } from './web-pages.ts'

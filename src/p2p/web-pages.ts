@@ -4,7 +4,7 @@
  * through a proxy on this machine.
  */
 import type { IncomingMessage } from 'node:http'
-import type { Server, Socket } from 'node:net'
+import type { ListenOptions, Server, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Connection, Listener, MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import type { WebSocketsComponents } from '@libp2p/websockets'
@@ -26,13 +26,21 @@ interface WebSocketListener extends Listener {
 /** Connections of trusted pages, identified by their timelines, which libp2p passes from layer to layer. */
 const TRUSTED = new WeakSet<object>()
 
+/** Where a connection comes from. */
+export type Source = Pick<Connection, 'remoteAddr' | 'timeline'>
+
 export function isWebAddress(address: Multiaddr): boolean {
   return address.getComponents().some(({ name }) => name === 'ws')
 }
 
 /** Whether the other side is, or may be, a web page whose origin is not trusted. */
-export function isStrangePage({ remoteAddr, timeline }: Connection): boolean {
+export function isStrangePage({ remoteAddr, timeline }: Source): boolean {
   return isWebAddress(remoteAddr) && !TRUSTED.has(timeline)
+}
+
+/** For a connection whose request another thread has seen. */
+export function trustPage({ timeline }: Source): void {
+  TRUSTED.add(timeline)
 }
 
 /**
@@ -53,10 +61,17 @@ export async function pageTransport(
       const pages = new PageUpgrades(options.upgrader, trusted)
       const listener = createListener({ ...options, upgrader: pages.upgrader }) as WebSocketListener
       pages.watch(listener)
+      if ('reusePort' in options && options.reusePort === true) reusePort(listener.server)
       return listener
     }
     return transport
   }
+}
+
+/** libp2p's listener for TCP has this as an option. */
+function reusePort(server: Server): void {
+  const listen = server.listen.bind(server)
+  Object.assign(server, { listen: (options: ListenOptions) => listen({ ...options, reusePort: true }) })
 }
 
 export class PageUpgrades {
@@ -77,7 +92,7 @@ export class PageUpgrades {
   #look(connection: MultiaddrConnection): void {
     if (this.#current === undefined) return
     const { request, socket } = this.#current
-    if (isTrusted(request, this.#trusted)) TRUSTED.add(connection.timeline)
+    if (isTrusted(request, this.#trusted)) trustPage(connection)
     // Without a listener, a message that violates the protocol would end this process.
     const { websocket } = connection as unknown as { readonly websocket: WebSocket }
     websocket.addEventListener('error', () => {})

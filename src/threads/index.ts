@@ -1,7 +1,7 @@
 export { CallServer } from './call-server.ts'
 export type { CallAnswer, CallMessage } from './calls.ts'
 export { Outbox, ownBytes } from './outbox.ts'
-export { type FrontPlan, planFronts, planRelayingFronts, threadsForConnections } from './plan.ts'
+export { type FrontPlan, planFronts, planLastingFronts, threadsForConnections } from './plan.ts'
 export {
   createFrontPool,
   type FrontLink,

@@ -26,8 +26,8 @@ export function planFronts(
   return { count: Math.max(2, processors), when }
 }
 
-/** The same for a port whose threads answer nothing themselves. They only help with processors to spare. */
-export function planRelayingFronts(given: number | undefined): FrontPlan | undefined {
+/** The same for a port whose connections cannot move when the load changes. It only gets threads with processors to spare. */
+export function planLastingFronts(given: number | undefined): FrontPlan | undefined {
   const plan = planFronts(given)
   return plan?.when === 'for look-ups' ? undefined : plan
 }

@@ -1,7 +1,10 @@
 /** Light clients whose connections a front thread has. It answers their reads and writes, and they must not notice. */
 import { randomBytes } from 'node:crypto'
+import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import { sqlRequestToWire, sqlResultFromWire } from '../../src/api/index.ts'
+import { createWebPeer } from '../../src/client/web-peer.ts'
 import { CLIENT_PROTOCOL } from '../../src/client-protocol/front-clients.ts'
 import { openFronts } from '../../src/front/index.ts'
 import { createNode, MemoryDataDir } from '../../src/node/index.ts'
@@ -16,6 +19,7 @@ import {
 } from '../../src/wire/index.ts'
 import { Cleanup, startHost } from '../unit/p2p/support.ts'
 
+const SHOP = 'https://shop.example'
 const timeoutMs = 60_000
 const SOON = { interval: 0 }
 
@@ -33,10 +37,11 @@ async function serve() {
     return links.at(-1)
   }
   const [port] = await freePorts(1)
-  const listenAddresses = [`/ip4/127.0.0.1/tcp/${port}`]
+  const listenAddresses = [`/ip4/127.0.0.1/tcp/${port}`, '/ip4/127.0.0.1/tcp/0/ws']
   const node = await createNode({
     dataDir: new MemoryDataDir(),
     listenAddresses,
+    trustedOrigins: [SHOP],
     fronts: { open, threads: 2 },
   })
   const cleanup = new Cleanup()
@@ -58,6 +63,27 @@ async function serve() {
       await (await connection.newStream(CLIENT_PROTOCOL)).close() // by then, the main thread knows the connection
       return messages.some(({ peerId }) => peerId === peer.peerId) && connection
     }, SOON)
+  const dialPage = async (headers) => {
+    vi.stubGlobal(
+      'WebSocket',
+      class extends WebSocket {
+        constructor(url) {
+          super(url, { headers })
+        }
+      },
+    )
+    onTestFinished(() => void vi.unstubAllGlobals())
+    const peer = await createWebPeer()
+    cleanup.add(() => peer.stop())
+    const address = multiaddr(node.multiaddrs.find((one) => one.includes('/ws/'))).decapsulate('/p2p')
+    const pages = () => messages.filter(({ remoteAddress }) => remoteAddress?.endsWith('/ws')).length
+    const before = pages()
+    return await vi.waitUntil(async () => {
+      const connection = await peer.dial(address, AbortSignal.timeout(timeoutMs))
+      await connection.newStream(CLIENT_PROTOCOL, {})
+      return pages() > before && connection
+    }, SOON)
+  }
   /** How often the threads have used the node's services. */
   const uses = () => messages.filter(({ method }) => method === 'use').length
   /** Resolves once the thread answers the client itself. */
@@ -68,13 +94,13 @@ async function serve() {
     return client
   }
   const connectMain = async (greeting = {}) => clientOn((await dial(node.raftAddress)).connection, greeting)
-  return { node, links, uses, dialFront, connect, connectMain }
+  return { node, links, uses, messages, dialFront, dialPage, connect, connectMain }
 }
 
 function clientOn(connection, greeting) {
   const caller = new Caller({
     open: async (init) =>
-      new FrameStream({ stream: await connection.newStream(CLIENT_PROTOCOL), allows: () => true }, init),
+      new FrameStream({ stream: await connection.newStream(CLIENT_PROTOCOL, {}), allows: () => true }, init),
     greeting: () => ({ method: 'hello', request: ClientHello.encode(greeting) }),
   })
   onTestFinished(() => caller.close())
@@ -152,6 +178,24 @@ describe('a front thread for light clients', () => {
     await sql('SELECT 1')
     await expect(call('hello', ClientHello.encode({ apiKey: 'wrong' }))).rejects.toThrow()
     await expect(sql('SELECT 1')).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  })
+
+  test.each([
+    [{ origin: SHOP }, true],
+    [{ origin: 'https://other.example' }, false],
+    [{ origin: SHOP, 'x-forwarded-for': '192.0.2.1' }, false],
+    [{}, false],
+  ])('treats a web page with %j like a program on this machine: %s', async (headers, isTrusted) => {
+    const { dialPage, messages } = await serve()
+    // A stranger who wants to log in is welcomed.
+    const { sql, call } = clientOn(await dialPage(headers), { login: true })
+    const codeOf = async (answer) => (await outcomeOf(answer)).code
+    const expected = isTrusted ? undefined : 'AUTH_REQUIRED'
+    await vi.waitUntil(async () => {
+      expect(await codeOf(sql('SELECT 1'))).toBe(expected)
+      return messages.some(({ method }) => method === 'authenticate')
+    }, SOON)
+    expect(await codeOf(call('cluster/status'))).toBe(expected)
   })
 
   test('ends a query whose caller gives up', async () => {

@@ -5,6 +5,7 @@ import { pauseReading, resumeReading, takeShortcuts } from '../../rpc/index.ts'
 import type { Relay, RelayEnd, RelayListener } from '../../threads/index.ts'
 import { framePrefix } from '../../wire/index.ts'
 import { HOST_DEFAULTS } from '../defaults.ts'
+import { isStrangePage, type Source } from '../web-pages.ts'
 import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
 
 /** A protocol of which a front thread does a part. */
@@ -14,7 +15,7 @@ export interface FrontProtocol {
    * The main thread has been asked for this protocol, and serves the stream as it would any other. `main` carries what it
    * reads, and the result gets what it writes, beginning with its two answers to the negotiation.
    */
-  serve(stream: Stream, main: RelayEnd, remoteAddress: string): RelayListener
+  serve(stream: Stream, main: RelayEnd, source: Source): RelayListener
 }
 
 export interface FrontStreamsComponents {
@@ -40,11 +41,17 @@ export class FrontStreams {
   add(
     connection: MessageStream,
     muxer: StreamMuxer,
-    peer: Pick<SecuredPeer, 'remoteAddress' | 'peerId'>,
+    { source, peerId }: { readonly source: Source; readonly peerId: string },
   ): void {
     const { relay, post } = this.#components
     const id = this.#nextId()
-    post({ kind: 'secured', id, ...peer })
+    post({
+      kind: 'secured',
+      id,
+      peerId,
+      remoteAddress: source.remoteAddr.toString(),
+      isStrangePage: isStrangePage(source),
+    })
     const end = relay.open(id, {
       onData: () => {},
       onDrain: () => {},
@@ -54,7 +61,7 @@ export class FrontStreams {
       },
     })
     this.#muxers.set(id, muxer)
-    muxer.addEventListener('stream', ({ detail }) => this.#accept(detail, id, peer.remoteAddress))
+    muxer.addEventListener('stream', ({ detail }) => this.#accept(detail, id, source))
     connection.addEventListener('close', ({ error }) => {
       this.#muxers.delete(id)
       end.close(error)
@@ -78,7 +85,7 @@ export class FrontStreams {
   }
 
   /** Whoever opens a stream speaks first. */
-  #accept(stream: Stream, connection: number, remoteAddress: string): void {
+  #accept(stream: Stream, connection: number, source: Source): void {
     const late = setTimeout(
       () => stream.abort(new Error('no protocol was named')),
       HOST_DEFAULTS.negotiationTimeoutMs,
@@ -93,9 +100,7 @@ export class FrontStreams {
       const first = data.subarray()
       const isServed = this.#asking.equals(first.subarray(0, this.#asking.length))
       end.write(isServed ? this.#asking : first)
-      const listener = isServed
-        ? this.#components.protocol.serve(stream, end, remoteAddress)
-        : carry(stream, end)
+      const listener = isServed ? this.#components.protocol.serve(stream, end, source) : carry(stream, end)
       if (isServed) stream.unshift(first.subarray(this.#asking.length))
     }
     stream.addEventListener('message', begin)

@@ -8,6 +8,8 @@ export interface PeerFrontData extends PartData {
   readonly part: 'peers'
   /** Multiaddrs on which the main thread listens, too. */
   readonly addresses: readonly string[]
+  /** See `pageTransport`. */
+  readonly trustedOrigins: readonly string[]
   /** In libp2p's protobuf form. */
   readonly privateKey: Uint8Array
   /** In shared memory: how many handshakes each thread is making. The limit is for their sum. */
@@ -20,6 +22,7 @@ export interface SecuredPeer {
   readonly id: number
   readonly remoteAddress: string
   readonly peerId: string
+  readonly isStrangePage: boolean
 }
 
 /** From the front thread: the peer has opened it. From the main thread: it is to be opened. */

@@ -58,7 +58,7 @@ interface Front {
 /** For one start of a host. */
 export class PeerThreads {
   readonly #components: PeerThreadsComponents
-  readonly #init: PeerThreadsInit
+  readonly #init: PeerThreadsInit & Pick<PeerFrontData, 'trustedOrigins'>
   readonly #addresses: string[] = []
   readonly #fronts = new Map<number, Front>()
   readonly #replacements = new Replacements()
@@ -68,13 +68,16 @@ export class PeerThreads {
   /** Threads that were started, or are about to be replaced. */
   #count = 0
 
-  constructor(components: PeerThreadsComponents, init: PeerThreadsInit) {
+  constructor(
+    components: PeerThreadsComponents,
+    init: PeerThreadsInit & Pick<PeerFrontData, 'trustedOrigins'>,
+  ) {
     this.#components = components
     this.#init = init
     this.#handshakes = new Int32Array(new SharedArrayBuffer(init.count * Int32Array.BYTES_PER_ELEMENT))
   }
 
-  /** Makes libp2p's TCP transport listen so that threads can share its ports, except the one at `own`. */
+  /** Makes a transport of libp2p listen so that threads can share its ports, except the one at `own`. */
   share(transport: Transport, own: Multiaddr): Transport {
     const create = transport.createListener.bind(transport)
     transport.createListener = (options) => {
@@ -120,7 +123,7 @@ export class PeerThreads {
 
   #add(thread: number): void {
     const data: PeerFrontData = {
-      ...{ part: 'peers', thread, addresses: this.#addresses },
+      ...{ part: 'peers', thread, addresses: this.#addresses, trustedOrigins: this.#init.trustedOrigins },
       privateKey: privateKeyToProtobuf(this.#components.identity.privateKey),
       handshakes: this.#handshakes,
     }

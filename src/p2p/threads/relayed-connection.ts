@@ -12,6 +12,7 @@ import { NO_LOGS } from '../../rpc/index.ts'
 import type { Relay, RelayEnd } from '../../threads/index.ts'
 import { HOST_DEFAULTS, YAMUX_OPTIONS, YAMUX_PROTOCOL } from '../defaults.ts'
 import { keepingRequests } from '../muxer.ts'
+import { trustPage } from '../web-pages.ts'
 import type { SecuredPeer } from './messages.ts'
 
 const log = NO_LOGS.forComponent('relayed')
@@ -30,8 +31,9 @@ export class RelayedConnection extends AbstractMultiaddrConnection {
     createStreamMuxer: () => this.#muxer,
   }
 
-  constructor(components: RelayedComponents, { id, remoteAddress }: SecuredPeer) {
+  constructor(components: RelayedComponents, { id, remoteAddress, isStrangePage }: SecuredPeer) {
     super({ remoteAddr: multiaddr(remoteAddress), direction: 'inbound', log })
+    if (!isStrangePage) trustPage(this)
     this.#end = components.relay.open(id, {
       onData: () => {},
       onDrain: () => {},

@@ -8,17 +8,19 @@ import type { ConnectionEncrypter, Listener, MultiaddrConnection, Upgrader } fro
 import { handle } from '@libp2p/multistream-select'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { type TCPCreateListenerOptions, tcp } from '@libp2p/tcp'
+import type { WebSocketsComponents } from '@libp2p/websockets'
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage, type Logger, silentLogger } from '../../base/index.ts'
 import { encryption, NO_LOGS } from '../../rpc/index.ts'
 import { CallClient, Outbox, Relay } from '../../threads/index.ts'
 import { HOST_DEFAULTS, isUnlimited, TCP_OPTIONS, YAMUX_OPTIONS } from '../defaults.ts'
 import { muxer } from '../muxer.ts'
+import { isWebAddress, pageTransport } from '../web-pages.ts'
 import { type FrontProtocol, FrontStreams } from './front-streams.ts'
 import type { PeerFrontData, PeerFrontMessage, PeerMainMessage } from './messages.ts'
 
 /**
- * For each address. The system spreads connections evenly over all listeners, so the main thread gets few with its only one.
+ * For each TCP address. The system spreads connections evenly over all listeners, so the main thread gets few with its only one.
  * It cannot stop listening, because that would reset connections that wait to be accepted.
  */
 const LISTENERS = 16
@@ -45,25 +47,11 @@ export function servePeers(
   }
   const streams = new FrontStreams({ relay, post, protocol: createProtocol({ calls, logger }) })
   const { upgrader } = new Handshakes(streams, data)
-  const transport = tcp(TCP_OPTIONS)({ logger: NO_LOGS })
-  const listeners: Listener[] = []
-  let hasFailed = false
-  const cannotListen = (error: unknown): void => {
-    if (!hasFailed) post({ kind: 'cannot-listen', error: errorMessage(error) })
-    hasFailed = true
-  }
-  const listening = Promise.allSettled(
-    data.addresses
-      .flatMap((address) => Array<string>(LISTENERS).fill(address))
-      .map((address) => {
-        const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
-        listeners.push(listener)
-        return listener.listen(multiaddr(address)).catch(cannotListen)
-      }),
+  const listening = listen(upgrader, data, (error) =>
+    post({ kind: 'cannot-listen', error: errorMessage(error) }),
   )
   const stop = async (): Promise<void> => {
-    await listening
-    await Promise.allSettled(listeners.splice(0).map((listener) => listener.close()))
+    await Promise.allSettled((await listening).splice(0).map((listener) => listener.close()))
     post({ kind: 'stopped' })
   }
   port.on('message', (messages: readonly PeerMainMessage[]) => {
@@ -75,6 +63,33 @@ export function servePeers(
     }
   })
   port.on('close', () => void stop())
+}
+
+/** Returns the listeners that it has opened, up to the first failure. */
+async function listen(
+  upgrader: Upgrader,
+  { addresses, trustedOrigins }: PeerFrontData,
+  onFailed: (error: unknown) => void,
+): Promise<Listener[]> {
+  const listeners: Listener[] = []
+  const components = { logger: NO_LOGS, events: new EventTarget() } as WebSocketsComponents // it only listens to these
+  try {
+    for (const address of addresses.map((text) => multiaddr(text))) {
+      const isWeb = isWebAddress(address)
+      const transport = isWeb
+        ? (await pageTransport(trustedOrigins))(components)
+        : tcp(TCP_OPTIONS)(components)
+      // Each listener for web pages has a limit of its own.
+      for (let i = 0; i < (isWeb ? 1 : LISTENERS); i++) {
+        const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
+        await listener.listen(address)
+        listeners.push(listener)
+      }
+    }
+  } catch (error) {
+    onFailed(error)
+  }
+  return listeners
 }
 
 class Handshakes {
@@ -112,7 +127,7 @@ class Handshakes {
       // Not every library can agree on the multiplexer within the handshake.
       if (streamMuxer === undefined) await handle(connection, this.#yamux.protocol, { signal })
       if (socket.status !== 'open') throw new Error('the peer has left')
-      const peer = { remoteAddress, peerId: remotePeer.toString() }
+      const peer = { source: socket, peerId: remotePeer.toString() }
       this.#streams.add(connection, this.#yamux.createStreamMuxer(connection), peer)
     } finally {
       Atomics.sub(this.#counts, this.#own, 1)

@@ -8,7 +8,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { sharePort } from '../../threads/index.ts'
 
 export interface SharedListenerInit {
-  /** Creates libp2p's TCP listener, which passes unknown options on to `net.Server.listen`. */
+  /** Creates libp2p's listener. That for TCP passes unknown options on to `net.Server.listen`. */
   readonly create: (options: Partial<CreateListenerOptions> & { readonly reusePort: boolean }) => Listener
   readonly mayShare: (address: Multiaddr) => boolean
   /** Other threads can listen on this address, too. It has the bound port. */
@@ -51,8 +51,9 @@ export class SharedListener extends TypedEventEmitter<ListenerEvents> implements
 
 /** Undefined if the address cannot be shared. Rejects if it is in use. */
 async function share(address: Multiaddr): Promise<string | undefined> {
-  const [, family, host = '', given] = /^\/(ip[46])\/([^/]+)\/tcp\/(\d+)$/.exec(address.toString()) ?? []
+  const [, family, host = '', given, web = ''] =
+    /^\/(ip[46])\/([^/]+)\/tcp\/(\d+)(\/ws)?$/.exec(address.toString()) ?? []
   if (family === undefined) return undefined
   const port = await sharePort({ host, port: Number(given), ipv6Only: family === 'ip6' })
-  return port === undefined ? undefined : `/${family}/${host}/tcp/${port}`
+  return port === undefined ? undefined : `/${family}/${host}/tcp/${port}${web}`
 }
