@@ -64,27 +64,11 @@ export class GatewayApplication implements HttpApplication {
   readonly headers: Readonly<Record<string, string>>
 
   constructor(parts: ApplicationParts, settings: GatewaySettings) {
-    const { host, logger, counters, services, resolveName, subscribe, nodeWide } = parts
-    const { build, namespace, requireAuth, apiKeys, wsFormat, socksProxy } = settings
     const origins = new Origins(settings.allowedOrigins)
-    const untilKeys = (): Promise<void> => nodeWide.untilKeys()
     this.#context = {
-      ...{
-        host,
-        logger,
-        counters,
-        services,
-        resolveName,
-        subscribe,
-        build,
-        namespace,
-        wsFormat,
-        socksProxy,
-        origins,
-      },
-      authentication: createAuthentication({ namespace, requireAuth, apiKeys, untilKeys }),
-      requireAuth: requireAuth === true,
-      startedAt: new Date(),
+      ...{ ...parts, ...settings, origins, startedAt: new Date() },
+      authentication: createAuthentication({ ...settings, untilKeys: () => parts.nodeWide.untilKeys() }),
+      requireAuth: settings.requireAuth === true,
     }
     this.#parts = parts
     this.#origins = origins
@@ -92,7 +76,7 @@ export class GatewayApplication implements HttpApplication {
     this.#table = new RouteTable(parts.routes)
     this.#logsRequests = settings.logsRequests
     this.headers = origins.headers
-    parts.console?.begin(host)
+    parts.console?.begin(parts.host)
   }
 
   /** Aborted when it stops. */

@@ -1,4 +1,4 @@
-/** What a gateway limits, logs and waits for over all its threads. It is in the main thread, and front threads call it. */
+/** What all threads of a gateway share: limits for addresses, the log, configured keys. It is in the main thread. */
 import { isLoopback } from '../auth/index.ts'
 import type { ConfiguredKeys } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
