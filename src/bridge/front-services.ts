@@ -16,12 +16,6 @@ import { FrontLookups } from './front-lookups.ts'
 import type { RenewableOptions, RenewableSubscription } from './renewable-subscription.ts'
 import type { sentEvents } from './sent-events.ts'
 
-/** The root of a server's `CallServer`, or a part of it. */
-export interface HasServices {
-  /** Throws while the node is not open. */
-  readonly services: () => Bridge
-}
-
 export interface FrontServices {
   readonly database: Pick<DatabaseService, 'execute' | 'query' | 'request' | 'changes' | 'live'> &
     Pick<FrontDatabase, 'write'>
@@ -35,35 +29,7 @@ export interface FrontServices {
   ): Promise<Pick<RenewableSubscription, 'read' | 'renew' | 'close'>>
 }
 
-/** Threads may serve before the node is open. */
-export class FrontNode {
-  readonly #root: Pick<Remote<HasServices>, 'open'>
-  readonly #counters: Counters
-  /** Undefined until `open` has found them. */
-  services: FrontServices | undefined
-
-  constructor(root: Pick<Remote<HasServices>, 'open'>, counters: Counters) {
-    this.#root = root
-    this.#counters = counters
-  }
-
-  /** Resolves with undefined if the node was not open when this was called. */
-  async open(): Promise<FrontServices | undefined> {
-    if (this.services !== undefined) return this.services
-    const bridge = await this.#root.open('services', undefined).catch(() => undefined)
-    if (bridge === undefined) return undefined
-    const description = await bridge.call('describe', undefined)
-    if (this.services === undefined) this.services = servicesOf(bridge, description, this.#counters)
-    else bridge.close() // another call was quicker
-    return this.services
-  }
-
-  close(): void {
-    this.services?.lookups?.close()
-  }
-}
-
-function servicesOf(
+export function servicesOf(
   bridge: Remote<Bridge>,
   { revision, hasLookups, takesEncodedWrites }: ReturnType<Bridge['describe']>,
   counters: Counters,

@@ -5,16 +5,21 @@
  */
 import type { Stream } from '@libp2p/interface'
 
+/** Streams that are about to be paused. */
+const PAUSING = new WeakSet<Stream>()
+
 /**
  * Not at once, because this may be called while `resume` delivers what has waited. Yamux would grant credit again after that,
  * until the stream is reset for the size of its buffer.
  */
 export function pauseReading(stream: Stream): void {
+  PAUSING.add(stream)
   queueMicrotask(() => {
-    if (stream.readStatus === 'readable') stream.pause()
+    if (PAUSING.delete(stream) && stream.readStatus === 'readable') stream.pause()
   })
 }
 
 export function resumeReading(stream: Stream): void {
+  PAUSING.delete(stream)
   if (stream.readStatus === 'paused') stream.resume()
 }

@@ -1,10 +1,11 @@
 /** Reads that run in the calling thread: which ones qualify, and that their results equal those of reader threads. */
 import { expect, it } from 'vitest'
+import { tookFor } from '../../../src/base/index.ts'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { type SqlApplyItem, SqlEngine, type SqlResult } from '../../../src/sql/index.ts'
 import { isKeyLookup } from '../../../src/sql/threads/key-lookup.ts'
 import { QuickEngine } from '../../../src/sql/threads/quick-engine.ts'
-import { QuickReads, tookFor } from '../../../src/sql/threads/quick-reads.ts'
+import { QuickReads } from '../../../src/sql/threads/quick-reads.ts'
 import { binary, NAMESPACE, resultsOf, type Statement, statementsOf, stmt, timeless } from './support.ts'
 
 /** More reads than a text needs to qualify. */
