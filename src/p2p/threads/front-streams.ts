@@ -134,6 +134,7 @@ function carry(stream: Stream, end: RelayEnd): RelayListener {
     resumeReading(stream)
     end.end()
   })
+  if (stream.remoteWriteStatus === 'closed') end.end() // by its first frame
   stream.addEventListener('close', ({ error }) => {
     resumeReading(stream)
     end.close(error)

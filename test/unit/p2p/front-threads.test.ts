@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
+import { Uint8ArrayList } from 'uint8arraylist'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import { openFronts } from '../../../src/front/index.ts'
@@ -121,6 +122,18 @@ describe('a front thread for peers', () => {
       await expect.poll(left).toEqual([])
     },
   )
+
+  test('passes a request on whose first frame also ends it', async () => {
+    const { host, dialFront } = await serve()
+    const { connection } = await dialFront()
+    const ended = Promise.withResolvers()
+    await host.handle(COUNT, (stream) => ended.resolve(Array.fromAsync(stream)), { streamsMax: 4 })
+    const stream = await connection.muxer.createStream()
+    const data = new Uint8ArrayList(Buffer.from(`\x13/multistream/1.0.0\n\x12${COUNT}\nrequest`))
+    const [DATA, FIN] = [0, 4]
+    stream.sendFrame({ type: DATA, flag: FIN, streamID: stream.streamId, length: data.byteLength }, data)
+    expect(Buffer.from((await ended.promise)[0].subarray()).toString()).toBe('request')
+  })
 
   test('passes resets of streams on, in both directions', async () => {
     const { host, dialFront } = await serve()
