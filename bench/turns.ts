@@ -1,7 +1,7 @@
 /**
- * A B A B: machines are noisy, so the systems are measured in turns within one run, and compared pair by pair. All
- * clusters stay up, with warm caches and compiled code. Those that are not being measured are stopped (SIGSTOP), so
- * that their heartbeats do not disturb the others.
+ * A B B A: machines are noisy, so the systems are measured in turns within one run, and compared pair by pair. Every
+ * other pair runs in reverse order, so that no system is always first. All clusters stay up, with warm caches and
+ * compiled code. Those that are not being measured are stopped (SIGSTOP), so that their heartbeats do not disturb the others.
  */
 import type { Cluster } from './systems/types.ts'
 import type { Bench, SystemName } from './types.ts'
@@ -25,7 +25,8 @@ export async function alternate<T>(
   const samples = clusters.map((): T[] => [])
   if (clusters.length > 1) for (const cluster of clusters) cluster.pause()
   for (let pair = 0; pair < pairs; pair++) {
-    for (const [i, cluster] of clusters.entries()) {
+    const order = [...clusters.entries()]
+    for (const [i, cluster] of pair % 2 === 0 ? order : order.reverse()) {
       bench.signal.throwIfAborted()
       if (clusters.length > 1) await cluster.resume()
       samples[i]?.push(await measure(cluster))

@@ -5,6 +5,7 @@ import { runLoad } from '../load/run-load.ts'
 import { etcdPut, type Level, TABLE } from '../load/templates.ts'
 import type { LoadPlan, LoadResult, WeightedTemplate } from '../load/types.ts'
 import type { Cluster, ClusterNode } from '../systems/types.ts'
+import { alternate } from '../turns.ts'
 import type { Bench } from '../types.ts'
 
 /** Each run uses its own range of a hundred million numbers, so that writes are unique. */
@@ -58,6 +59,8 @@ const WARM_CLIENTS = 32
 const WARM_SECONDS: Readonly<Record<Place, number>> = { follower: 4, leader: 12 }
 /** A quick try with samples of a fraction of a second should not wait for more than this many. */
 const WARM_SAMPLES = 8
+/** In turns, because otherwise the first cluster would be idle while the others warm up, and only that one. */
+const WARM_TURNS = 2
 
 /** For a new client process, whose requests take longer. */
 export const CLIENT_WARM_UP_SECONDS = 8
@@ -69,12 +72,12 @@ export async function warm(
   requestsOf: (cluster: Cluster) => readonly WeightedTemplate[],
 ): Promise<void> {
   bench.note('warming up')
-  for (const cluster of clusters) {
-    for (const place of ['follower', 'leader'] as const) {
-      const seconds = Math.min(WARM_SECONDS[place], WARM_SAMPLES * bench.options.seconds)
-      const plan = { clients: WARM_CLIENTS, seconds, warmUpSeconds: 0 }
+  for (const place of ['follower', 'leader'] as const) {
+    const seconds = Math.min(WARM_SECONDS[place], WARM_SAMPLES * bench.options.seconds) / WARM_TURNS
+    const plan = { clients: WARM_CLIENTS, seconds, warmUpSeconds: 0 }
+    const run = async (cluster: Cluster): Promise<LoadResult> =>
       await load(bench, [await nodeAt(cluster, place)], { ...plan, requests: requestsOf(cluster) })
-    }
+    await alternate(bench, clusters, run, WARM_TURNS)
   }
 }
 
