@@ -36,6 +36,7 @@ import type { EndUsers } from './oidc/end-users.ts'
 import { RuledNamespaces } from './ruled-namespaces.ts'
 import { noteUses, READ_ALL } from './statements.ts'
 import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import { Tenants } from './tenants/tenants.ts'
 import { LoginRights } from './users/login-rights.ts'
 import type { Secrets } from './users/secrets.ts'
 import { readToken } from './users/tokens.ts'
@@ -70,6 +71,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #rotation = new CredentialRotation((principal, ended) => this.#watchCredential(principal, ended))
   readonly ruled: RuledNamespaces
   readonly logins: LoginRights
+  readonly tenants: Tenants
   readonly #uses: KeyUses
   readonly #passwordLimiter = new LoginLimiter(DEFAULT_LOGIN_LIMITS)
   readonly #freshness: RevocationFreshness
@@ -84,6 +86,7 @@ export class Identity extends KeyAdministration implements IdentityService {
       this.#rights.changed(namespace)
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
+    this.tenants = new Tenants(this.logins)
     this.#uses = new KeyUses({
       stored: (id) => this.ring.get(id)?.lastUsedMs,
       write: async (uses, signal) => {

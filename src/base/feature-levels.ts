@@ -21,7 +21,8 @@
  *            Random values of SQL also come from the id of their request, because 32 bits alone repeat too soon.
  *   5        The entry that puts the level into force also says whether foreign keys are enforced, and is repeated to
  *            change that. The off-site archive has timelines. Another build of SQLite enforces row-level security
- *            itself, and schema changes rewrite rules. Not frozen, see `REVISION`.
+ *            itself, and schema changes rewrite rules. It also charges work to a budget. Namespaces have limits, and can
+ *            be deleted. Not frozen, see `REVISION`.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -34,7 +35,7 @@ export const NEWEST_LEVEL = 5
  * entries do. A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 2
+export const REVISION = 3
 
 /** A feature level as entries, snapshots and members report it. Only the newest level has revisions. */
 interface RevisedLevel {
@@ -92,6 +93,9 @@ export const FOREIGN_KEYS_LEVEL = 5
 
 /** The feature level whose build of SQLite enforces row-level security. */
 export const ROW_SECURITY_LEVEL = 5
+
+/** The feature level that added the limits and the deletion of namespaces, and budgets of work for SQL. */
+export const TENANT_LEVEL = 5
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
