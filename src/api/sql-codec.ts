@@ -1,6 +1,14 @@
 /** Converts SQL statements and results to and from their wire form. */
 import { assertNever } from '../base/index.ts'
-import type { DeviceBatch, SqlMode, SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
+import type {
+  DeviceBatch,
+  SqlMode,
+  SqlParameter,
+  SqlResult,
+  SqlStatement,
+  SqlValue,
+  SqlWriteLimits,
+} from '../sql/index.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../sql/portable/index.ts'
 import {
   SqlMode as WireMode,
@@ -10,7 +18,7 @@ import {
   type SqlValue as WireValue,
 } from '../wire/index.ts'
 
-export interface SqlRequest {
+export interface SqlRequest extends SqlWriteLimits {
   readonly namespace: string
   readonly mode: SqlMode
   readonly transaction: boolean
@@ -42,6 +50,7 @@ export function sqlRequestToWire(request: SqlRequest): WireRequest {
     ...(request.device !== undefined && {
       device: { ...request.device, writes: [...request.device.writes] },
     }),
+    ...writeLimitsIn(request),
   }
 }
 
@@ -55,6 +64,15 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
     statements: statementsFromWire(wire.statements),
     ...(wire.caller !== undefined && { caller: rowCallerFromWire(wire.caller) }),
     ...(wire.device !== undefined && { device: wire.device }),
+    ...writeLimitsIn(wire),
+  }
+}
+
+function writeLimitsIn({ countsWork, valueBytesMax, databaseBytesMax }: SqlWriteLimits) {
+  return {
+    ...(countsWork === true && { countsWork }),
+    ...(valueBytesMax !== undefined && { valueBytesMax }),
+    ...(databaseBytesMax !== undefined && { databaseBytesMax }),
   }
 }
 

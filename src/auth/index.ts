@@ -11,7 +11,6 @@ export {
 } from './oidc/login-provider.ts'
 export { fetchThrough } from './oidc/provider-keys.ts'
 export { readSystem, SystemDatabase } from './system-database.ts'
-export { type Tenant, type Tenants, WALLETS_SHARE } from './tenants/tenants.ts'
 export { Apps } from './users/apps.ts'
 export { WalletLogin } from './users/login.ts'
 export { Secrets } from './users/secrets.ts'

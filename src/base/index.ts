@@ -54,7 +54,6 @@ export {
   SPLIT_REQUESTS_LEVEL,
   SQLITE_BUILD_LEVEL,
   SYSTEM_DATABASE_LEVEL,
-  TENANT_LEVEL,
   TIMELINE_LEVEL,
 } from './feature-levels.ts'
 export {

@@ -58,4 +58,5 @@ export type {
   SqlSnapshot,
   SqlStatement,
   SqlValue,
+  SqlWriteLimits,
 } from './types.ts'

@@ -65,8 +65,18 @@ export type SqlResult =
  */
 export type SqlMode = 'execute' | 'query' | 'request'
 
+/** The limits of a namespace, as an entry carries them. They need TENANT_LEVEL. */
+export interface SqlWriteLimits {
+  /** Whether `stepsMax` also bounds the work inside instructions, see `execution-guard.ts`. @default false */
+  readonly countsWork?: boolean | undefined
+  /** The largest new value or row. Larger ones that are already stored stay usable. Needs `countsWork`. */
+  readonly valueBytesMax?: number | undefined
+  /** The whole command is rolled back if it grows the used pages beyond this. With 0, they cannot grow. */
+  readonly databaseBytesMax?: number | undefined
+}
+
 /** A replicated request. Everything that could differ between replicas is in it. */
-export interface SqlCommand {
+export interface SqlCommand extends SqlWriteLimits {
   readonly namespace: string
   readonly mode: SqlMode
   readonly statements: readonly SqlStatement[]

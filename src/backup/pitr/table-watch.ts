@@ -230,13 +230,14 @@ function affectedBy(result: CommandResult | undefined): number {
 
 /**
  * Whether the caller gave the request this name, such as an `Idempotency-Key`. The id in the log depends on what the
- * caller sent, but a node may have added a time limit, and made it a transaction.
+ * caller sent, but a node may have added limits, and made it a transaction.
  */
 function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' }>): boolean {
+  const { countsWork, valueBytesMax, databaseBytesMax, ...sent } = sql
   const { stepsMax = 0, transaction, namespace } = sql
   return [stepsMax, 0].some((stepsMax) =>
     [transaction, false].some((transaction) => {
-      const content = WireContent.encode(sqlRequestToWire({ ...sql, stepsMax, transaction }))
+      const content = WireContent.encode(sqlRequestToWire({ ...sent, stepsMax, transaction }))
       return namedRequestId(name, namespace, content) === request.id
     }),
   )

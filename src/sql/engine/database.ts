@@ -3,6 +3,7 @@ import { FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../..
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { EngineFailure, OutOfMemory, StepsInDoubt } from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
+import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
 import { ChangeKeeping, TransactionChanges } from '../session/change-keeping.ts'
 import { explained, problemOfNew, type SessionAccess, type SqliteSession } from '../session/session.ts'
@@ -23,6 +24,9 @@ import { type Numbered, runEach, runSession, runTransaction } from './transactio
 
 /** The error of a statement, whose changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
+/** The error of a command that exceeds its `databaseBytesMax`. */
+const DATABASE_FULL =
+  'the limit storedBytes was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
 
 /** The state of a running command. */
 interface Running {
@@ -83,6 +87,9 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   ): SqlResult[] {
     const before = this.sticky
     const mark = recorder?.mark ?? 0
+    const { databaseBytesMax } = command
+    const bytesMax =
+      databaseBytesMax === undefined ? undefined : Math.max(databaseBytesMax, usedBytes(this.file))
     this.file.begin()
     let results = this.#applyOnce(command, keeper, recorder)
     if (results === undefined) {
@@ -92,7 +99,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       keeper.again()
       results = this.#applyCarefully(command, keeper, recorder)
     }
-    const problem = rules && problemOfNew(this.#connection, rules)
+    const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
+    const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
     if (problem !== undefined) {
       this.#putBack(before, false)
       recorder?.rewind(mark)
@@ -143,7 +151,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   #applyCarefully(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, statements } = command
-    const isWhole = command.transaction || this.#traitsOf(command).usesSession
+    const isLimited = command.countsWork === true || command.databaseBytesMax !== undefined
+    const isWhole = isLimited || command.transaction || this.#traitsOf(command).usesSession
     const budget = new ResultBudget()
     let stepsLeft = stepsMax
     const run = (part: Numbered): SqlResult[] => {
@@ -239,7 +248,10 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   share(commands: readonly SqlCommand[]): SharedTransaction | undefined {
     const session = this.open()
-    if (!canShare(session, this.file)) return undefined
+    // The file only grows during a shared transaction, so if it fits at the end, it did after each command.
+    const fits = (): boolean =>
+      commands.every(({ databaseBytesMax = Infinity }) => this.file.size <= databaseBytesMax)
+    if (!canShare(session, this.file) || !fits()) return undefined
     if (this.components.watch() !== undefined && commands.some(mayReplace)) session.expectReplace()
     const { analyses, elapsedMs } = this.components
     const before = this.sticky
@@ -248,6 +260,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       session,
       analyses,
       elapsedMs,
+      fits,
       settle: () => this.file.settle(),
       revert: (isSessionSound) => this.#putBack(before, isSessionSound),
     })

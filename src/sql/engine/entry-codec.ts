@@ -11,7 +11,7 @@ import { ByteWriter } from '../bytes/byte-writer.ts'
 import { PackedStatement, readParameter, VALUE_FIELD } from '../bytes/packed-statement.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
 import { readDeviceBatch, writeDeviceBatch } from '../sync/batch-codec.ts'
-import type { DeviceBatch, SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
+import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
 
 export interface SqlEntry {
   readonly request: RequestTag
@@ -46,6 +46,9 @@ const REQUEST = {
   qualifyColumns: 0x30,
   caller: 0x3a,
   device: 0x42,
+  countsWork: 0x48,
+  valueBytesMax: 0x50,
+  databaseBytesMax: 0x58,
 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
 const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
@@ -108,6 +111,9 @@ export function encodeSqlEntry({
     writeDeviceBatch(writer, command.device)
     writer.close(deviceFrom)
   }
+  putCount(REQUEST.countsWork, Number(command.countsWork ?? false))
+  putOptional(REQUEST.valueBytesMax, command.valueBytesMax)
+  putOptional(REQUEST.databaseBytesMax, command.databaseBytesMax)
   writer.close(from)
   return writer.take()
 }
@@ -204,7 +210,11 @@ function putText(field: number, text: string): void {
 
 /** A field with the value 0 is left out. */
 function putCount(field: number, count: number): void {
-  if (count === 0) return
+  if (count !== 0) putOptional(field, count)
+}
+
+function putOptional(field: number, count: number | undefined): void {
+  if (count === undefined) return
   writer.byte(field)
   writer.count(count)
 }
@@ -318,8 +328,7 @@ export class SqlEntryDecoder {
     const statements: SqlStatement[] = []
     let stepsMax = 0
     let qualifyColumns = false
-    let caller: RowCaller | undefined
-    let device: DeviceBatch | undefined
+    let rare: Partial<SqlCommand> | undefined
     const end = messageEnd(reader)
     while (reader.at < end) {
       const field = reader.byte()
@@ -343,10 +352,19 @@ export class SqlEntryDecoder {
           qualifyColumns = reader.count() !== 0
           break
         case REQUEST.caller:
-          caller = readCaller(reader)
+          rare = { ...rare, caller: readCaller(reader) }
           break
         case REQUEST.device:
-          device = readDeviceBatch(reader)
+          rare = { ...rare, device: readDeviceBatch(reader) }
+          break
+        case REQUEST.countsWork:
+          rare = { ...rare, countsWork: reader.count() !== 0 }
+          break
+        case REQUEST.valueBytesMax:
+          rare = { ...rare, valueBytesMax: reader.count() }
+          break
+        case REQUEST.databaseBytesMax:
+          rare = { ...rare, databaseBytesMax: reader.count() }
           break
         default:
           skipField(reader, field)
@@ -354,8 +372,7 @@ export class SqlEntryDecoder {
     }
     checkEnd(reader, end)
     const request = { namespace, mode, transaction, statements, stepsMax, qualifyColumns }
-    if (caller === undefined && device === undefined) return request
-    return { ...request, ...(caller && { caller }), ...(device && { device }) }
+    return rare === undefined ? request : { ...request, ...rare }
   }
 
   #next(reader: ByteReader, before: string): SqlStatement {

@@ -44,6 +44,8 @@ interface SharedTransactionComponents {
   readonly session: SqliteSession
   readonly analyses: AnalysisCache
   readonly elapsedMs: () => number
+  /** Whether the file is within the `databaseBytesMax` of all commands. */
+  readonly fits: () => boolean
   /** Keeps what has changed in the file. */
   readonly settle: () => void
   /** Restores the database. `isSessionSound`: whether the session was rolled back and can still be used. */
@@ -108,11 +110,11 @@ export class SharedTransaction {
 
   /** Returns false if something went wrong. Everything has to be undone then. */
   commit(): boolean {
-    const { session, settle } = this.#components
+    const { fits, session, settle } = this.#components
     const isDone = this.#certain(() => {
       if (session.isLarge) return false
       session.connection.control('COMMIT')
-      return !session.isLarge
+      return !session.isLarge && fits()
     })
     if (isDone !== true) {
       this.#isSessionSound = false

@@ -16,6 +16,13 @@ const NUMBER_BYTES = 4
 const TRUNKS_PER_STEP = 4
 const HASH_OF_ZEROS = sha256(new Uint8Array(FILE_BLOCK_BYTES))
 
+/** The size of a database without its free pages. */
+export function usedBytes(file: Pick<FileSnapshot, 'size' | 'read'>): number {
+  if (file.size < HEADER_BYTES) return 0
+  const header = viewOf(file, 0, HEADER_BYTES)
+  return file.size - header.getUint32(FREE_COUNT_AT) * pageSizeIn(header)
+}
+
 /** The file, with zeros in place of its free pages. */
 export function withoutFreePages(file: FileSnapshot): FileSnapshot {
   if (file.size < HEADER_BYTES) return file

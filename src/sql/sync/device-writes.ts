@@ -186,7 +186,7 @@ class DeviceWrites {
   }
 
   #must(command: SqlCommand): void {
-    const problem = this.#run({ ...command, stepsMax: 0 })
+    const problem = this.#run({ ...command, stepsMax: 0, databaseBytesMax: undefined })
     if (problem !== undefined) throw new StatementError(problem.message)
   }
 

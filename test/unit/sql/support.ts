@@ -9,6 +9,7 @@ import {
   type SqlParameter,
   type SqlResult,
   type SqlStatement,
+  type SqlWriteLimits,
 } from '../../../src/sql/index.ts'
 import type { RowCaller } from '../../../src/sql/portable/index.ts'
 
@@ -57,7 +58,7 @@ export function tag(name: string, since = 0, timeMs = TIME_MS): RequestTag {
   return { id: name.padEnd(16, '.'), since, timeMs }
 }
 
-export interface ApplyOptions {
+export interface ApplyOptions extends SqlWriteLimits {
   readonly mode?: SqlMode
   readonly transaction?: boolean
   readonly timeMs?: number
@@ -109,6 +110,9 @@ export class TestEngine {
       qualifyColumns: options.qualifyColumns ?? false,
       featureLevel: options.featureLevel ?? NEWEST_LEVEL,
       caller: options.caller,
+      countsWork: options.countsWork,
+      valueBytesMax: options.valueBytesMax,
+      databaseBytesMax: options.databaseBytesMax,
     }
     const { request, wantResults = true } = options
     const [outcome] = this.engine.apply([{ index: this.#index, command, request, wantResults }])
