@@ -1,7 +1,7 @@
 /** Wraps the Raft driver in promises for the services. */
 
 import type { CallOptions } from '../api/index.ts'
-import { DebrosError, TIMER_MS_MAX } from '../base/index.ts'
+import { type CallLimits, limited, TIMER_MS_MAX } from '../base/index.ts'
 import type {
   Applied,
   ClusterConfig,
@@ -170,56 +170,8 @@ export class Consensus {
   }
 }
 
-/** How long a caller is willing to wait. */
-export interface CallLimits {
-  readonly timeoutMs: number
-  readonly signal?: AbortSignal | undefined
-}
+export { type CallLimits, callAborted, callTimeout } from '../base/index.ts'
 
 export function limitsOf({ timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions): CallLimits {
   return { timeoutMs: Math.min(timeoutMs, TIMER_MS_MAX), signal }
-}
-
-function limited<T>(
-  limits: CallLimits,
-  outcome: 'unknown' | 'not-applied',
-  start: (done: (error: Error | undefined, value: T) => void) => void,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const { signal, timeoutMs } = limits
-    const cleanUp = (): void => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', abort)
-    }
-    const abort = (): void => {
-      cleanUp()
-      reject(callAborted(outcome, signal?.reason))
-    }
-    const timer = setTimeout(() => {
-      cleanUp()
-      reject(callTimeout(timeoutMs, outcome))
-    }, timeoutMs)
-    if (signal?.aborted === true) {
-      abort()
-      return
-    }
-    signal?.addEventListener('abort', abort)
-    start((error, value) => {
-      cleanUp()
-      if (error === undefined) resolve(value)
-      else reject(error)
-    })
-  })
-}
-
-export function callTimeout(timeoutMs: number, outcome: 'unknown' | 'not-applied'): DebrosError {
-  const what = outcome === 'unknown' ? 'it may still be applied' : 'nothing was done'
-  return new DebrosError('CALL_TIMEOUT', `no answer within ${timeoutMs} ms; ${what}`, {
-    outcome,
-    retryable: outcome === 'not-applied',
-  })
-}
-
-export function callAborted(outcome: 'unknown' | 'not-applied', cause: unknown): DebrosError {
-  return new DebrosError('CALL_ABORTED', 'the caller gave up', { outcome, cause })
 }

@@ -1,0 +1,225 @@
+/**
+ * Divides a resource among shares, and within each share among its callers. {@link FairSlots} counts things that are
+ * held for long; {@link FairScheduler} orders work by the time that it was measured to take.
+ */
+import { type CallLimits, limited } from './call-limits.ts'
+
+export interface Sharer {
+  readonly share: string
+  readonly caller: string
+}
+
+/**
+ * A slot cannot be taken back, so some must stay free for latecomers. A share gets another only while it holds fewer than
+ * are free, and a caller only while it holds fewer than its share could still get (dynamic thresholds, as in the shared
+ * buffers of switches). So a share holds at most half of the slots, and a caller a quarter.
+ */
+export class FairSlots {
+  #free: number
+  readonly #shares = new Map<string, { held: number; readonly callers: Map<string, number> }>()
+
+  constructor(count: number) {
+    this.#free = count
+  }
+
+  /**
+   * Returns an idempotent release function, or undefined if `who` has its share. Without `who`, any free slot is taken.
+   * Whoever may take one slot may take `count`, so that nothing is too large forever.
+   */
+  take(who?: Sharer, count = 1): (() => void) | undefined {
+    const share = who && this.#shares.get(who.share)
+    const held = (who && share?.callers.get(who.caller)) ?? 0
+    if (2 * held >= this.#free - (share?.held ?? 0)) return undefined
+    this.#count(who, count)
+    let isHeld = true
+    return () => {
+      if (isHeld) this.#count(who, -count)
+      isHeld = false
+    }
+  }
+
+  #count(who: Sharer | undefined, change: number): void {
+    this.#free -= change
+    if (who === undefined) return
+    const share = this.#shares.get(who.share) ?? { held: 0, callers: new Map<string, number>() }
+    const held = (share.callers.get(who.caller) ?? 0) + change
+    share.held += change
+    if (held > 0) share.callers.set(who.caller, held)
+    else share.callers.delete(who.caller)
+    if (share.held > 0) this.#shares.set(who.share, share)
+    else this.#shares.delete(who.share)
+  }
+}
+
+interface FairSchedulerInit {
+  /** The total weight that may run concurrently: of all shares, and of one. A heavier turn runs alone. */
+  readonly capacity: number
+  readonly shareCapacity: number
+  /** The fraction of the time that a share may use while others are active; a caller gets half. @default no pauses */
+  readonly dutyCycle?: number
+  /** Places in the queue, divided by {@link FairSlots}. */
+  readonly waitingMax: number
+  /** Makes the error for a caller who gets no place. */
+  readonly busy: () => Error
+}
+
+/** Ends a turn, and charges the time that it used. Call it exactly once. */
+type EndTurn = (usedMs: number) => void
+
+/** Usage decays with this time constant, so it is about the time used in the last second. */
+const WINDOW_MS = 1_000
+/** How soon paused callers are considered again. */
+const RECHECK_MS = 10
+
+/** The recent usage of a share or a caller. */
+class Account<Member> {
+  /** Callers of a share; waiting turns of a caller, in order. */
+  readonly waiting = new Set<Member>()
+  running = 0
+  activeMs = 0
+  #usedMs = 0
+
+  usedMs(now: number): number {
+    return this.#usedMs * Math.exp((this.activeMs - now) / WINDOW_MS)
+  }
+
+  charge(now: number, usedMs: number, weight: number): void {
+    this.#usedMs = this.usedMs(now) + usedMs
+    this.activeMs = now
+    this.running += weight
+  }
+
+  isIdle(now: number): boolean {
+    return this.running + this.waiting.size === 0 && now - this.activeMs > WINDOW_MS && this.usedMs(now) < 1
+  }
+}
+
+type Caller = Account<{ readonly weight: number; readonly start: () => void }>
+
+class Share extends Account<Caller> {
+  readonly callers = new Map<string, Caller>()
+}
+
+/** The share that has used the least time goes first, and within it the caller who has. */
+export class FairScheduler {
+  readonly #init: FairSchedulerInit
+  readonly #now: () => number
+  readonly #places: FairSlots
+  readonly #shares = new Map<string, Share>()
+  readonly #waiting = new Set<Share>()
+  #running = 0
+  #hasOthers = false
+  #hadOthers = false
+  #sweptMs = 0
+  #timer: ReturnType<typeof setTimeout> | undefined
+
+  /** `now` in milliseconds on a monotonic clock. */
+  constructor(init: FairSchedulerInit, now: () => number = () => performance.now()) {
+    this.#init = init
+    this.#now = now
+    this.#places = new FairSlots(init.waitingMax)
+  }
+
+  /** Notes work that uses the resource without taking turns. It counts as another active share. */
+  noteOther(): void {
+    this.#hasOthers = true
+  }
+
+  /** Resolves when the turn starts. Rejects with `busy`, `CALL_TIMEOUT` or `CALL_ABORTED`; nothing was done then. */
+  async take(who: Sharer, limits: CallLimits, weight = 1): Promise<EndTurn> {
+    const release = this.#places.take(who)
+    if (release === undefined) throw this.#init.busy()
+    const share = this.#shares.get(who.share) ?? new Share()
+    const caller: Caller = share.callers.get(who.caller) ?? new Account()
+    this.#shares.set(who.share, share)
+    share.callers.set(who.caller, caller)
+    const charge = (usedMs: number, change: number): void => {
+      for (const account of [share, caller]) account.charge(this.#now(), usedMs, change)
+      this.#running += change
+    }
+    const end: EndTurn = (usedMs) => {
+      charge(usedMs, -weight)
+      this.#dispatch()
+    }
+    let leave = release
+    let isStarted = false
+    try {
+      return await limited<EndTurn>(limits, 'not-applied', (done) => {
+        const start = (): void => {
+          isStarted = true
+          leave()
+          charge(0, weight)
+          done(undefined, end)
+        }
+        const turn = { weight, start }
+        leave = () => {
+          release()
+          caller.waiting.delete(turn)
+          if (caller.waiting.size === 0) share.waiting.delete(caller)
+          if (share.waiting.size === 0) this.#waiting.delete(share)
+        }
+        caller.waiting.add(turn)
+        share.waiting.add(caller)
+        this.#waiting.add(share)
+        this.#dispatch()
+      })
+    } catch (error) {
+      leave()
+      // The turn may have started between the rejection and this handler.
+      if (isStarted) end(0)
+      else this.#dispatch()
+      throw error
+    }
+  }
+
+  #dispatch(): void {
+    const now = this.#now()
+    if (now - this.#sweptMs > WINDOW_MS) this.#sweep(now)
+    for (;;) {
+      const share = leastUsed(this.#waiting, now, (waiting) => this.#nextOf(waiting, now) !== undefined)
+      const turn = share && this.#nextOf(share, now)
+      // Lighter turns do not overtake one that does not fit, or it could wait forever.
+      if (turn === undefined || !fits(this.#running, turn.weight, this.#init.capacity)) break
+      turn.start()
+    }
+    if (this.#waiting.size === 0 || this.#init.dutyCycle === undefined) return
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined
+      this.#dispatch()
+    }, RECHECK_MS)
+  }
+
+  /** The turn that the share may start now. */
+  #nextOf(share: Share, now: number) {
+    const { dutyCycle, shareCapacity } = this.#init
+    const isContended = this.#hasOthers || this.#hadOthers || this.#shares.size > 1
+    const caller = leastUsed(share.waiting, now)
+    const [turn] = caller?.waiting ?? []
+    if (!caller || !turn || !fits(share.running, turn.weight, shareCapacity)) return undefined
+    if (dutyCycle === undefined || (!isContended && share.callers.size === 1)) return turn
+    const allowedMs = WINDOW_MS * (isContended ? dutyCycle : 1)
+    return share.usedMs(now) <= allowedMs && caller.usedMs(now) <= allowedMs / 2 ? turn : undefined
+  }
+
+  #sweep(now: number): void {
+    this.#sweptMs = now
+    this.#hadOthers = this.#hasOthers
+    this.#hasOthers = false
+    for (const [name, { callers }] of this.#shares) {
+      for (const [id, caller] of callers) if (caller.isIdle(now)) callers.delete(id)
+      if (callers.size === 0 && this.#shares.get(name)?.isIdle(now)) this.#shares.delete(name)
+    }
+  }
+}
+
+function fits(running: number, weight: number, capacity: number): boolean {
+  return running === 0 || running + weight <= capacity
+}
+
+function leastUsed<T extends Account<unknown>>(accounts: Set<T>, now: number, isReady = (_: T) => true) {
+  let least: T | undefined
+  for (const account of accounts) {
+    if ((least === undefined || account.usedMs(now) < least.usedMs(now)) && isReady(account)) least = account
+  }
+  return least
+}
