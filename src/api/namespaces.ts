@@ -1,5 +1,12 @@
 /** Namespaces as an operator sees them: their limits, their usage, and their deletion. */
+import { formatDuration } from '../base/index.ts'
 import type { CallOptions } from './options.ts'
+
+/**
+ * Stands for all namespaces that wallets have claimed by logging in. No namespace can have this name. Operators pass it to
+ * `show` and `limit` for the `storedBytes` and `requestsPerSecond` of those namespaces together.
+ */
+export const WALLETS_SHARE = '_wallets'
 
 /**
  * An absent limit is unlimited. Those that start with `caller` apply to each restricted caller, in addition to those of
@@ -27,6 +34,50 @@ export type LimitName = keyof NamespaceLimits
 
 /** `null` removes a limit, even a default. Limits that are not named stay unchanged. */
 export type LimitChanges = { readonly [Name in LimitName]?: number | null }
+
+export interface LimitDescription {
+  /** The option of `debros namespace limit`, without `--`. */
+  readonly flag: string
+  readonly unit: 'ms' | 'bytes' | 'perSecond'
+  readonly description: string
+  readonly isPerCaller: boolean
+}
+
+function limit(flag: string, unit: LimitDescription['unit'], description: string): LimitDescription {
+  return { flag, unit, description, isPerCaller: flag.startsWith('caller-') }
+}
+
+export const LIMITS: Readonly<Record<LimitName, LimitDescription>> = {
+  writeTimeMs: limit('write-time', 'ms', 'time of a SQL write'),
+  readTimeMs: limit('read-time', 'ms', 'time of a SQL read'),
+  valueBytes: limit('value-size', 'bytes', 'size of a value or message'),
+  storedBytes: limit('storage', 'bytes', 'size of the database, keys and durable topics'),
+  requestsPerSecond: limit('rate', 'perSecond', 'requests per second on each node'),
+  callerWriteTimeMs: limit('caller-write-time', 'ms', "time of a restricted caller's SQL write"),
+  callerReadTimeMs: limit('caller-read-time', 'ms', "time of a restricted caller's SQL read"),
+  callerValueBytes: limit('caller-value-size', 'bytes', "size of a restricted caller's value or message"),
+  callerWrittenBytesPerDay: limit('caller-daily-writes', 'bytes', 'bytes a restricted caller writes per day'),
+  callerRequestsPerSecond: limit('caller-rate', 'perSecond', "a restricted caller's requests per second"),
+}
+
+export const LIMIT_NAMES = Object.keys(LIMITS) as readonly LimitName[]
+
+/** The exact amount as the command line takes it: `100ms`, `16MiB`, `1000`, or `none`. */
+export function formatLimit(name: LimitName, amount: number | null): string {
+  if (amount === null) return 'none'
+  const { unit } = LIMITS[name]
+  if (unit !== 'bytes') return unit === 'ms' ? formatDuration(amount) : String(amount)
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  const power = units.findLastIndex((_, i) => amount % 1024 ** i === 0)
+  return `${amount / 1024 ** power}${units[power]}`
+}
+
+/** The options of `debros namespace limit` that make these changes. */
+export function limitFlags(changes: LimitChanges): string {
+  return LIMIT_NAMES.filter((name) => changes[name] !== undefined)
+    .map((name) => `--${LIMITS[name].flag} ${formatLimit(name, changes[name] ?? null)}`)
+    .join(' ')
+}
 
 export interface StoredBytes {
   readonly sql: number
@@ -67,9 +118,12 @@ export interface Erased {
 export interface NamespaceService {
   /** All namespaces that the caller administers, sorted by name. */
   list(options?: CallOptions): Promise<readonly NamespaceInfo[]>
-  /** Rejects with `NAMESPACE_UNKNOWN`. */
+  /** Rejects with `NAMESPACE_NOT_FOUND`. */
   show(name: string, options?: CallOptions): Promise<NamespaceInfo>
-  /** Changes limits, and resolves with those in force. */
+  /**
+   * Changes limits, and resolves with those in force. Operators may change all of them, and administrators of the namespace
+   * those for callers. In a namespace that a wallet has claimed by logging in, administrators can only lower them.
+   */
   limit(name: string, changes: LimitChanges, options?: CallOptions): Promise<NamespaceLimits>
   /** Deletes the namespace with its data, API keys and grants, and leaves a tombstone. Idempotent. */
   delete(name: string, options?: CallOptions): Promise<void>

@@ -27,6 +27,7 @@ import type { Feed, FollowOptions } from './feed.ts'
 import type { AppService, IdentityService } from './identity.ts'
 import type { EncodedWriteService, GuardedEncodedWrites, LookupService } from './io-workers.ts'
 import type { LoginService } from './login.ts'
+import type { NamespaceService } from './namespaces.ts'
 import type { PeerService } from './network.ts'
 import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
 import type { QueryResult } from './sql-calls.ts'
@@ -47,6 +48,7 @@ export interface NodeServices {
   readonly identity: IdentityService
   readonly login: LoginService
   readonly apps: Guarded<AppService>
+  readonly namespaces: Guarded<Pick<NamespaceService, 'list' | 'show' | 'limit'>>
   readonly pubsub: GuardedPubSub<NodePubSub>
   readonly peers: PeerService
   readonly activity: ActivityService
@@ -68,6 +70,7 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly storage: StorageService
   readonly copies: CopyService
   readonly apps: AppService
+  readonly namespaces: Pick<NamespaceService, 'list' | 'show' | 'limit'>
   readonly pubsub: NodePubSub
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other nodes reach it. */

@@ -22,8 +22,8 @@ import {
   type WalletPrincipal,
 } from '../api/access/index.ts'
 import { type Credential, type IdentityService, parseApiKey, splitWalletKey } from '../api/index.ts'
-import { DebrosError, errorMessage, type Logger } from '../base/index.ts'
-import { type CallLimits, type Consensus, limitsOf, untilResumed } from '../cluster/index.ts'
+import { DebrosError, errorMessage, type Logger, TENANT_LEVEL } from '../base/index.ts'
+import { type CallLimits, type Consensus, type FeatureLevel, limitsOf, untilResumed } from '../cluster/index.ts'
 import type { Clock } from '../raft/index.ts'
 import type { SqlMachine, SqlResult } from '../sql/index.ts'
 import { VISITOR, visitedNamespace } from '../sql/portable/index.ts'
@@ -52,6 +52,7 @@ export interface IdentityComponents {
     Consensus,
     'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable' | 'inherited' | 'status'
   >
+  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
   readonly catchUp: CatchUp
   readonly secrets: Secrets
   readonly endUsers: Pick<EndUsers, 'start' | 'stop' | 'identify' | 'rightsOf' | 'serves'>
@@ -76,6 +77,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #passwordLimiter = new LoginLimiter(DEFAULT_LOGIN_LIMITS)
   readonly #freshness: RevocationFreshness
   #loading: Promise<void> = Promise.resolve()
+  #loadsPending = 0
+  #hasLimits = false
   #isStopped = false
 
   constructor(components: IdentityComponents) {
@@ -86,7 +89,11 @@ export class Identity extends KeyAdministration implements IdentityService {
       this.#rights.changed(namespace)
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
-    this.tenants = new Tenants(this.logins)
+    this.tenants = new Tenants(this.logins, () => {
+      // A snapshot can bring the feature level together with exemptions, which count once they are loaded.
+      this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
+      return this.#hasLimits
+    })
     this.#uses = new KeyUses({
       stored: (id) => this.ring.get(id)?.lastUsedMs,
       write: async (uses, signal) => {
@@ -123,6 +130,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   applied(results: readonly SqlResult[]): void {
     this.#revise()
     this.#components.secrets.applied(results)
+    this.tenants.learn(results)
     for (const id of this.ring.learn(results)) this.#watch.look(id)
     const { regranted } = this.ring
     const namespaces = [...regranted]
@@ -137,6 +145,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   /** Call this when the databases have been replaced. */
   restored(): void {
     this.#revise()
+    this.#loadsPending++
     this.#loading = this.#loading.then(() => this.#load())
   }
 
@@ -154,6 +163,7 @@ export class Identity extends KeyAdministration implements IdentityService {
       try {
         this.applied((await this.#components.system.read(READ_ALL)) ?? [])
         await this.ruled.settle()
+        this.#loadsPending--
         return
       } catch (error) {
         if (this.#isStopped) return
@@ -316,7 +326,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   async checkForwarded(principal: BoundPrincipal): Promise<void> {
     if (principal.kind === 'person') {
       if (principal.expiresMs <= this.#nowMs) throw authInvalid('the access token has expired')
-      return
+      return await this.#loading // of the limits
     }
     if (principal.kind === 'wallet') {
       await this.#upToDate()
@@ -382,6 +392,15 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   grantsOf(namespace: string): ReadonlyMap<string, readonly Right[]> {
     return this.ring.grants(namespace)
+  }
+
+  ownerOf(namespace: string): string | undefined {
+    return this.ring.owner(namespace)
+  }
+
+  /** Those with an owner, a grant, an API key or limits. */
+  get namespaces(): readonly string[] {
+    return [...this.ring.namespaces, ...this.tenants.stored.namespaces]
   }
 
   /** A key and its access tokens may end at the same moment. The reported reason is then always the key. */

@@ -1,3 +1,4 @@
+export { WALLETS_SHARE } from '../api/index.ts'
 export { AccessCopy, type AccessRow, isAccessTable } from './access-copy.ts'
 export { enforce } from './errors.ts'
 export { CatchUp } from './freshness.ts'
@@ -10,7 +11,10 @@ export {
   resolveProviders,
 } from './oidc/login-provider.ts'
 export { fetchThrough } from './oidc/provider-keys.ts'
+export { addAuditEntry } from './statements.ts'
 export { readSystem, SystemDatabase } from './system-database.ts'
+export { changeLimits, exempt } from './tenants/stored-limits.ts'
+export { type Tenant, type Tenants, WALLETS_DEFAULTS } from './tenants/tenants.ts'
 export { Apps } from './users/apps.ts'
 export { WalletLogin } from './users/login.ts'
 export { Secrets } from './users/secrets.ts'

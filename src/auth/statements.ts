@@ -29,6 +29,7 @@ export const KEY_COLUMNS =
 export const OWNER_COLUMNS = 'namespace, owner'
 export const GRANT_COLUMNS = 'namespace, grantee, granted, version'
 export const WALLET_KEY_COLUMNS = 'namespace, wallet, key_number'
+export const LIMIT_COLUMNS = 'namespace, limit_name, amount, version'
 
 /** When a key was revoked or expired, whichever came first. NULL if it may still be valid. */
 const ENDED = 'min(ifnull(revoked, expires), ifnull(expires, revoked))'
@@ -52,6 +53,7 @@ export const READ_ALL = [
   `SELECT ${OWNER_COLUMNS} FROM owners`,
   `SELECT ${GRANT_COLUMNS} FROM grants`,
   `SELECT ${WALLET_KEY_COLUMNS} FROM wallet_keys`,
+  `SELECT ${LIMIT_COLUMNS} FROM limits`,
 ]
 
 /** The id of the key that makes the request. Null if the caller has none. */

@@ -52,6 +52,7 @@ const PART_NAMES = [
   'identity',
   'login',
   'apps',
+  'namespaces',
   'pubsub',
   'activity',
   'peers',

@@ -34,6 +34,7 @@ import {
   type StoredLog,
 } from '../raft/index.ts'
 import { createSqlMachine, type SqlMachine } from '../sql/index.ts'
+import type { Namespaces } from '../services/index.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import { olderForeignKeys, rememberForeignKeys } from './legacy/older-settings.ts'
 import type { Cleanup } from './lifecycle.ts'
@@ -51,6 +52,7 @@ export interface RaftListeners {
   identity?: Identity
   logTime?: LogTime
   feeds?: Feeds
+  namespaces?: Namespaces
 }
 
 /** The log, the state machine, and access to both. */

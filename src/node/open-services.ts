@@ -16,6 +16,7 @@ import {
 import { ClusterBackups, NodeArchiveService, openOffSiteWriter } from '../backup/index.ts'
 import type { Logger } from '../base/index.ts'
 import {
+  type CallLimits,
   ClusterChanges,
   type ClusterSecret,
   type DataDir,
@@ -43,6 +44,7 @@ import {
   embeddedStorage,
   KvService,
   Lookups,
+  Namespaces,
   QueuedWrites,
   SqlService,
   WriteLimit,
@@ -119,8 +121,9 @@ function createLogParts(
   const { electionTimeoutMs } = init.raft
   const { authorizer, counters, foreignKeys } = init
   const router = new Router({ rpc, leader: () => consensus.leader }, { selfId, electionTimeoutMs })
+  const exemptExisting = (limits: CallLimits) => raft.listeners.namespaces?.exemptExisting(limits)
   const featureLevel = new FeatureLevel(
-    { consensus, rpc, applied: stateMachine, logger },
+    { consensus, rpc, applied: stateMachine, exemptExisting, logger },
     { selfId, bootstraps, foreignKeys },
   )
   const logTime = new LogTime({ consensus, kv, logger })
@@ -168,7 +171,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
       return (await kv.list(namespace, { limit: 1, keysOnly: true })).entries.length > 0
     },
   })
-  return { identity, endUsers, login, apps: new Apps({ system, identity, catchUp }), system }
+  const namespaces = new Namespaces({ ...shared, identity })
+  return { identity, endUsers, login, namespaces, apps: new Apps({ system, identity, catchUp }), system }
 }
 
 /** Databases, keys, topics and change feeds. */

@@ -5,6 +5,7 @@ export {
   embeddedStorage,
 } from './embedded.ts'
 export { KvService } from './kv/storage-service.ts'
+export { Namespaces } from './namespaces.ts'
 export { QueuedWrites } from './queue/queued-writes.ts'
 export { Activity } from './sql/activity.ts'
 export { BACKUP_IDLE_MS, LentChunks } from './sql/backups.ts'

@@ -4,9 +4,12 @@ import { isIPv4, isIPv6 } from 'node:net'
 import type { UserPrincipal } from './principal.ts'
 import { withoutPrefix } from './strangers.ts'
 
-interface AllowanceInit {
+interface Rate {
   readonly max: number
   readonly perSecond: number
+}
+
+interface AllowanceInit extends Rate {
   /** Beyond this many callers, the least recently seen are evicted. */
   readonly callersMax: number
 }
@@ -24,16 +27,15 @@ export class Allowance {
   }
 
   /** How many times the caller may do it now, with fractions. */
-  left(caller: string): number {
-    const { max, perSecond } = this.#init
+  left(caller: string, { max, perSecond }: Rate = this.#init): number {
     const known = this.#callers.get(caller)
     if (known === undefined) return max
     return Math.min(max, known.left + ((this.#nowMs() - known.atMs) / 1_000) * perSecond)
   }
 
   /** Returns how many times are left, which is never below 0. */
-  use(caller: string): number {
-    const left = Math.max(0, this.left(caller) - 1)
+  use(caller: string, rate: Rate = this.#init): number {
+    const left = Math.max(0, this.left(caller, rate) - 1)
     this.#callers.delete(caller)
     this.#callers.set(caller, { left, atMs: this.#nowMs() })
     const [oldest] = this.#callers.keys()

@@ -95,9 +95,10 @@ export class KeyRing {
     return this.#grants.get(namespace)?.get(grantee)
   }
 
-  /** Those with an owner or a grant. */
+  /** Those with an owner, a grant or an API key. */
   get namespaces(): ReadonlySet<string> {
-    return new Set([...this.#owners.keys(), ...this.#grants.keys()])
+    const withKeys = [...this.#keys.values()].map(({ namespace }) => namespace)
+    return new Set([...this.#owners.keys(), ...this.#grants.keys(), ...withKeys])
   }
 
   /**

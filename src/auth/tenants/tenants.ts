@@ -1,12 +1,42 @@
-/** Tells services whose fair share a request uses, and which limits apply to it. */
-import { ownerName, type Principal } from '../../api/access/index.ts'
-import type { LimitName, NamespaceLimits } from '../../api/index.ts'
+/** Tells services whose fair share a request uses and which limits apply to it, and enforces request rates. */
+import { Allowance, ownerName, type Principal } from '../../api/access/index.ts'
+import {
+  formatLimit,
+  LIMIT_NAMES,
+  LIMITS,
+  type LimitName,
+  type NamespaceLimits,
+  WALLETS_SHARE,
+} from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
+import type { SqlResult } from '../../sql/index.ts'
+import type { RowCaller } from '../../sql/portable/index.ts'
 import type { LoginRights } from '../users/login-rights.ts'
+import { StoredLimits } from './stored-limits.ts'
 import { Usage } from './usage.ts'
 
-/** The share of all namespaces that wallets have claimed by logging in. No namespace can have this name. */
-export const WALLETS_SHARE = '_wallets'
+const MIB = 1024 * 1024
+const CALLER_DEFAULTS: NamespaceLimits = {
+  callerWriteTimeMs: 100,
+  callerReadTimeMs: 1_000,
+  callerValueBytes: 16 * MIB,
+  callerWrittenBytesPerDay: 1024 * MIB,
+  callerRequestsPerSecond: 1_000,
+}
+const CLAIMED_DEFAULTS: NamespaceLimits = {
+  writeTimeMs: 100,
+  readTimeMs: 1_000,
+  valueBytes: 16 * MIB,
+  storedBytes: 256 * MIB,
+  requestsPerSecond: 1_000,
+  ...CALLER_DEFAULTS,
+}
+/** The only limits that {@link WALLETS_SHARE} has. */
+export const WALLETS_DEFAULTS: NamespaceLimits = { storedBytes: 4096 * MIB, requestsPerSecond: 5_000 }
+
+const NAMESPACE_LIMIT_NAMES = LIMIT_NAMES.filter((name) => !LIMITS[name].isPerCaller)
+/** Each call gives its own rate. */
+const BUCKETS = { max: 0, perSecond: 0, callersMax: 50_000 }
 
 export interface Tenant {
   readonly namespace: string
@@ -18,25 +48,126 @@ export interface Tenant {
   readonly isRestricted: boolean
   /** Includes the limits for callers only if the caller is restricted. */
   readonly limits: NamespaceLimits
+  /** The limits of all namespaces of {@link WALLETS_SHARE} together. Empty for other shares. */
+  readonly shareLimits: NamespaceLimits
 }
+
+interface Resolved extends Pick<Tenant, 'limits' | 'shareLimits'> {
+  readonly withCallerLimits: NamespaceLimits
+}
+
+const UNLIMITED: Resolved = { limits: {}, shareLimits: {}, withCallerLimits: {} }
 
 export class Tenants {
   readonly usage = new Usage()
+  readonly stored = new StoredLimits()
   readonly #logins: Pick<LoginRights, 'claimIn'>
+  readonly #isInForce: () => boolean
+  /** Namespaces without a claim or stored limits have the key ``, so callers cannot fill this with invented names. */
+  readonly #resolved = new Map<string, Resolved>()
+  /** Separate, so that many callers cannot evict the bucket of a namespace. */
+  readonly #namespaceRates = new Allowance(BUCKETS)
+  readonly #callerRates = new Allowance(BUCKETS)
 
-  constructor(logins: Pick<LoginRights, 'claimIn'>) {
+  /** `isInForce`: whether the feature level has limits, and the stored ones are known. */
+  constructor(logins: Pick<LoginRights, 'claimIn'>, isInForce: () => boolean) {
     this.#logins = logins
+    this.#isInForce = isInForce
   }
 
-  /** Synchronous and cheap, because every request needs it. */
-  of(principal: Principal, namespace: string, isRestricted = false): Tenant {
-    const share = this.#logins.claimIn(namespace) === undefined ? namespace : WALLETS_SHARE
-    return { namespace, share, caller: ownerName(principal) ?? '', isRestricted, limits: {} }
+  /** Call this with the results of every log entry for `_system`. */
+  learn(results: readonly SqlResult[]): void {
+    this.stored.learn(results)
+    this.#resolved.clear()
   }
 
-  /** Counts the rejection. The error names the limit, and who can raise it. */
-  exceeded({ namespace, limits }: Tenant, name: LimitName): DebrosError {
-    this.usage.add(namespace, 'rejections')
-    return new DebrosError('LIMIT_EXCEEDED', `the limit ${name} of ${limits[name]} was exceeded`)
+  /**
+   * Synchronous and cheap, because every request needs it. Pass the request's `RowCaller` as `restricted` if there is one,
+   * so that the end users for whom a backend acts count separately.
+   */
+  of(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): Tenant {
+    const isClaimed = this.#logins.claimIn(namespace) !== undefined
+    const { limits, withCallerLimits, shareLimits } = this.#resolve(namespace, isClaimed)
+    const isRestricted = restricted !== false
+    return {
+      namespace,
+      share: isClaimed ? WALLETS_SHARE : namespace,
+      caller: callerName(principal, restricted),
+      isRestricted,
+      limits: isRestricted ? withCallerLimits : limits,
+      shareLimits,
+    }
   }
+
+  #resolve(namespace: string, isClaimed: boolean): Resolved {
+    if (!this.#isInForce()) return UNLIMITED
+    const key = isClaimed || this.stored.has(namespace) ? namespace : ''
+    const known = this.#resolved.get(key)
+    if (known !== undefined) return known
+    const defaults = this.defaultsOf(namespace)
+    const shareDefaults = this.stored.isExempt(namespace, 'storedBytes') ? {} : WALLETS_DEFAULTS
+    const resolved = {
+      limits: this.stored.of(namespace, defaults, NAMESPACE_LIMIT_NAMES),
+      withCallerLimits: this.stored.of(namespace, defaults),
+      shareLimits: isClaimed ? this.stored.of(WALLETS_SHARE, shareDefaults) : {},
+    }
+    this.#resolved.set(key, resolved)
+    return resolved
+  }
+
+  /** All limits in force, including defaults. Also takes {@link WALLETS_SHARE}. */
+  limitsOf(namespace: string): NamespaceLimits {
+    return this.#isInForce() ? this.stored.of(namespace, this.defaultsOf(namespace)) : {}
+  }
+
+  defaultsOf(namespace: string): NamespaceLimits {
+    if (namespace === WALLETS_SHARE) return WALLETS_DEFAULTS
+    return this.#logins.claimIn(namespace) === undefined ? CALLER_DEFAULTS : CLAIMED_DEFAULTS
+  }
+
+  /**
+   * Counts an authorized request, or throws `LIMIT_EXCEEDED`. A rejected request takes no token from any bucket, so a caller
+   * that exceeds its own rate does not use up that of the namespace.
+   */
+  admit(tenant: Tenant): void {
+    const { namespace, share, limits, shareLimits } = tenant
+    const [callers, namespaces] = [this.#callerRates, this.#namespaceRates]
+    const ofCaller = bucket(limits.callerRequestsPerSecond)
+    const ofNamespace = bucket(limits.requestsPerSecond)
+    const ofShare = bucket(shareLimits.requestsPerSecond)
+    const caller = ofCaller ? `${namespace} ${tenant.caller}` : ''
+    if (ofCaller && callers.left(caller, ofCaller) < 1) throw this.exceeded(tenant, 'callerRequestsPerSecond')
+    if (ofNamespace && namespaces.left(namespace, ofNamespace) < 1) throw this.exceeded(tenant, 'requestsPerSecond')
+    if (ofShare && namespaces.left(share, ofShare) < 1) throw this.exceeded(tenant, 'requestsPerSecond', 'share')
+    if (ofCaller) callers.use(caller, ofCaller)
+    if (ofNamespace) namespaces.use(namespace, ofNamespace)
+    if (ofShare) namespaces.use(share, ofShare)
+    this.usage.add(namespace, 'requests')
+  }
+
+  /** Counts the rejection. The error names the limit, and who can raise it. `share`: it is one of `shareLimits`. */
+  exceeded(tenant: Tenant, name: LimitName, of: 'namespace' | 'share' = 'namespace'): DebrosError {
+    this.usage.add(tenant.namespace, 'rejections')
+    const { flag, unit, isPerCaller } = LIMITS[name]
+    const amount = formatLimit(name, (of === 'share' ? tenant.shareLimits : tenant.limits)[name] ?? 0)
+    const whose = of === 'share' ? 'all namespaces claimed by wallets' : `the namespace "${tenant.namespace}"`
+    const byAdmin = isPerCaller && tenant.share !== WALLETS_SHARE
+    const message =
+      `the limit ${name} (${amount}) of ${whose} was exceeded; ` +
+      `${byAdmin ? 'an administrator of the namespace' : 'the operator of the cluster'} can raise it with ` +
+      `"debros namespace limit ${tenant[of]} --${flag} VALUE"`
+    return new DebrosError('LIMIT_EXCEEDED', message, { retryable: unit === 'perSecond' })
+  }
+}
+
+/** The burst is one second of requests. */
+function bucket(perSecond: number | undefined): { max: number; perSecond: number } | undefined {
+  return perSecond === undefined ? undefined : { max: perSecond, perSecond }
+}
+
+/** A restricted caller has the same name whether or not the service has its `RowCaller`. */
+function callerName(principal: Principal, restricted: boolean | RowCaller): string {
+  const id = typeof restricted === 'object' ? restricted.id : undefined
+  if (id === undefined || principal.kind === 'wallet' || principal.kind === 'person') return ownerName(principal) ?? ''
+  return principal.kind === 'key' && id === principal.id ? `key:${id}` : id
 }

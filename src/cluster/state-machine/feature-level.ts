@@ -17,6 +17,7 @@ import {
   type Logger,
   NEWEST_LEVEL,
   otherRevision,
+  TENANT_LEVEL,
   TIMER_MS_MAX,
 } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
@@ -42,6 +43,8 @@ export interface FeatureLevelComponents {
     readonly foreignKeys: boolean
     readonly requests: { readonly last: number }
   }
+  /** Called before an upgrade gives namespaces default limits. */
+  readonly exemptExisting?: (limits: CallLimits) => Promise<void> | undefined
   readonly logger: Logger
 }
 
@@ -136,6 +139,7 @@ export class FeatureLevel {
     if ((await this.#knownByAll()) < this.#newest) {
       throw mixed('an upgrade can be finalised once every member runs the new version', this.#behind)
     }
+    if (this.inForce < TENANT_LEVEL) await this.#components.exemptExisting?.(limits)
     await this.#putInForce(this.#newest, limits)
     this.#components.logger.info(
       { featureLevel: this.#newest },

@@ -53,6 +53,7 @@ export async function nodeWithKey() {
     },
   }
   const identity = new Identity({
+    featureLevel: { inForce: 5 },
     system: {
       read: async () => [{ kind: 'rows', columns, types: [], values: [stored], time: 0 }],
       write: async () => [],

@@ -1,0 +1,74 @@
+/**
+ * The limits in the database `_system`, one row for each namespace and limit. Like the key ring, this keeps them in memory,
+ * learns from the results of log entries, and ignores rows that are older than those it has.
+ *
+ * Defaults are not stored. They apply wherever there is no row, so no route that creates a namespace can forget them.
+ * Instead, finalizing the upgrade exempts the existing namespaces before it raises the feature level.
+ */
+import { LIMIT_NAMES, type LimitChanges, type LimitName, type NamespaceLimits } from '../../api/index.ts'
+import type { SqlResult } from '../../sql/index.ts'
+import { LIMIT_COLUMNS, namedRows } from '../statements.ts'
+import type { SystemStatement } from '../system-database.ts'
+
+/** Both mean unlimited. They are strings, which SQLite sorts after all numbers. */
+const REMOVED = 'removed'
+const EXEMPT = 'exempt'
+
+export const LIMITS_SCHEMA: SystemStatement = {
+  sql: `CREATE TABLE IF NOT EXISTS limits (
+    namespace TEXT, limit_name TEXT, amount ANY NOT NULL, version INTEGER NOT NULL DEFAULT 1,
+    PRIMARY KEY (namespace, limit_name)
+  ) STRICT, WITHOUT ROWID`,
+  named: {},
+}
+
+/** `onlyLowers` is decided in the log, so that a concurrent change by the operator cannot be undone. */
+export function changeLimits(namespace: string, changes: LimitChanges, onlyLowers: boolean): SystemStatement[] {
+  const sql = `INSERT INTO limits (namespace, limit_name, amount)
+    SELECT :namespace, key, ifnull(value, '${REMOVED}') FROM json_each(:changes) WHERE true
+    ON CONFLICT DO UPDATE SET amount = excluded.amount, version = version + 1
+    ${onlyLowers ? 'WHERE excluded.amount < amount' : ''} RETURNING ${LIMIT_COLUMNS}`
+  return [LIMITS_SCHEMA, { sql, named: { namespace, changes: JSON.stringify(changes) } }]
+}
+
+/** `exemptions`: pairs of a namespace and a limit whose default does not apply to it. */
+export function exempt(exemptions: readonly (readonly string[])[]): SystemStatement[] {
+  const sql = `INSERT INTO limits (namespace, limit_name, amount)
+    SELECT value ->> 0, value ->> 1, '${EXEMPT}' FROM json_each(:exemptions) WHERE true
+    ON CONFLICT DO NOTHING RETURNING ${LIMIT_COLUMNS}`
+  return [LIMITS_SCHEMA, { sql, named: { exemptions: JSON.stringify(exemptions) } }]
+}
+
+export class StoredLimits {
+  /** By namespace and limit. */
+  readonly #rows = new Map<string, Map<string, { readonly amount: unknown; readonly version: number }>>()
+
+  /** Takes rows of any table. */
+  learn(results: readonly SqlResult[]): void {
+    for (const { namespace, limit_name: name, amount, version } of results.flatMap(namedRows)) {
+      if (typeof name !== 'string') continue
+      const rows = this.#rows.get(String(namespace)) ?? new Map()
+      this.#rows.set(String(namespace), rows)
+      if (Number(version) > (rows.get(name)?.version ?? 0)) rows.set(name, { amount, version: Number(version) })
+    }
+  }
+
+  get namespaces(): Iterable<string> {
+    return this.#rows.keys()
+  }
+
+  has(namespace: string): boolean {
+    return this.#rows.has(namespace)
+  }
+
+  /** The limits in force among `names`. */
+  of(namespace: string, defaults: NamespaceLimits, names = LIMIT_NAMES): NamespaceLimits {
+    const rows = this.#rows.get(namespace)
+    const amounts = names.map((name) => [name, rows?.get(name)?.amount ?? defaults[name]])
+    return Object.fromEntries(amounts.filter(([, amount]) => typeof amount === 'number'))
+  }
+
+  isExempt(namespace: string, name: LimitName): boolean {
+    return this.#rows.get(namespace)?.get(name)?.amount === EXEMPT
+  }
+}

@@ -1,0 +1,164 @@
+/** Lists namespaces, and changes their limits (see NamespaceService). */
+import { type Authorizer, type Principal, permits } from '../api/access/index.ts'
+import {
+  type CallOptions,
+  LIMIT_NAMES,
+  LIMITS,
+  type LimitChanges,
+  type LimitName,
+  limitFlags,
+  type NamespaceInfo,
+  type NamespaceLimits,
+  type StoredBytes,
+  WALLETS_SHARE,
+} from '../api/index.ts'
+import { addAuditEntry, type CatchUp, changeLimits, exempt, type Identity, WALLETS_DEFAULTS } from '../auth/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
+import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
+import { hasData, type Stores } from './sql/namespace-contents.ts'
+
+export interface NamespacesComponents extends Stores {
+  readonly identity: Identity
+  readonly authorizer: Authorizer
+  readonly catchUp: Pick<CatchUp, 'applied'>
+  readonly featureLevel: Pick<FeatureLevel, 'require'>
+}
+
+const EXEMPTIONS_PER_ENTRY = 2_000
+const NO_BYTES: StoredBytes = { sql: 0, keys: 0, topics: 0 }
+
+export class Namespaces {
+  readonly #components: NamespacesComponents
+
+  constructor(components: NamespacesComponents) {
+    this.#components = components
+  }
+
+  async list(options: CallOptions = {}): Promise<readonly NamespaceInfo[]> {
+    const { identity } = this.#components
+    const principal = principalIn(options)
+    await this.#catchUp(options)
+    const stored = await this.#storedBytes()
+    return [...this.#names(stored)]
+      .filter((namespace) => identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed)
+      .sort()
+      .map((name) => this.#describe(name, [name], stored))
+  }
+
+  async show(name: string, options: CallOptions = {}): Promise<NamespaceInfo> {
+    const { identity } = this.#components
+    this.#authorize(name, options)
+    await this.#catchUp(options)
+    const stored = await this.#storedBytes()
+    const names = this.#names(stored)
+    if (name === WALLETS_SHARE) {
+      const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
+      return this.#describe(name, claimed, stored)
+    }
+    if (names.has(name) || (await hasData(this.#components, name))) return this.#describe(name, [name], stored)
+    throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
+  }
+
+  /** The namespace need not exist, so that it can have limits before its first write. */
+  async limit(namespace: string, changes: LimitChanges, options: CallOptions = {}): Promise<NamespaceLimits> {
+    const { identity, featureLevel } = this.#components
+    const principal = this.#authorize(namespace, options)
+    const names = checkChanges(namespace, changes)
+    await this.#catchUp(options)
+    await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
+    const current = identity.tenants.limitsOf(namespace)
+    if (names.length === 0) return current
+    const isOperator = this.#isOperator(principal)
+    // Anybody can make a wallet, so such an owner is not trusted.
+    const onlyLowers = !isOperator && identity.logins.claimIn(namespace) !== undefined
+    for (const name of isOperator ? [] : names) {
+      const raises = (changes[name] ?? Infinity) > (current[name] ?? Number.MAX_SAFE_INTEGER)
+      if (LIMITS[name].isPerCaller && !(onlyLowers && raises)) continue
+      const verb = LIMITS[name].isPerCaller ? 'raise or remove' : 'change'
+      throw new DebrosError('NOT_AUTHORIZED', `only the operator of the cluster can ${verb} ${name} here`)
+    }
+    const entry = addAuditEntry({ principal, namespace, what: 'limits changed', about: limitFlags(changes) })
+    await identity.write([...changeLimits(namespace, changes, onlyLowers), ...entry], limitsOf(options))
+    return identity.tenants.limitsOf(namespace)
+  }
+
+  /**
+   * Exempts the existing namespaces from the defaults. The leader calls this before it raises the feature level, so no
+   * replica ever has the level without the exemptions.
+   */
+  async exemptExisting(limits: CallLimits): Promise<void> {
+    const { identity } = this.#components
+    await identity.loaded
+    const names = new Set([...(await this.#storedBytes()).keys(), ...identity.namespaces].filter(isNamespace))
+    const exemptions = [...names].flatMap((namespace) =>
+      Object.keys(identity.tenants.defaultsOf(namespace)).map((name) => [namespace, name]),
+    )
+    for (let at = 0; at < exemptions.length; at += EXEMPTIONS_PER_ENTRY) {
+      await identity.write(exempt(exemptions.slice(at, at + EXEMPTIONS_PER_ENTRY)), limits)
+    }
+  }
+
+  /** Returns the principal of the call. Throws `NAMESPACE_INVALID` and `NOT_AUTHORIZED`. */
+  #authorize(name: string, options: CallOptions): Principal {
+    if (name !== WALLETS_SHARE) return this.#components.identity.requireAdmin(checkNamespace(name), options)
+    const principal = principalIn(options)
+    if (this.#isOperator(principal)) return principal
+    throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)
+  }
+
+  #isOperator(principal: Principal): boolean {
+    return permits(this.#components.authorizer, principal, ['all'])
+  }
+
+  async #catchUp(options: CallOptions): Promise<void> {
+    await this.#components.catchUp.applied(limitsOf(options))
+    await this.#components.identity.loaded
+  }
+
+  /** Only for namespaces that have data. */
+  async #storedBytes(): Promise<ReadonlyMap<string, StoredBytes>> {
+    const filled = (await this.#components.sql.stats()).namespaces.filter(({ sizeBytes }) => sizeBytes > 0)
+    return new Map(filled.map(({ name, sizeBytes }) => [name, { ...NO_BYTES, sql: sizeBytes }]))
+  }
+
+  #names(stored: ReadonlyMap<string, StoredBytes>): ReadonlySet<string> {
+    return new Set([DEFAULT_NAMESPACE, ...stored.keys(), ...this.#components.identity.namespaces].filter(isNamespace))
+  }
+
+  /** `members`: the namespaces whose bytes and usage are added up. */
+  #describe(name: string, members: readonly string[], stored: ReadonlyMap<string, StoredBytes>): NamespaceInfo {
+    const { identity } = this.#components
+    const { tenants } = identity
+    const owner = identity.ownerOf(name)
+    return {
+      name,
+      ...(owner !== undefined && { owner }),
+      isClaimedByLogin: identity.logins.claimIn(name) !== undefined,
+      limits: tenants.limitsOf(name),
+      storedBytes: members.map((one) => stored.get(one) ?? NO_BYTES).reduce(sum, NO_BYTES),
+      usage: members.map((one) => tenants.usage.of(one)).reduce(sum, tenants.usage.of(WALLETS_SHARE)),
+    }
+  }
+}
+
+function sum<Counts extends Record<keyof Counts, number>>(a: Counts, b: Counts): Counts {
+  const names = Object.keys(a) as (keyof Counts)[]
+  return { ...a, ...Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) }
+}
+
+/** Returns the names of the changed limits. Throws `REQUEST_INVALID`. */
+function checkChanges(namespace: string, changes: LimitChanges): readonly LimitName[] {
+  const known = LIMIT_NAMES.filter((name) => namespace !== WALLETS_SHARE || name in WALLETS_DEFAULTS)
+  const invalid = (message: string): DebrosError => new DebrosError('REQUEST_INVALID', message)
+  if (typeof changes !== 'object' || changes === null) throw invalid('limits are an object')
+  for (const [name, amount] of Object.entries(changes)) {
+    if (amount === undefined) continue
+    if (!known.some((one) => one === name)) {
+      throw invalid(`${namespace} has no limit ${JSON.stringify(name)}; use ${known.join(', ')}`)
+    }
+    if (amount !== null && !(Number.isSafeInteger(amount) && amount > 0)) {
+      throw invalid(`${name} must be a whole number above 0, or null to remove the limit`)
+    }
+  }
+  return known.filter((name) => changes[name] !== undefined)
+}
