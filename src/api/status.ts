@@ -217,6 +217,8 @@ export interface CheckupFindings {
   readonly unsafeRules?: readonly string[]
   /** Namespaces with a rule that no longer compiles. */
   readonly brokenRules?: readonly string[]
+  /** Namespaces from before feature level 5 whose untrusted callers lack limits, each followed by the flags that set them. */
+  readonly missingLimits?: readonly string[]
 }
 
 /** A summary of an {@link ArchiveStatus}. */

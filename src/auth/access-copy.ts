@@ -1,5 +1,5 @@
 /**
- * Copies API keys, owners, rights of wallets and secrets into a backup, and back. Whoever restores old data does not
+ * Copies API keys, owners, rights of wallets, limits and secrets into a backup, and back. Whoever restores old data does not
  * want old rights back: a key that was revoked since must stay revoked. So a cluster only takes them from a backup of
  * another one, and only once, which it remembers. In its own backups, every key that it no longer has was ended since.
  */
@@ -10,6 +10,7 @@ import {
   AUDIT_SCHEMA,
   GRANT_COLUMNS,
   KEY_COLUMNS,
+  LIMIT_COLUMNS,
   NOW,
   namedRows,
   OWNER_COLUMNS,
@@ -18,6 +19,7 @@ import {
   WALLET_KEY_COLUMNS,
 } from './statements.ts'
 import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
 import { APPS_SCHEMA } from './users/apps.ts'
 import { LOGIN_SCHEMA } from './users/login-statements.ts'
 
@@ -64,6 +66,7 @@ const TABLES: Readonly<Record<string, Table>> = {
     conflict:
       'ON CONFLICT (namespace, wallet) DO UPDATE SET key_number = max(key_number, excluded.key_number)',
   },
+  limits: { columns: LIMIT_COLUMNS.split(', '), returning: LIMIT_COLUMNS },
   apps: { columns: ['namespace', 'app', 'app_name', 'public_key', 'created'] },
   deeds: { columns: ['time', 'namespace', 'who', 'what', 'about'] },
 }
@@ -125,9 +128,12 @@ export class AccessCopy {
 
   /** Adds what does not exist here. Can be repeated until {@link taken} was called. */
   async add(rows: readonly AccessRow[], limits: CallLimits): Promise<void> {
+    const schemas = rows.some(({ table }) => table === 'limits')
+      ? [...ALL_SCHEMAS, LIMITS_SCHEMA]
+      : ALL_SCHEMAS
     for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) {
       const statements = rows.slice(at, at + ROWS_AT_ONCE).map(insertionOf)
-      await this.#system.write([...ALL_SCHEMAS, ...statements], limits)
+      await this.#system.write([...schemas, ...statements], limits)
     }
   }
 

@@ -12,6 +12,7 @@ import {
   isBound,
   isSameDigest,
   LoginLimiter,
+  limitedCaller,
   type Principal,
   principalOf,
   type Resource,
@@ -23,7 +24,13 @@ import {
 } from '../api/access/index.ts'
 import { type Credential, type IdentityService, parseApiKey, splitWalletKey } from '../api/index.ts'
 import { DebrosError, errorMessage, type Logger, TENANT_LEVEL } from '../base/index.ts'
-import { type CallLimits, type Consensus, type FeatureLevel, limitsOf, untilResumed } from '../cluster/index.ts'
+import {
+  type CallLimits,
+  type Consensus,
+  type FeatureLevel,
+  limitsOf,
+  untilResumed,
+} from '../cluster/index.ts'
 import type { Clock } from '../raft/index.ts'
 import type { SqlMachine, SqlResult } from '../sql/index.ts'
 import { VISITOR, visitedNamespace } from '../sql/portable/index.ts'
@@ -296,6 +303,18 @@ export class Identity extends KeyAdministration implements IdentityService {
     // A feed of one caller's rows must not continue for another caller.
     const isOther = right === 'rows' && !isDeepStrictEqual(rowCallerOf(principal), rowCallerOf(next))
     return isOther ? decision : this.#decide(next, right, resource)
+  }
+
+  /** `Tenants.admit` for keys and topics, which do not need to know whether the caller is restricted. */
+  admit(principal: Principal, namespace: string): void {
+    this.tenants.admit(principal, namespace, this.isRestricted(principal, namespace))
+  }
+
+  /** Whether row-level security applies to the caller in the namespace's database. */
+  isRestricted(principal: Principal, namespace: string): boolean {
+    if (!isBound(principal) || (principal.kind === 'key' && !principal.rights.includes('rows'))) return false
+    const may = (right: Right) => this.decide(principal, right, { kind: 'database', namespace }).allowed
+    return limitedCaller(principal, may) !== undefined
   }
 
   #hasEnded(principal: Principal): boolean {

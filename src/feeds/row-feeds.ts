@@ -74,7 +74,6 @@ export class RowFeeds implements DatabaseFeeds {
     const { from, state = false } = options
     const { namespace } = access.resource
     const check = (): void => feeds.authorize(access, options)
-    check()
     if (from !== undefined) parseCursor(from)
     if (this.#allowedFeeds.size >= queriesMax) {
       const message = `this node already has ${queriesMax} feeds of restricted callers; use another node`
@@ -113,7 +112,6 @@ export class RowFeeds implements DatabaseFeeds {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const access = feeds.rowAccess(namespace, options)
     const check = (): void => feeds.authorize(access, options)
-    check()
     const since = await feeds.catchUp(options)
     const feed = await this.#live.subscribe({
       namespace,

@@ -33,8 +33,8 @@ import {
   type Snapshots,
   type StoredLog,
 } from '../raft/index.ts'
-import { createSqlMachine, type SqlMachine } from '../sql/index.ts'
 import type { Namespaces } from '../services/index.ts'
+import { createSqlMachine, type SqlMachine } from '../sql/index.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import { olderForeignKeys, rememberForeignKeys } from './legacy/older-settings.ts'
 import type { Cleanup } from './lifecycle.ts'

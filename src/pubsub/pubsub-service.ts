@@ -1,6 +1,6 @@
 /** The service for topics. Checks requests and the caller's rights. */
 
-import type { Decision, Principal, Right } from '../api/access/index.ts'
+import { type Decision, isBound, type Principal, type Right } from '../api/access/index.ts'
 import {
   type CallOptions,
   type HistoryOptions,
@@ -31,7 +31,7 @@ import type { Topics } from './gossip/topics.ts'
 export interface PubSubComponents {
   readonly topics: Topics
   readonly durable: DurableTopics
-  readonly identity: Pick<Identity, 'decide' | 'watch' | 'watchRight'>
+  readonly identity: Pick<Identity, 'admit' | 'decide' | 'watch' | 'watchRight'>
 }
 
 export class PubSub implements NodePubSub {
@@ -145,6 +145,7 @@ export class PubSub implements NodePubSub {
     // A key may be limited to some topics, and sees only those. A login may see all or none.
     if (principal.kind === 'wallet' || principal.kind === 'person')
       enforce(this.#decide(principal, 'subscribe', { namespace, topic: '' }))
+    if (isBound(principal) && principal.namespace === namespace) this.#identity.admit(principal, namespace)
     const prefix = prefixOf(namespace)
     const names = await within(options, (signal) => abortable(this.#topics.names(prefix), signal))
     const used = names.map((name) => name.slice(prefix.length))
@@ -168,6 +169,7 @@ export class PubSub implements NodePubSub {
     checkTopic(topic)
     const principal = principalIn(options)
     enforce(this.#decide(principal, right, { namespace, topic }))
+    this.#identity.admit(principal, namespace)
     return { name: prefixOf(namespace) + topic, namespace, principal }
   }
 

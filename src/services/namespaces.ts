@@ -12,7 +12,14 @@ import {
   type StoredBytes,
   WALLETS_SHARE,
 } from '../api/index.ts'
-import { addAuditEntry, type CatchUp, changeLimits, exempt, type Identity, WALLETS_DEFAULTS } from '../auth/index.ts'
+import {
+  addAuditEntry,
+  type CatchUp,
+  changeLimits,
+  exempt,
+  type Identity,
+  WALLETS_DEFAULTS,
+} from '../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
 import { hasData, type Stores } from './sql/namespace-contents.ts'
@@ -55,7 +62,8 @@ export class Namespaces {
       const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
       return this.#describe(name, claimed, stored)
     }
-    if (names.has(name) || (await hasData(this.#components, name))) return this.#describe(name, [name], stored)
+    if (names.has(name) || (await hasData(this.#components, name)))
+      return this.#describe(name, [name], stored)
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
   }
 
@@ -122,11 +130,17 @@ export class Namespaces {
   }
 
   #names(stored: ReadonlyMap<string, StoredBytes>): ReadonlySet<string> {
-    return new Set([DEFAULT_NAMESPACE, ...stored.keys(), ...this.#components.identity.namespaces].filter(isNamespace))
+    return new Set(
+      [DEFAULT_NAMESPACE, ...stored.keys(), ...this.#components.identity.namespaces].filter(isNamespace),
+    )
   }
 
   /** `members`: the namespaces whose bytes and usage are added up. */
-  #describe(name: string, members: readonly string[], stored: ReadonlyMap<string, StoredBytes>): NamespaceInfo {
+  #describe(
+    name: string,
+    members: readonly string[],
+    stored: ReadonlyMap<string, StoredBytes>,
+  ): NamespaceInfo {
     const { identity } = this.#components
     const { tenants } = identity
     const owner = identity.ownerOf(name)

@@ -5,7 +5,7 @@
  * Defaults are not stored. They apply wherever there is no row, so no route that creates a namespace can forget them.
  * Instead, finalizing the upgrade exempts the existing namespaces before it raises the feature level.
  */
-import { LIMIT_NAMES, type LimitChanges, type LimitName, type NamespaceLimits } from '../../api/index.ts'
+import { LIMIT_NAMES, type LimitChanges, type NamespaceLimits } from '../../api/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { LIMIT_COLUMNS, namedRows } from '../statements.ts'
 import type { SystemStatement } from '../system-database.ts'
@@ -23,7 +23,11 @@ export const LIMITS_SCHEMA: SystemStatement = {
 }
 
 /** `onlyLowers` is decided in the log, so that a concurrent change by the operator cannot be undone. */
-export function changeLimits(namespace: string, changes: LimitChanges, onlyLowers: boolean): SystemStatement[] {
+export function changeLimits(
+  namespace: string,
+  changes: LimitChanges,
+  onlyLowers: boolean,
+): SystemStatement[] {
   const sql = `INSERT INTO limits (namespace, limit_name, amount)
     SELECT :namespace, key, ifnull(value, '${REMOVED}') FROM json_each(:changes) WHERE true
     ON CONFLICT DO UPDATE SET amount = excluded.amount, version = version + 1
@@ -49,7 +53,8 @@ export class StoredLimits {
       if (typeof name !== 'string') continue
       const rows = this.#rows.get(String(namespace)) ?? new Map()
       this.#rows.set(String(namespace), rows)
-      if (Number(version) > (rows.get(name)?.version ?? 0)) rows.set(name, { amount, version: Number(version) })
+      if (Number(version) > (rows.get(name)?.version ?? 0))
+        rows.set(name, { amount, version: Number(version) })
     }
   }
 
@@ -68,7 +73,7 @@ export class StoredLimits {
     return Object.fromEntries(amounts.filter(([, amount]) => typeof amount === 'number'))
   }
 
-  isExempt(namespace: string, name: LimitName): boolean {
+  isExempt(namespace: string, name: string): boolean {
     return this.#rows.get(namespace)?.get(name)?.amount === EXEMPT
   }
 }

@@ -1,5 +1,5 @@
 /** Tells services whose fair share a request uses and which limits apply to it, and enforces request rates. */
-import { Allowance, ownerName, type Principal } from '../../api/access/index.ts'
+import { Allowance, ownerName, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import {
   formatLimit,
   LIMIT_NAMES,
@@ -10,7 +10,7 @@ import {
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
-import type { RowCaller } from '../../sql/portable/index.ts'
+import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { LoginRights } from '../users/login-rights.ts'
 import { StoredLimits } from './stored-limits.ts'
 import { Usage } from './usage.ts'
@@ -35,7 +35,7 @@ const CLAIMED_DEFAULTS: NamespaceLimits = {
 export const WALLETS_DEFAULTS: NamespaceLimits = { storedBytes: 4096 * MIB, requestsPerSecond: 5_000 }
 
 const NAMESPACE_LIMIT_NAMES = LIMIT_NAMES.filter((name) => !LIMITS[name].isPerCaller)
-/** Each call gives its own rate. */
+/** Each call gives its own rate, with a burst of one second. */
 const BUCKETS = { max: 0, perSecond: 0, callersMax: 50_000 }
 
 export interface Tenant {
@@ -125,24 +125,41 @@ export class Tenants {
     return this.#logins.claimIn(namespace) === undefined ? CALLER_DEFAULTS : CLAIMED_DEFAULTS
   }
 
+  /** The defaults from which the upgrade has exempted the namespace, and about which nobody has decided since. */
+  exemptionsOf(namespace: string): NamespaceLimits {
+    const defaults = Object.entries(this.defaultsOf(namespace))
+    return Object.fromEntries(defaults.filter(([name]) => this.stored.isExempt(namespace, name)))
+  }
+
   /**
-   * Counts an authorized request, or throws `LIMIT_EXCEEDED`. A rejected request takes no token from any bucket, so a caller
-   * that exceeds its own rate does not use up that of the namespace.
+   * Counts a request, or throws `LIMIT_EXCEEDED`. Authorize it first, so that outsiders cannot use up a namespace's rate.
+   * The node's own requests have no rate limit, because restores and maintenance must not fail.
    */
-  admit(tenant: Tenant): void {
-    const { namespace, share, limits, shareLimits } = tenant
-    const [callers, namespaces] = [this.#callerRates, this.#namespaceRates]
-    const ofCaller = bucket(limits.callerRequestsPerSecond)
-    const ofNamespace = bucket(limits.requestsPerSecond)
-    const ofShare = bucket(shareLimits.requestsPerSecond)
-    const caller = ofCaller ? `${namespace} ${tenant.caller}` : ''
-    if (ofCaller && callers.left(caller, ofCaller) < 1) throw this.exceeded(tenant, 'callerRequestsPerSecond')
-    if (ofNamespace && namespaces.left(namespace, ofNamespace) < 1) throw this.exceeded(tenant, 'requestsPerSecond')
-    if (ofShare && namespaces.left(share, ofShare) < 1) throw this.exceeded(tenant, 'requestsPerSecond', 'share')
-    if (ofCaller) callers.use(caller, ofCaller)
-    if (ofNamespace) namespaces.use(namespace, ofNamespace)
-    if (ofShare) namespaces.use(share, ofShare)
+  admit(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): void {
+    const isClaimed = this.#logins.claimIn(namespace) !== undefined
+    const hasRate = isClaimed || this.#resolve(namespace, false).limits.requestsPerSecond !== undefined
+    if (restricted !== false || (hasRate && principal.kind !== 'node')) {
+      this.#takeTokens(this.of(principal, namespace, restricted))
+    }
     this.usage.add(namespace, 'requests')
+  }
+
+  /** Takes all or none, so a caller that exceeds its own rate does not use up that of the namespace. */
+  #takeTokens(tenant: Tenant): void {
+    const { namespace, share, caller, limits, shareLimits } = tenant
+    const buckets = [
+      [this.#callerRates, `${namespace} ${caller}`, limits, 'callerRequestsPerSecond', 'namespace'],
+      [this.#namespaceRates, namespace, limits, 'requestsPerSecond', 'namespace'],
+      [this.#namespaceRates, share, shareLimits, 'requestsPerSecond', 'share'],
+    ] as const
+    const takes = buckets.map(([rates, key, amounts, name, of]) => {
+      const perSecond = amounts[name]
+      if (perSecond === undefined) return undefined
+      const rate = { perSecond, max: perSecond }
+      if (rates.left(key, rate) < 1) throw this.exceeded(tenant, name, of)
+      return () => rates.use(key, rate)
+    })
+    for (const take of takes) take?.()
   }
 
   /** Counts the rejection. The error names the limit, and who can raise it. `share`: it is one of `shareLimits`. */
@@ -160,14 +177,8 @@ export class Tenants {
   }
 }
 
-/** The burst is one second of requests. */
-function bucket(perSecond: number | undefined): { max: number; perSecond: number } | undefined {
-  return perSecond === undefined ? undefined : { max: perSecond, perSecond }
-}
-
 /** A restricted caller has the same name whether or not the service has its `RowCaller`. */
 function callerName(principal: Principal, restricted: boolean | RowCaller): string {
-  const id = typeof restricted === 'object' ? restricted.id : undefined
-  if (id === undefined || principal.kind === 'wallet' || principal.kind === 'person') return ownerName(principal) ?? ''
-  return principal.kind === 'key' && id === principal.id ? `key:${id}` : id
+  if (restricted === false) return ownerName(principal) ?? ''
+  return (restricted === true ? rowCallerOf(principal) : restricted)?.id ?? VISITOR
 }

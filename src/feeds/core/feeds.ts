@@ -17,7 +17,7 @@ import type { FeedSource, FeedState } from './source.ts'
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
   readonly router: Pick<Router, 'attempt'>
-  readonly identity: Pick<Identity, 'decide' | 'watch' | 'watchRight'>
+  readonly identity: Pick<Identity, 'decide' | 'tenants' | 'watch' | 'watchRight'>
 }
 
 /** A node applies entries without delay only while it has readers, which expire after a second. */
@@ -163,13 +163,19 @@ export class Feeds {
     enforce(this.#components.identity.decide(principalIn(options), right, resource))
   }
 
-  /** The right that a feed of this database needs. `caller` is set if row-level security restricts the caller. */
+  /**
+   * Admits a subscription to this database, and returns the right that it needs. `caller` is set if row-level security
+   * restricts the caller. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`.
+   */
   rowAccess(namespace: string, options: CallOptions): RowFeedAccess {
     const { identity } = this.#components
     const principal = principalIn(options)
     const resource = { kind: 'database', namespace } as const
     const caller = limitedCaller(principal, (right) => identity.decide(principal, right, resource).allowed)
-    return { right: caller === undefined ? 'read' : 'rows', resource, caller }
+    const access = { right: caller === undefined ? 'read' : 'rows', resource, caller } as const
+    this.authorize(access, options)
+    identity.tenants.admit(principal, namespace, caller)
+    return access
   }
 
   /** Fails the feed when the caller aborts, or loses its credential or right. */

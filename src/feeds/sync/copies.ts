@@ -34,7 +34,6 @@ export class Copies implements CopyService {
     const access = feeds.rowAccess(namespace, options)
     const { caller } = access
     const check = (): void => feeds.authorize(access, options)
-    check()
     const limits = limitsOf(options)
     // The tables are described as of now, or later.
     await feeds.catchUp(options)

@@ -1,7 +1,13 @@
 import { basename } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isBound } from '../../api/access/index.ts'
-import type { ArchiveService, ArchiveState, CallOptions, Checkup } from '../../api/index.ts'
+import {
+  type ArchiveService,
+  type ArchiveState,
+  type CallOptions,
+  type Checkup,
+  limitFlags,
+} from '../../api/index.ts'
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import type { OffSiteWriter } from '../../backup/index.ts'
 import { DEFAULT_NAMESPACE, errorMessage, ROW_SECURITY_LEVEL } from '../../base/index.ts'
@@ -22,6 +28,8 @@ import { CheckupAnswer } from '../../wire/index.ts'
 import type { Outbound } from '../outbound.ts'
 
 const METHOD = 'cluster/checkup'
+/** Every wallet may have a namespace. The next checkup shows more. */
+const MISSING_LIMITS_MAX = 50
 
 export interface CheckupComponents {
   readonly consensus: Consensus
@@ -34,7 +42,7 @@ export interface CheckupComponents {
   readonly outbound: Pick<Outbound, 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
   readonly archive: Pick<ArchiveService, 'status' | 'copy'> | undefined
   readonly archiveCopy?: Pick<OffSiteWriter, 'status'> | undefined
-  readonly identity: Pick<Identity, 'logins'>
+  readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
   readonly sql: LeftOutComponents['sql'] & Pick<SqlMachine, 'stats' | 'queryAt'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
@@ -69,6 +77,7 @@ export class Checkups {
         claimedByWallets: own(found.claimedByWallets),
         unsafeRules: own(found.unsafeRules),
         brokenRules: own(found.brokenRules),
+        missingLimits: own(found.missingLimits),
       },
     }))
   }
@@ -130,9 +139,20 @@ export class Checkups {
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
       ...(await this.#rules.findings()),
+      missingLimits: this.#missingLimits(),
       tookMs: performance.now() - since,
       nowMs: Date.now(),
     }
+  }
+
+  #missingLimits(): string[] {
+    const { logins, tenants } = this.#components.identity
+    const claimed = [...tenants.stored.namespaces].filter((name) => logins.claimIn(name) !== undefined)
+    const missing = [...new Set([...this.#rules.ruled, ...claimed])].flatMap((name) => {
+      const flags = limitFlags(tenants.exemptionsOf(name))
+      return flags === '' ? [] : `${name} ${flags}`
+    })
+    return missing.slice(0, MISSING_LIMITS_MAX)
   }
 }
 
@@ -163,6 +183,11 @@ export class RuleCheckup {
 
   constructor(components: Pick<CheckupComponents, 'sql' | 'featureLevel'>) {
     this.#components = components
+  }
+
+  /** The namespaces with rules, as of the last call of `findings`. */
+  get ruled(): readonly string[] {
+    return this.#found.ruled
   }
 
   async findings(): Promise<{ unsafeRules: string[]; brokenRules: string[] }> {

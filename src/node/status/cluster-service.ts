@@ -59,7 +59,7 @@ export interface ClusterComponents {
   readonly archiveCopy?: CheckupComponents['archiveCopy']
   readonly outbound: Pick<Outbound, 'status' | 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
   readonly host: Pick<PeerHost, 'connection' | 'onConnectionEvent' | 'multiaddrs' | 'libp2p'>
-  readonly identity: Pick<Identity, 'logins'>
+  readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
   readonly proxy: SocksProxy | undefined

@@ -51,6 +51,7 @@ const NO_FINDINGS = {
   claimedByWallets: [],
   unsafeRules: [],
   brokenRules: [],
+  missingLimits: [],
 }
 
 const CLUSTER_METHODS: ClientMethods = {

@@ -14,6 +14,7 @@ export interface Finding {
     | 'data'
     | 'disk'
     | 'leader'
+    | 'limits'
     | 'links'
     | 'logins'
     | 'network'
@@ -177,7 +178,7 @@ function logins({ id, found }: Answering): Finding[] {
 /** The entries that any member has in this list. */
 function named(
   answering: readonly Answering[],
-  list: 'unsafeRules' | 'brokenRules' | 'openToWallets' | 'claimedByWallets',
+  list: 'unsafeRules' | 'brokenRules' | 'openToWallets' | 'claimedByWallets' | 'missingLimits',
 ): string[] {
   return [...new Set(answering.flatMap(({ found }) => found[list] ?? []))]
 }
@@ -193,6 +194,11 @@ function rules(answering: readonly Answering[]): Finding[] {
       kind: 'rules' as const,
       problem: `the namespace "${namespace}" has a broken rule, which denies its action to all restricted callers`,
       next: `find and fix the rule: debros rules check --namespace ${namespace}`,
+    })),
+    ...named(answering, 'missingLimits').map((command) => ({
+      kind: 'limits' as const,
+      problem: `the namespace "${command.split(' ')[0]}" is older than limits, so its untrusted callers can slow down the cluster`,
+      next: `debros namespace limit ${command}`,
     })),
   ]
 }

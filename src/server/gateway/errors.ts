@@ -79,6 +79,7 @@ export function gatewayErrorReply(error: unknown): ShortReply {
   if (outcome !== 'not-applied') return reply(OUTCOME_UNKNOWN, message, code)
   // Callers must not learn the addresses of nodes. The log contains them.
   if (code === 'PEER_UNREACHABLE') return reply(503, 'no node is responding', code)
+  if (code === 'LIMIT_EXCEEDED') return reply(retryable ? 429 : 422, message, code)
   const known = STATUS[code] ?? (TOO_LARGE.test(code) ? 413 : undefined)
   const isInput = /^(?:FEED|KV|PUBSUB)_/.test(code) && !retryable
   const shown = code === 'NOT_AUTHORIZED' ? `forbidden: ${message}` : message

@@ -85,6 +85,9 @@ export function failureReply(error: unknown, asked: Asked, prefix = ''): HttpRep
   const isSettled = asked === 'read' || error.outcome === 'not-applied'
   const text = (isSettled ? mapping.text : mapping.unknownText) ?? error.message
   if (!isSettled) return asked === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
+  if (error.code === 'LIMIT_EXCEEDED') {
+    return error.retryable ? errorReply(429, text, { 'retry-after': '1' }) : errorReply(422, text)
+  }
   const status = mapping.status ?? (error.retryable ? 503 : 500)
   if (status === 200) return documentFailure(text)
   return errorReply(status, status === 500 ? prefix + text : text)

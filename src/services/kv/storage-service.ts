@@ -25,6 +25,7 @@ import {
   type StorageReadOptions,
   type StorageWriteOptions,
 } from '../../api/index.ts'
+import type { Identity } from '../../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import {
   type CallerChecks,
@@ -81,7 +82,7 @@ interface KvServiceComponents {
   readonly router: Router
   readonly rpc: Rpc
   readonly kv: KvMachine
-  readonly identity: CallerChecks['identity'] & Decider
+  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'admit'>
   readonly shedders: LoadShedders
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -194,7 +195,7 @@ export class KvService implements GuardedStorage {
   }
 
   async watch(prefix: Uint8Array, options: FollowOptions & Authenticated): Promise<Feed<KvEntry, KeyChange>> {
-    requirePrincipal(options) // feeds check rights for as long as they last
+    this.#authorizeRead(options, 'keys', prefix) // the feed checks again, for as long as it lasts
     return await this.#components.followed.watch(prefix, options)
   }
 
@@ -218,23 +219,24 @@ export class KvService implements GuardedStorage {
 
   #authorizeRead(options: CallOptions & Authenticated, kind: 'key' | 'keys', key: Uint8Array): void {
     const principal = requirePrincipal(options)
-    if (principal.kind === 'node') return
     const { namespace = DEFAULT_NAMESPACE } = options
     const resource = kind === 'key' ? { kind, namespace, key } : { kind, namespace, prefix: key }
-    checkRight(this.#components.identity, principal, 'read', resource)
+    if (principal.kind !== 'node') checkRight(this.#components.identity, principal, 'read', resource)
+    this.#components.identity.admit(principal, namespace)
   }
 
   #authorizeWrite(operations: readonly KvOperation[], options: CallOptions & KvAccessOptions): void {
     const principal = requirePrincipal(options)
-    if (principal.kind === 'node') return
     const { namespace = DEFAULT_NAMESPACE, hidesEntries = false } = options
-    for (const operation of operations) {
+    for (const operation of principal.kind === 'node' ? [] : operations) {
       const resource = { kind: 'key', namespace, key: operation.key } as const
       checkRight(this.#components.identity, principal, 'write', resource)
       // A failed comparison returns the current value, and a counter its new one.
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }
+    // An empty batch needs no right, so anybody could use up the rate with it.
+    if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }
 
   async #propose(kv: KvCommand, request: RequestName, limits: CallLimits): Promise<KvAnswer> {

@@ -85,7 +85,7 @@ import {
 } from './sql-leader.ts'
 
 interface SqlServiceComponents extends SqlLeaderComponents {
-  readonly identity: Pick<Identity, 'checkForwarded' | 'decide' | 'logins'>
+  readonly identity: Pick<Identity, 'checkForwarded' | 'decide' | 'logins' | 'tenants'>
   readonly router: Router
   readonly rpc: Rpc
   readonly kv: LeftOutComponents['kv']
@@ -313,12 +313,14 @@ export class SqlService implements GuardedDatabase {
     return prepare(allowed, inputs, { ...options, caller: callerFor(access, options), foreignKeys })
   }
 
-  /** Throws `NOT_AUTHORIZED`. */
+  /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */
   #authorize(mode: SqlMode, options: SqlOptions, namespace = options?.namespace): SqlAccess {
     const { identity, authorizer } = this.#components
-    if (options?.byPermissions !== true) return authorizeSql(identity, mode, options, namespace)
-    for (const permission of NEEDED[mode].permissions) checkPermission(authorizer, options, permission)
-    return 'full'
+    let access: SqlAccess = 'full'
+    if (options?.byPermissions !== true) access = authorizeSql(identity, mode, options, namespace)
+    else for (const permission of NEEDED[mode].permissions) checkPermission(authorizer, options, permission)
+    identity.tenants.admit(options.principal, namespace ?? DEFAULT_NAMESPACE, callerFor(access, options))
+    return access
   }
 
   /** For writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */

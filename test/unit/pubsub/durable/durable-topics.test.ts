@@ -24,6 +24,7 @@ function keptTopic(limits: { readonly count: number; readonly bytes: number; rea
   }
   const kept = new DurableTopics(components as never)
   const identity = {
+    admit: () => {},
     decide: (_: unknown, right: string) =>
       right === 'publish' ? { allowed: true } : { allowed: false, reason: `no right "${right}"` },
   }

@@ -12,7 +12,12 @@ function node() {
     ...{ messages: [], last: undefined },
   }
   const pages = { log: LOG, appliedIndex: 7, has: () => true, read: async () => page, watch: () => () => {} }
-  const allowed = { decide: () => ({ allowed: true }), watch: () => () => {}, watchRight: () => () => {} }
+  const allowed = {
+    admit: () => {},
+    decide: () => ({ allowed: true }),
+    watch: () => () => {},
+    watchRight: () => () => {},
+  }
   return new PubSub({
     topics: { subscribe: async () => live },
     durable: { pages, catchUp: async () => 7, restoredPosition: async () => undefined },

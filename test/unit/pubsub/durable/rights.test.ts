@@ -20,6 +20,7 @@ function node() {
     },
     durable: { pages },
     identity: {
+      admit: () => {},
       decide: (_: unknown, _right: string, { topic }: { topic: string }) =>
         topic.startsWith('public') ? { allowed: true } : { allowed: false, reason: 'another part' },
       watch: (_: unknown, ended: (reason: Error) => void) => {
