@@ -55,6 +55,7 @@ export {
   SPLIT_REQUESTS_LEVEL,
   SQLITE_BUILD_LEVEL,
   SYSTEM_DATABASE_LEVEL,
+  TENANT_LEVEL,
   TIMELINE_LEVEL,
 } from './feature-levels.ts'
 export {
