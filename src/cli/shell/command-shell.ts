@@ -11,6 +11,7 @@ the exit code is 1 if any statement or command failed.
 
 Examples:
   $ debros shell
+  $ debros shell --namespace shop
   $ debros shell --api 10.0.0.2:5001 -a 10.0.0.3:5001,10.0.0.4:5001
   $ echo 'SELECT count(*) FROM foo;' | debros shell
   $ sqlite3 old.db .dump | debros shell

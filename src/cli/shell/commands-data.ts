@@ -5,7 +5,7 @@ import { open, stat } from 'node:fs/promises'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
-import { DebrosError, parseJson } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, parseJson } from '../../base/index.ts'
 import { type DotCommand, expandHome, wrongUse } from './dot-command.ts'
 import { dumpCheck, saveWhole, sqliteCheck, type WholenessCheck } from './download.ts'
 import { TransferProgress } from './progress.ts'
@@ -133,6 +133,8 @@ export async function loadFile(
 }
 
 async function boot(session: ShellSession, path: string): Promise<void> {
+  if (session.endpoint.namespace !== DEFAULT_NAMESPACE)
+    throw wrongUse('.boot only loads the namespace default; use .restore')
   await storeStatus(session)
   const upload = await openUpload(path)
   if (upload.kind !== 'sqlite')

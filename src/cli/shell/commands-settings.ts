@@ -1,7 +1,8 @@
 /** Dot commands that show and change the shell's settings. */
 import { type DotCommand, wrongUse } from './dot-command.ts'
 import { OUTPUT_MODES } from './render.ts'
-import { LEVELS, type ShellSettings } from './session.ts'
+import { requestFailed } from './responses.ts'
+import { LEVELS, type ShellSession, type ShellSettings } from './session.ts'
 
 const SWITCH = ['on', 'off'] as const
 
@@ -17,6 +18,15 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
   toggle('changes', 'Show or set whether the last insert ID follows each write'),
   toggle('forcewrites', 'Show or set whether every statement goes to /db/execute'),
   toggle('timer', 'Show or set whether run times are shown'),
+  {
+    name: '.namespace',
+    usage: '[NAME]',
+    summary: 'Show or switch the namespace',
+    run: async (session, { words }) => {
+      if (words.length === 0) return await session.printLine(session.endpoint.namespace)
+      await useNamespace(session, words.join(' ').replace(/;$/, ''))
+    },
+  },
   {
     name: '.output',
     usage: '[FILE]',
@@ -40,6 +50,19 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
     },
   },
 ]
+
+/** Switches even if it then fails: a script continues after errors, and must not write to the previous namespace. */
+export async function useNamespace({ endpoint, transaction, signal }: ShellSession, name: string): Promise<void> {
+  endpoint.namespace = name
+  if (transaction?.open) {
+    transaction.spoil()
+    throw wrongUse('a transaction cannot span namespaces, so this one will not be committed')
+  }
+  const response = await endpoint.call({ path: 'db/query', signal })
+  response.discard()
+  if (response.status === 404)
+    throw requestFailed(`${endpoint.host} is rqlite or an older debros: the shell can only use its namespace default`)
+}
 
 function toggle(name: Switch, summary: string): DotCommand {
   return {

@@ -26,7 +26,7 @@ const FETCH_TIMEOUT_MS = 2_000
 const KEPT_MS = 30_000
 const SCHEMA =
   "SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.type IN ('table', 'view')"
-const CHANGES_SCHEMA = /\b(?:CREATE|ALTER|DROP)\b|^\s*\.(?:restore|boot|read)\b/i
+const CHANGES_SCHEMA = /\b(?:CREATE|ALTER|DROP)\b|^\s*\.(?:restore|boot|read|namespace)\b/i
 const PLAIN_NAME = /^[\p{L}_][\p{L}\p{N}_$]*$/u
 
 /** Columns by table or view. */

@@ -10,6 +10,8 @@ import https from 'node:https'
 import type { Readable } from 'node:stream'
 import {
   AttemptFailure,
+  checkNamespace,
+  DEFAULT_NAMESPACE,
   DebrosError,
   Failover,
   formatDuration,
@@ -89,6 +91,8 @@ export class Endpoint {
   knowsKeys = false
   /** Set by each call that may change something, so that an interruption can warn of it. */
   writes = false
+  /** For the paths below `db/`. While it is invalid, such calls reject with `NAMESPACE_INVALID`. */
+  namespace = DEFAULT_NAMESPACE
 
   constructor(init: EndpointInit) {
     this.#init = init
@@ -118,6 +122,8 @@ export class Endpoint {
    */
   async call(call: EndpointCall): Promise<NodeResponse> {
     const { hosts, scheme, prefix } = this.#init
+    const isScoped = this.namespace !== DEFAULT_NAMESPACE && call.path.startsWith('db/')
+    const path = isScoped ? `namespaces/${checkNamespace(this.namespace)}/${call.path}` : call.path
     const query = new URLSearchParams(call.query).toString()
     const reads = (call.method ?? 'GET') === 'GET'
     const keyed = call.keyed === true && this.knowsKeys
@@ -126,7 +132,7 @@ export class Endpoint {
     return await this.#failover.send({
       kind: reads ? 'read' : keyed ? 'keyed-write' : 'unkeyed-write',
       attempt: async (host, isInDoubt) => {
-        const url = new URL(`${scheme}://${host}${prefix}${call.path}${query === '' ? '' : `?${query}`}`)
+        const url = new URL(`${scheme}://${host}${prefix}${path}${query === '' ? '' : `?${query}`}`)
         const answer = await this.#follow(url, sent).catch((error: unknown) => {
           call.signal?.throwIfAborted()
           throw error

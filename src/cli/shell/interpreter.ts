@@ -41,6 +41,7 @@ export class Interpreter {
     this.#session = session
     this.#transaction = transaction
     this.#origin = origin
+    session.transaction = transaction
     session.readFile = (path) => readFile(session, transaction, path, origin.depth)
   }
 

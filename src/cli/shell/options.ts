@@ -33,6 +33,7 @@ export interface ShellOptions {
   /** Milliseconds. */
   readonly httpTimeout: number
   readonly bail?: boolean
+  readonly namespace?: string
 }
 
 const ENVIRONMENT_HELP = `
@@ -49,6 +50,7 @@ export function addShellOptions(command: Command, name: ShellName): Command {
   const options: Readonly<Record<ShellName, readonly Option[]>> = {
     'debros shell': [
       apiOption(` (default: ${LOCAL_APIS})`),
+      new Option('--namespace <name>', 'namespace to use; ".namespace" switches (default: "default")'),
       new TimeoutOption(name === 'rqlite' ? '--timeout <duration>' : '-t, --timeout <duration>'),
     ],
     rqlite: [

@@ -1,10 +1,11 @@
 /** Runs the shell, from the welcome to `bye~`. */
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DebrosError } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { homeOf } from '../../node/config/index.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, type Streams } from '../io.ts'
+import { useNamespace } from './commands-settings.ts'
 import { Completion } from './completion.ts'
 import type { Endpoint } from './endpoint.ts'
 import { Interpreter } from './interpreter.ts'
@@ -64,7 +65,7 @@ export async function runShell(
   const interrupt = (): void => void session.interrupt()
   stop.addEventListener('abort', interrupt)
   try {
-    await session.attempt(() => connect(session, name))
+    await session.attempt(() => connect(session, name, options.namespace))
     if (stop.aborted) return EXIT_FAILURE
     if (session.failed) return failCode
     const completion = new Completion(endpoint)
@@ -90,7 +91,7 @@ export async function runShell(
 }
 
 /** Detects which server answers, and reports it. */
-async function connect(session: ShellSession, name: ShellName): Promise<void> {
+async function connect(session: ShellSession, name: ShellName, namespace: string | undefined): Promise<void> {
   const { endpoint, output, signal } = session
   const answer = await endpoint.call({ path: 'status', signal })
   // A user without access to the status may still use everything else.
@@ -101,6 +102,7 @@ async function connect(session: ShellSession, name: ShellName): Promise<void> {
   // writes.
   session.isDebrosServer = version !== undefined || answer.status !== 200
   endpoint.knowsKeys = version !== undefined
+  if (namespace !== undefined) await useNamespace(session, namespace)
   if (!session.greets) return
   const server =
     version === undefined ? `version ${answer.headers['x-rqlite-version'] ?? 'unknown'}` : `debros ${version}`
@@ -166,7 +168,8 @@ async function nextLine(session: ShellSession, source: LineSource, interpreter: 
 }
 
 function promptOf({ endpoint }: ShellSession, { open, inTransaction }: Interpreter): string {
-  const prompt = `${endpoint.host}${inTransaction ? ' (transaction)' : ''}> `
+  const namespace = endpoint.namespace === DEFAULT_NAMESPACE ? '' : `/${endpoint.namespace}`
+  const prompt = `${endpoint.host}${namespace}${inTransaction ? ' (transaction)' : ''}> `
   return open ? '...> '.padStart(prompt.length) : prompt
 }
 

@@ -71,7 +71,9 @@ export function servedByHeader(node: string): Readonly<Record<string, string>> {
 /** Converts the parameters of a request into options for the node's services. */
 export function writeOptions(context: RequestContext): WriteOptions & CountOptions & SqlAccessOptions {
   const { principal, parameters, signal, requestId } = context
+  const namespace = parameters.get('namespace')
   return {
+    ...(namespace !== undefined && { namespace }),
     principal,
     byPermissions: true,
     signal,
@@ -86,10 +88,8 @@ export function writeOptions(context: RequestContext): WriteOptions & CountOptio
 
 export function readOptions(context: RequestContext): ReadOptions & CountOptions & SqlAccessOptions {
   const { parameters } = context
-  const namespace = parameters.get('namespace')
   return {
     ...writeOptions(context),
-    ...(namespace !== undefined && { namespace }),
     level: parameters.level,
     qualifyColumns: parameters.has('qualify_columns'),
     freshnessMs: parameters.freshnessMs,

@@ -33,10 +33,10 @@ export class QueryParameters {
 
   /**
    * `query` is the part after the `?`, not decoded. `anyNamespace`: whether the request can be for another one than
-   * `default`. Throws a 400.
+   * `default`. `namespace`: the one in the path. Throws a 400.
    */
-  static parse(query: string, { anyNamespace = false } = {}): QueryParameters {
-    if (query === '') return NO_PARAMETERS
+  static parse(query: string, { anyNamespace = false } = {}, namespace?: string): QueryParameters {
+    if (query === '' && namespace === undefined) return NO_PARAMETERS
     const values = parseQuery(query)
     const durationsMs = new Map<DurationName, number>()
     for (const name of DURATIONS) {
@@ -57,7 +57,10 @@ export class QueryParameters {
     const level = values.get('level')?.toLowerCase()
     if (level && !LEVELS.includes(level)) throw badRequest(`level must be one of ${LEVELS.join(', ')}`)
     for (const name of values.keys()) checkName(name)
-    if (!anyNamespace) checkNamespaceIn(values)
+    if (namespace !== undefined) {
+      if (values.has('namespace')) throw badRequest('name the namespace in the path or as a parameter, not both')
+      values.set('namespace', namespace)
+    } else if (!anyNamespace) checkNamespaceIn(values)
     if (values.get('q') === '') throw badRequest('query parameter not set')
     return new QueryParameters(values, durationsMs)
   }
@@ -129,7 +132,7 @@ function checkNamespaceIn(values: ReadonlyMap<string, string>): void {
   const namespace = values.get('namespace') ?? DEFAULT_NAMESPACE
   if (namespace === DEFAULT_NAMESPACE) return
   throw badRequest(
-    `this request has only the namespace ${DEFAULT_NAMESPACE}; /db/query, backups, clients, the gateway and the console can use others`,
+    `this request has only the namespace ${DEFAULT_NAMESPACE}; for others, put /namespaces/NAME before /db`,
   )
 }
 

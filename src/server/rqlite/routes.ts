@@ -130,12 +130,19 @@ export class Targets {
   }
 }
 
+/**
+ * The routes below `/db` for any namespace. The name is in the path because rqlite and older nodes respond to an unknown
+ * path with 404, but may ignore an unknown parameter and write to their default database.
+ */
+const IN_NAMESPACE = /^\/namespaces\/([^/]+)(\/db\/.*)$/
+
 function parseTarget(url: string): Target {
   const mark = url.indexOf('?')
   const path = decodePath(mark < 0 ? url : url.slice(0, mark))
   const query = mark < 0 ? '' : url.slice(mark + 1)
-  const route = findRoute(path)
-  return { path, query, parameters: QueryParameters.parse(query, route), route }
+  const [, namespace, routePath = path] = IN_NAMESPACE.exec(path) ?? []
+  const route = findRoute(routePath)
+  return { path, query, parameters: QueryParameters.parse(query, route, namespace), route }
 }
 
 function decodePath(path: string): string {

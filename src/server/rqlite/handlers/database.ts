@@ -104,10 +104,10 @@ export function documentReply(
 
 /** GET and POST /db/sql: checks statements without running them. */
 export const handleParse = failing('read', async (context) => {
-  const { method, principal, parameters, receivedAt, server } = context
+  const { method, parameters, receivedAt, server } = context
   if (method === 'GET' && !parameters.has('q')) throw badRequest('query not specified')
   const statements = await statementsOf(context)
-  const results = await openNode(server).database.parse(statements, { principal, byPermissions: true })
+  const results = await openNode(server).database.parse(statements, writeOptions(context))
   const time = parameters.has('timings') ? { time: (performance.now() - receivedAt) / 1_000 } : {}
   return jsonReply({ results, ...time }, parameters.has('pretty'))
 })
