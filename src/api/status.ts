@@ -1,4 +1,6 @@
 /** What nodes report to operators: their status, the checkups of all members, and their current work. */
+import type { ApplyingEntry } from '../sql/index.ts'
+import type { NamespaceUsage } from './namespaces.ts'
 
 /** Why a running node is no longer part of its cluster. */
 export interface Detached {
@@ -62,6 +64,9 @@ export interface NodeStatus {
   }
   /** Index of the last entry that changed a database. */
   readonly dbAppliedIndex: number
+  readonly applying?: ApplyingEntry | undefined
+  /** The namespaces that have kept this node busiest, in that order, and then the rest as `_other`. */
+  readonly usage?: readonly (NamespaceUsage & { readonly namespace: string })[]
   readonly outbound: OutboundStatus
   /** The SOCKS5 proxy for connections to addresses that are not local. Undefined: they are direct. */
   readonly proxy?:
@@ -263,11 +268,10 @@ export interface Pulse {
 }
 
 export interface ActivityService {
-  /**
-   * Slow reads that are running on this node. Writes are not listed: they run on all nodes, one after the other, and
-   * have a limit.
-   */
+  /** Slow reads that are running on this node. */
   running(): readonly RunningStatement[]
+  /** The write that is running. It cannot be cancelled, because all replicas must apply it identically. */
+  applying(): ApplyingEntry | undefined
   /** Cancels a read, whose caller gets `CALL_ABORTED`. Returns false if the read has already ended. */
   end(id: number): boolean
   /** The latest slow statements, newest first: reads that ran on this node, and writes that it accepted. */

@@ -1,4 +1,5 @@
 /** Everything a node sends on its own: backups and changes. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { BackupState, ClusterService, DatabaseService, OutboundStatus } from '../api/index.ts'
 import {
   AutoBackup,
@@ -25,7 +26,7 @@ import {
   declareChangeCounters,
   openChangeEndpoint,
 } from '../feeds/index.ts'
-import { createSqlScratch, type SqlMachine } from '../sql/index.ts'
+import { type ChangePage, createSqlScratch, type SqlMachine } from '../sql/index.ts'
 
 export interface OutboundComponents {
   readonly consensus: Consensus
@@ -58,6 +59,8 @@ export interface OutboundInit extends Omit<Owners, 'takeOver'> {
 const FULL_BACKUP_MS_MIN = 3_600_000
 
 const READ_NOTHING = { bytesMax: 0, messagesMax: 0 }
+/** Operators need the status most while the SQL thread is busy. After this long, it has the previous CDC figures. */
+const STATUS_WAIT_MS = 500
 
 export class Outbound {
   readonly #components: OutboundComponents
@@ -67,6 +70,13 @@ export class Outbound {
   readonly #fullBackup: AutoBackup | undefined
   #changes: ChangeSender | ChangeSwitch | undefined
   #endpoint: string | undefined
+  #captured: Omit<ChangePage, 'messages'> = {
+    settings: undefined,
+    deliveredThrough: 0,
+    waiting: 0,
+    waitingBytes: 0,
+  }
+  #refreshing: Promise<void> | undefined
 
   constructor(components: OutboundComponents, init: OutboundInit) {
     this.#components = components
@@ -175,12 +185,22 @@ export class Outbound {
     return this.#fullBackup !== undefined
   }
 
+  async #readCaptured(): Promise<void> {
+    try {
+      this.#captured = await this.#components.sql.changes(Number.MAX_SAFE_INTEGER, READ_NOTHING)
+    } finally {
+      this.#refreshing = undefined
+    }
+  }
+
   async status(): Promise<OutboundStatus> {
     const { changeCapture: config } = this.#init
-    const { settings, deliveredThrough, waiting, waitingBytes } = await this.#components.sql.changes(
-      Number.MAX_SAFE_INTEGER,
-      READ_NOTHING,
-    )
+    this.#refreshing ??= Promise.race([
+      this.#readCaptured(),
+      sleep(STATUS_WAIT_MS, undefined, { ref: false }),
+    ])
+    await this.#refreshing
+    const { settings, deliveredThrough, waiting, waitingBytes } = this.#captured
     return {
       autoBackup: this.#backup && {
         ...this.#backup.status,

@@ -43,6 +43,7 @@ export { type PointRead, WorkerPointReads, type WorkerPointReadsInit } from './t
 export { createSqlScratch, type SqlScratch } from './threads/scratch-thread.ts'
 export { createSqlMachine } from './threads/sql-machine.ts'
 export type {
+  ApplyingEntry,
   DeviceBatch,
   PublishedSchemas,
   SqlApplyItem,

@@ -240,6 +240,13 @@ export interface RunningRead {
   readonly ranForMs: number
 }
 
+/** The log entry that the SQL thread is applying. */
+export interface ApplyingEntry extends Omit<RunningRead, 'id'> {
+  readonly index: number
+  /** Only restricted callers are named in the log. */
+  readonly caller?: string
+}
+
 export interface SlowSqlStatement {
   readonly kind: 'read' | 'write'
   readonly namespace: string
@@ -300,7 +307,6 @@ export interface SqlOperations {
   followRows(namespace: string, index: number, timeMs: number): void
   /** Returns the first remembered changes after the log entry at `after`, about as much as the limits allow. */
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
-  stats(): SqlStats
 }
 
 export type Promised<Methods> = {
@@ -357,6 +363,9 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /** For another thread of this process that looks up rows itself, with `WorkerPointReads`. */
   share(): SqlShare
   readonly activity: SqlActivity
+  readonly applying?: ApplyingEntry | undefined
+  /** As of the last answered call. Does not wait for the thread that writes. */
+  stats(): Promise<SqlStats>
   /**
    * Returns whether each statement changes nothing. One that cannot be prepared counts as a write, unless it
    * is EXPLAIN or refused anyway. So does all DDL, because `IF EXISTS` may have another result where it is
@@ -441,8 +450,11 @@ export interface SqlCheckpoint extends SqlSnapshot {
   saved(): void
 }
 
-export interface SqlStats {
+export interface SqlBuild {
   readonly sqliteVersion: string
   readonly compileOptions: readonly string[]
+}
+
+export interface SqlStats extends SqlBuild {
   readonly namespaces: readonly { readonly name: string; readonly sizeBytes: number }[]
 }

@@ -120,6 +120,13 @@ function clientOn(connection, greeting) {
 const outcomeOf = (promise) => promise.catch(({ code, message, outcome }) => ({ code, message, outcome }))
 
 describe('a front thread for light clients', () => {
+  test('reports its calls to the main thread', async () => {
+    const { node, connect } = await serve()
+    const client = await connect()
+    for (let i = 0; i < 100; i++) await client.sql('SELECT 1')
+    await vi.waitUntil(() => node.counters.get('clients', 'calls') > 100, { timeout: timeoutMs })
+  })
+
   test('gives the answers of the main thread', async () => {
     const { connect, connectMain } = await serve()
     const [front, main] = [await connect(), await connectMain()]

@@ -8,8 +8,18 @@ const UNUSED: NamespaceUsage = { requests: 0, writeTimeMs: 0, readTimeMs: 0, wri
 /** Callers can invent namespaces. Beyond this many, the half with the fewest requests is evicted. */
 const NAMESPACES_MAX = 10_000
 
+/** Each listed namespace is a time series in Prometheus, and anybody with a wallet can create a namespace. */
+const LISTED_MAX = 20
+/** A listed namespace is only displaced by one that is this much busier, so that series do not come and go. */
+const LISTED_BONUS = 2
+/** For ranking: the rough cost of a request besides its SQL. */
+const REQUEST_MS = 0.1
+
 export class Usage {
   readonly #counts = new Map<string, Counts>()
+  #listed = new Set<string>()
+  /** Work of namespaces while they were not listed. It stays here when they are, so that no counter decreases. */
+  readonly #other: Counts = { ...UNUSED }
 
   add(namespace: string, name: keyof NamespaceUsage, amount = 1): void {
     let counts = this.#counts.get(namespace)
@@ -20,6 +30,21 @@ export class Usage {
       this.#counts.set(namespace, counts)
     }
     counts[name] += amount
+    if (this.#listed.size < LISTED_MAX) this.#listed.add(namespace)
+    else if (!this.#listed.has(namespace)) this.#other[name] += amount
+  }
+
+  /** See `NodeStatus.usage`. */
+  busiest(): (NamespaceUsage & { readonly namespace: string })[] {
+    const weight = ({ requests, rejections, writeTimeMs, readTimeMs }: NamespaceUsage): number =>
+      writeTimeMs + readTimeMs + (requests + rejections) * REQUEST_MS
+    const listed = [...this.#counts]
+      .map(([name, counts]) => ({ name, rank: weight(counts) * (this.#listed.has(name) ? LISTED_BONUS : 1) }))
+      .sort((a, b) => b.rank - a.rank)
+      .slice(0, LISTED_MAX)
+      .map(({ name }) => ({ namespace: name, ...this.of(name) }))
+    this.#listed = new Set(listed.map(({ namespace }) => namespace))
+    return [...listed.sort((a, b) => weight(b) - weight(a)), { namespace: '_other', ...this.#other }]
   }
 
   #evict(): void {

@@ -7,7 +7,9 @@ import { type ApiOptions, connectionInit, withApi } from '../connect/api-options
 import { describeConnectionError } from '../connect/connection-errors.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { durationOption } from '../option-values.ts'
+import { formatBytes } from '../shell/progress.ts'
 import { asArray, asObject } from '../shell/responses.ts'
+import { formatTable } from '../table.ts'
 import { describeQuorum, formatMembers } from './cluster-report.ts'
 
 interface StatusOptions extends ApiOptions {
@@ -98,6 +100,7 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
     ['Version', text(at('build.version'))],
     ['Leader', text(at('store.leader.node_id')) || paint(io, 'red', 'none')],
     ['Raft', raftLine(at)],
+    ['Applying', applyingLine(asObject(at('store.applying')))],
     ['Database', text(at('store.sqlite3.db_size_friendly'))],
     ['Data', text(at('store.dir'))],
     ['Up for', text(at('node.uptime'))],
@@ -113,7 +116,28 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
     const members = report.nodes.map(memberOf)
     lines.push('', formatMembers(members, io), '', describeQuorum(members, io))
   }
+  const busiest = asArray(at('store.usage'))
+    .map(asObject)
+    .filter((one) => one.namespace !== '_other')
+  if (busiest.length > 0) lines.push('', formatUsage(busiest.slice(0, BUSIEST_MAX)))
   return lines.join('\n')
+}
+
+const BUSIEST_MAX = 5
+
+function formatUsage(usage: readonly Readonly<Record<string, unknown>>[]): string {
+  const rows = usage.map(({ namespace, requests, write_time, read_time, written_bytes, rejections }) =>
+    [namespace, requests, write_time, read_time, formatBytes(Number(written_bytes)), rejections].map(text),
+  )
+  const table = formatTable(['NAMESPACE', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITTEN', 'REJECTED'], rows)
+  return `Busiest on this node since it started ("debros namespace list" adds up all nodes):\n${table}`
+}
+
+function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<string, unknown>>): string {
+  const by = caller === undefined ? '' : `, caller ${text(caller)}`
+  return index === undefined
+    ? ''
+    : `entry ${text(index)} for ${text(elapsed)}: namespace ${text(namespace)}${by}`
 }
 
 function raftLine(at: (path: string) => unknown): string {

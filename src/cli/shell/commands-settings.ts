@@ -52,7 +52,10 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
 ]
 
 /** Switches even if it then fails: a script continues after errors, and must not write to the previous namespace. */
-export async function useNamespace({ endpoint, transaction, signal }: ShellSession, name: string): Promise<void> {
+export async function useNamespace(
+  { endpoint, transaction, signal }: ShellSession,
+  name: string,
+): Promise<void> {
   endpoint.namespace = name
   if (transaction?.open) {
     transaction.spoil()
@@ -61,7 +64,9 @@ export async function useNamespace({ endpoint, transaction, signal }: ShellSessi
   const response = await endpoint.call({ path: 'db/query', signal })
   response.discard()
   if (response.status === 404)
-    throw requestFailed(`${endpoint.host} is rqlite or an older debros: the shell can only use its namespace default`)
+    throw requestFailed(
+      `${endpoint.host} is rqlite or an older debros: the shell can only use its namespace default`,
+    )
 }
 
 function toggle(name: Switch, summary: string): DotCommand {

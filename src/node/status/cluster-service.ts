@@ -291,6 +291,8 @@ export class Cluster implements ClusterService {
       })),
       snapshots: { location: dataDir.snapshotsLocation, bytes: snapshotBytes, stored },
       dbAppliedIndex: stateMachine.dbAppliedIndex,
+      applying: sql.applying,
+      usage: this.#components.identity.tenants.usage.busiest(),
       outbound: outboundStatus,
       proxy: this.#components.proxy?.status,
       integrity: stateMachine.integrity,

@@ -120,6 +120,10 @@ export class ClientServer {
         if (node === undefined) throw new DebrosError('NODE_NOT_STARTED', 'the node is still starting')
         return node
       },
+      count: (added: Readonly<Record<string, number>>) => {
+        for (const [name, count] of Object.entries(added))
+          this.#components.node()?.counters.add('clients', name, count)
+      },
       close: () => new SharedCounts(counts, thread).clear(),
     }
   }

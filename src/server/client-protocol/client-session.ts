@@ -10,7 +10,7 @@ import { CLIENT_METHODS, KV_WAIT } from './client-methods.ts'
 import { GREETING, type Presented, readGreeting } from './greeting.ts'
 import { LOGGING_IN, LOGIN_METHODS } from './identity-methods.ts'
 import type { ClientLimits } from './limits.ts'
-import { type NodeLoad, SessionLoad } from './load.ts'
+import { countCall, type NodeLoad, SessionLoad } from './load.ts'
 
 /** How long a client that is rejected may take to ask why. */
 const REFUSAL_MS = 2_000
@@ -129,11 +129,14 @@ export class ClientSession {
           throw new DebrosError('AUTH_REQUIRED', 'this call requires a credential; log in first')
         }
         this.#callers.note(call, principal, this.#node.identity)
-        return await method(
-          { ...this.#init, services: this.#node },
-          request,
-          callOf(call, { principal, decider: this.#node.identity, load: this.#load, signal }),
-        )
+        const [services, beganMs] = [this.#node, performance.now()]
+        const parts = { principal, decider: services.identity, load: this.#load, signal }
+        try {
+          return await method({ ...this.#init, services }, request, callOf(call, parts))
+        } finally {
+          // These two are not load: one keeps the connection alive, and the other waits on purpose.
+          if (name !== 'ping' && name !== KV_WAIT) countCall(services.counters, beganMs)
+        }
       })
     )
   }

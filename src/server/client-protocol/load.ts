@@ -1,5 +1,5 @@
 /** Counts and limits the memory that clients' calls hold: per connection, and for the node across all its threads. */
-import { DebrosError } from '../../base/index.ts'
+import { type Counters, DebrosError } from '../../base/index.ts'
 import type { SharedCounts } from '../../base/system/index.ts'
 import { addLoads, type CallLoad, NO_LOAD } from '../../wire/rpc/index.ts'
 import type { ClientLimits } from './limits.ts'
@@ -8,6 +8,12 @@ import type { ClientLimits } from './limits.ts'
 export const COUNTED = ['calls', 'requestBytes', 'responseBytes', 'stopping'] as const
 
 export type ClientCounts = SharedCounts<(typeof COUNTED)[number]>
+
+/** Counts a call and its duration, for the console and the metrics. */
+export function countCall(counters: Counters, beganMs: number): void {
+  counters.add('clients', 'calls')
+  counters.add('clients', 'call_ms', performance.now() - beganMs)
+}
 
 /** The load of all clients. Each thread has an instance, and they share their counts. */
 export class NodeLoad {

@@ -17,6 +17,7 @@ import type {
   SlowStatement,
   TopicEvent,
 } from '../../api/index.ts'
+import type { ApplyingEntry } from '../../sql/index.ts'
 import type { Cell } from '../gateway/index.ts'
 import type { OpenConnection } from '../http/index.ts'
 
@@ -110,6 +111,7 @@ export interface Failure {
 
 export interface NodeActivity {
   readonly running: readonly RunningStatement[]
+  readonly applying?: ApplyingEntry | undefined
   readonly slow: readonly SlowStatement[]
   readonly connections: readonly (Omit<OpenConnection, 'sinceMs'> & { readonly openForMs: number })[]
 }

@@ -48,6 +48,7 @@ async function listActivity({ node, host, caller }: ConsoleCall): Promise<NodeAc
   const now = performance.now()
   return {
     running: node.activity.running(),
+    applying: node.activity.applying(),
     slow: node.activity.slow(),
     connections: host.openConnections.map(({ sinceMs, route, ...connection }) => ({
       ...connection,

@@ -65,7 +65,8 @@ export class RecentMetrics {
     this.#before = pulse
     if (performance.now() - this.#sampledMs < SAMPLE_MS - LOOK_MS / 2) return
     this.#sampledMs = performance.now()
-    const { requests, ms } = metrics.totals
+    const requests = metrics.totals.requests + node.counters.get('clients', 'calls')
+    const ms = metrics.totals.ms + node.counters.get('clients', 'call_ms')
     const done = requests - this.#totals.requests
     const refused = REFUSED.reduce((sum, name) => sum + node.counters.get('db', name), 0)
     const entries = pulse.appliedIndex - (this.#applied ?? pulse.appliedIndex)

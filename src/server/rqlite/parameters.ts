@@ -58,7 +58,8 @@ export class QueryParameters {
     if (level && !LEVELS.includes(level)) throw badRequest(`level must be one of ${LEVELS.join(', ')}`)
     for (const name of values.keys()) checkName(name)
     if (namespace !== undefined) {
-      if (values.has('namespace')) throw badRequest('name the namespace in the path or as a parameter, not both')
+      if (values.has('namespace'))
+        throw badRequest('name the namespace in the path or as a parameter, not both')
       values.set('namespace', namespace)
     } else if (!anyNamespace) checkNamespaceIn(values)
     if (values.get('q') === '') throw badRequest('query parameter not set')

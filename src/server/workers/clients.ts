@@ -28,6 +28,7 @@ import {
   type ClientCounts,
   type ClientLimits,
   callerAddress,
+  countCall,
   DATA_METHODS,
   dataCallOf,
   GREETING,
@@ -50,6 +51,8 @@ interface ThreadParts {
   readonly limits: ClientLimits
   readonly counts: ClientCounts
   readonly load: NodeLoad
+  /** The calls that have not been reported to the main thread yet. */
+  unreported: Counters
 }
 
 interface WorkerSessionInit {
@@ -163,7 +166,12 @@ class WorkerSession {
       load.refusal(call.sizeBytes, true) ??
       (async (request, signal) => {
         const principal = await identity.authenticate(credential, this.#components.host)
-        return await method(parts, request, dataCallOf(call, { principal, load, signal }))
+        const beganMs = performance.now()
+        try {
+          return await method(parts, request, dataCallOf(call, { principal, load, signal }))
+        } finally {
+          countCall(parts.unreported, beganMs)
+        }
       })
     )
   }
@@ -191,7 +199,13 @@ export function serveClients({ calls, logger }: PeerWorkerContext, thread: numbe
       throw new Error('the node is not open')
     }
     const counts = new SharedCounts(table, thread)
-    return { services, limits, counts, load: new NodeLoad(counts) }
+    const parts = { services, limits, counts, load: new NodeLoad(counts), unreported: new Counters() }
+    setInterval(() => {
+      const { clients } = parts.unreported.toJSON()
+      parts.unreported = new Counters()
+      if (clients !== undefined) main.call('count', clients).catch(() => {}) // the node is stopping
+    }, CHECK_INTERVAL_MS).unref()
+    return parts
   }
   const parts = (): Promise<ThreadParts | undefined> => {
     opened ??= open().catch(() => {

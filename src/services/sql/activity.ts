@@ -1,10 +1,10 @@
 import type { ActivityService, Pulse, RunningStatement, SlowStatement } from '../../api/index.ts'
 import type { Consensus } from '../../cluster/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
-import type { SqlMachine } from '../../sql/index.ts'
+import type { ApplyingEntry, SqlMachine } from '../../sql/index.ts'
 
 interface ActivityComponents {
-  readonly sql: Pick<SqlMachine, 'activity'>
+  readonly sql: Pick<SqlMachine, 'activity' | 'applying'>
   readonly consensus: Consensus
   readonly host: Pick<PeerHost, 'connection'>
 }
@@ -20,6 +20,10 @@ export class Activity implements ActivityService {
 
   running(): readonly RunningStatement[] {
     return this.#components.sql.activity.running
+  }
+
+  applying(): ApplyingEntry | undefined {
+    return this.#components.sql.applying
   }
 
   end(id: number): boolean {

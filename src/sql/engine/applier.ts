@@ -23,10 +23,12 @@ type Run<T> = (keeper: RowKeeper) => T
 export class SqlApplier {
   readonly #state: SqlState
   readonly #sharing: Sharing
+  readonly #onEntry: ((index: number) => void) | undefined
   /** The databases that the current batch has used. */
   readonly #touched = new Set<Database>()
 
-  constructor(state: SqlState, sharing: Sharing) {
+  constructor(state: SqlState, sharing: Sharing, onEntry?: (index: number) => void) {
+    this.#onEntry = onEntry
     this.#state = state
     this.#sharing = sharing
   }
@@ -150,6 +152,7 @@ export class SqlApplier {
     this.#state.loads.forget(command.timeMs)
     this.#state.captures.endHistories(index, command.timeMs)
     this.#state.index = index
+    this.#onEntry?.(index)
     const request = command.mode === 'query' ? undefined : item.request
     const earlier = request && this.#state.history.recall(request, wantResults)
     if (earlier !== undefined) return earlier

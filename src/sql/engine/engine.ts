@@ -22,7 +22,7 @@ import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import type { CopyRead } from '../sync/copy-read.ts'
 import { type CopyReading, readCopy } from '../sync/copy-reader.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
-import type { SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
+import type { SqlBuild, SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
 import { type EngineItem, SqlApplier, type SqlOutcome } from './applier.ts'
 import { Database } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
@@ -53,6 +53,8 @@ export interface SqlEngineComponents {
   readonly isShared?: boolean
   /** See `DatabasesInit`. */
   readonly disk?: DatabasesDisk | undefined
+  /** Called before each log entry is applied. */
+  readonly onEntry?: (index: number) => void
 }
 
 export interface SqlEngineInit {
@@ -94,7 +96,11 @@ export class SqlEngine implements SqlOperations {
       })
       this.#state = new SqlState(shared, { isShared, disk }, init.outcomeLimits)
       this.sharesTransactions = areDrawsAlike(this.#sessions.binary, this.#sessions.factory)
-      this.#applier = new SqlApplier(this.#state, new Sharing(this.#analyses, this.sharesTransactions))
+      this.#applier = new SqlApplier(
+        this.#state,
+        new Sharing(this.#analyses, this.sharesTransactions),
+        components.onEntry,
+      )
       this.#nowhere = new Database(shared, new BlockFile())
     } catch (error) {
       throw engineFailed('the SQL engine cannot start', error)
@@ -239,9 +245,12 @@ export class SqlEngine implements SqlOperations {
     }
   }
 
+  get build(): SqlBuild {
+    return describeBuild(this.#nowhere)
+  }
+
   stats(): SqlStats {
-    const { databases } = this.#state.check()
-    return { ...describeBuild(this.#nowhere), namespaces: databases.sizes() }
+    return { namespaces: this.#state.check().databases.sizes(), ...this.build }
   }
 
   /** Forgets everything, as if this were another process. Returns false if the engine has failed. */
@@ -283,7 +292,7 @@ function sessionsOf(binary: SqliteBinary, foreignKeys: boolean) {
   return { binary, foreignKeys, factory: new SessionFactory(binary, foreignKeys) }
 }
 
-function describeBuild(database: Database): Pick<SqlStats, 'sqliteVersion' | 'compileOptions'> {
+function describeBuild(database: Database): SqlBuild {
   const results = database.reads.read([
     { sql: 'SELECT sqlite_version()', positional: [], named: {} },
     { sql: 'PRAGMA compile_options', positional: [], named: {} },

@@ -4,6 +4,7 @@ import { FileView } from '../pages/file-view.ts'
 import type { PageDisk } from '../pages/page-disk.ts'
 import { Pages, type PagesChange } from '../pages/pages.ts'
 import type { Sticky } from '../sqlite/connection.ts'
+import type { SqlStats } from '../types.ts'
 
 export interface PublishedDatabase {
   readonly namespace: string
@@ -50,6 +51,10 @@ export class PublishedState {
 
   file(namespace: string): FileView | undefined {
     return this.#files.get(namespace)?.view
+  }
+
+  sizes(): SqlStats['namespaces'] {
+    return [...this.#files].map(([name, { view }]) => ({ name, sizeBytes: view.size }))
   }
 
   /** Returns true if something of the previous version is now unused. */

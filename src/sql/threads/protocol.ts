@@ -15,6 +15,8 @@ export type WorkerInit =
       readonly outcomeLimits: OutcomeLimits | undefined
       readonly pageFile: SharedPageFile | undefined
       readonly cacheBytes: number
+      /** See `ApplyProgress`. */
+      readonly progress: Float64Array
     }
   | ReaderWorkerInit
   | { readonly role: 'scratch'; readonly featureLevel: number; readonly directory: string | undefined }
@@ -34,7 +36,6 @@ export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'
   forgetRequests: 'writes',
   followRows: 'writes',
   rowHistory: 'reads',
-  stats: 'reads',
 }
 
 /** Calls a worker with one message per call. `failed` creates the error for calls after it has died or was terminated. */

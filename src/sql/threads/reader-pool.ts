@@ -146,6 +146,10 @@ export class ReaderPool implements SqlActivity {
     return { newest: this.#state.version, inUse: [...inUse] }
   }
 
+  get published(): Pick<PublishedState, 'sizes'> {
+    return this.#state
+  }
+
   get threads(): number {
     return this.#threads.size
   }

@@ -32,6 +32,7 @@ import type {
   Promised,
   SqlActivity,
   SqlApplyItem,
+  SqlBuild,
   SqlCheckpoint,
   SqlEntryItem,
   SqlMachine,
@@ -41,6 +42,7 @@ import type {
   SqlSnapshot,
   SqlStatement,
 } from '../types.ts'
+import { ApplyProgress } from './apply-progress.ts'
 import { type EngineResponse, packRequests, unpackResponses } from './brief-messages.ts'
 import type { WorkerPointReadsInit } from './point-reads.ts'
 import { OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
@@ -119,6 +121,10 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #engine = this.#client.root<EngineCalls>()
   onPublished?: SqlMachine['onPublished']
   readonly #slow = new SlowStatements()
+  readonly #progress = new ApplyProgress()
+  /** The batch that the worker is applying. */
+  #batch: Parameters<SqlMachine['apply']>[0] = []
+  #build: SqlBuild = { sqliteVersion: '', compileOptions: [] }
   #featureLevel = FIRST_LEVEL
   /** The restore that later calls must wait for. */
   #restoring: Promise<unknown> | undefined
@@ -151,7 +157,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#connect(worker)
     this.#readers = this.#makeReaders()
     try {
-      const { sharesTransactions } = await this.#engine.call('start', undefined)
+      const { sharesTransactions, build } = await this.#engine.call('start', undefined)
+      this.#build = build
       if (!sharesTransactions) this.#logger.warn({}, UNSHARED)
     } catch (error) {
       const isOurs = this.#worker === worker // `stop` has not ended it
@@ -167,7 +174,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const { worker, foreignKeys = false, outcomeLimits } = this.#init
     const cacheBytes = resolveCacheBytes(this.#init.cache?.bytes)
     const pageFile = this.#pageFile?.shared
-    return spawnWorker({ role: 'engine', foreignKeys, outcomeLimits, pageFile, cacheBytes }, worker)
+    const progress = this.#progress.shared
+    return spawnWorker({ role: 'engine', foreignKeys, outcomeLimits, pageFile, cacheBytes, progress }, worker)
   }
 
   #connect(worker: Worker): void {
@@ -238,6 +246,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const packed = packItems(items)
     const { buffer } = packed.bytes
     const transfer = buffer.byteLength >= TRANSFER_BYTES_MIN ? buffer : undefined
+    this.#batch = items
     try {
       return unpackOutcomes(await this.#engine.call('apply', { items: packed, readers }, undefined, transfer))
     } catch (error) {
@@ -245,7 +254,18 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       const isFatal = error instanceof DebrosError && FAILURES.includes(error.code)
       if (worker !== undefined && isFatal) this.#giveUp(worker, error)
       throw error
+    } finally {
+      if (this.#batch === items) this.#batch = []
     }
+  }
+
+  get applying(): SqlMachine['applying'] {
+    return this.#progress.find(this.#batch)
+  }
+
+  readonly stats: SqlMachine['stats'] = async () => {
+    const { published } = await this.#reading()
+    return { ...this.#build, namespaces: published.sizes() }
   }
 
   readonly query: SqlMachine['query'] = async (namespace, statements, { signal, ...options } = {}) =>
@@ -373,7 +393,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
 
   async useFeatureLevel(featureLevel: number, foreignKeys = this.#init.foreignKeys ?? false): Promise<void> {
     this.#featureLevel = featureLevel
-    await this.#call('useFeatureLevel', { featureLevel, foreignKeys })
+    this.#build = await this.#call('useFeatureLevel', { featureLevel, foreignKeys })
   }
 
   get featureLevel(): number {

@@ -44,7 +44,7 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
   }
   return {
     /** Responds when the engine is ready. */
-    start: () => ({ sharesTransactions: engine.sharesTransactions }),
+    start: () => ({ sharesTransactions: engine.sharesTransactions, build: engine.build }),
     apply({ items, readers }: ApplyArgs): PackedOutcomes {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []
@@ -63,8 +63,10 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
       if (OPERATIONS[name] === 'writes') digests.stateChanges()
       return Reflect.apply(engine[name], engine, args)
     },
-    useFeatureLevel: (setting: { readonly featureLevel: number; readonly foreignKeys: boolean }) =>
-      engine.useFeatureLevel(setting.featureLevel, setting.foreignKeys),
+    useFeatureLevel: (setting: { readonly featureLevel: number; readonly foreignKeys: boolean }) => {
+      engine.useFeatureLevel(setting.featureLevel, setting.foreignKeys)
+      return engine.build
+    },
     scrub: () => engine.scrub(),
     digest: () => digests.request(() => engine.digest()),
     snapshot: () => keep(engine.snapshot()),

@@ -8,6 +8,7 @@ import { CheckpointBlocks, type WantedBlock } from '../engine/known-blocks.ts'
 import { engineFailed } from '../errors.ts'
 import { PageFile } from '../pages/page-disk.ts'
 import { compileByLevel, compileSqlite } from '../sqlite/sqlite-binary.ts'
+import { ApplyProgress } from './apply-progress.ts'
 import { packResponses, unpackRequests } from './brief-messages.ts'
 import { transferable, type WorkerData } from './protocol.ts'
 import { ReadEngine, ReaderHost } from './reader-host.ts'
@@ -38,7 +39,7 @@ function serveEngine(init: Extract<WorkerData, { role: 'engine' }>): void {
   const { sqlite, foreignKeys, outcomeLimits, pageFile, cacheBytes } = init
   const disk = pageFile && { file: new PageFile(pageFile), cacheBytes }
   const engine = new SqlEngine(
-    { binary: compileByLevel(sqlite), isShared: true, disk },
+    { binary: compileByLevel(sqlite), isShared: true, disk, onEntry: new ApplyProgress(init.progress).begin },
     { foreignKeys, outcomeLimits },
   )
   const host = new WorkerHost(engine, (responses, transfer) => {

@@ -7,9 +7,16 @@ import { Listing, msText, Problem, Title, timeText } from './parts.tsx'
 import { type OfNode, useAction, useAllNodes, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
+/** Shorter writes are over before the page shows them. */
+const LONG_WRITE_MS = 50
+
 export function Activity(): JSX.Element {
   const { answers, silent } = useAllNodes<NodeActivity>('activity', 2_000)
-  const running = answers.flatMap((node) => node.answer.running.map((one) => ({ ...one, node })))
+  const running = answers.flatMap((node) => {
+    const { running: reads, applying } = node.answer
+    const writes = applying !== undefined && applying.ranForMs >= LONG_WRITE_MS ? [applying] : []
+    return [...writes, ...reads].map((one) => ({ ...one, node }))
+  })
   const slow = answers.flatMap((node) => node.answer.slow.map((one) => ({ ...one, node })))
   const connections = answers.flatMap((node) => node.answer.connections.map((one) => ({ ...one, node })))
   return (
@@ -23,7 +30,7 @@ export function Activity(): JSX.Element {
       ))}
       <h2>Running statements</h2>
       <p class="quiet">
-        {answers.length > 0 && running.length === 0 && 'There are no slow reads. '}
+        {answers.length > 0 && running.length === 0 && 'Nothing slow is running. '}
         Only reads can be terminated. A write reaches the log of all nodes within milliseconds, and every node
         must apply it identically. A write that takes too long fails with “execute timeout” and changes
         nothing.
@@ -31,17 +38,22 @@ export function Activity(): JSX.Element {
       {running.length > 0 && (
         <Listing
           label="Running statements"
-          columns={['Node', { number: 'Elapsed' }, 'Statement', { unseen: 'Terminate' }]}
+          columns={['Node', 'Namespace', { number: 'Elapsed' }, 'Statement', { unseen: 'Terminate' }]}
         >
-          {running.map(({ id, node, ranForMs, sql }) => (
-            <tr key={`${node.member.id} ${id}`}>
+          {running.map(({ node, namespace, ranForMs, sql, ...one }) => (
+            <tr key={`${node.member.id} ${'id' in one ? one.id : 'write'}`}>
               <td>{node.member.id}</td>
+              <td>{namespace}</td>
               <td class="number">{msText(ranForMs)}</td>
               <td class="statement">
                 <Text text={sql} />
               </td>
               <td>
-                <End what="statement" id={id} node={node} />
+                {'id' in one ? (
+                  <End what="statement" id={one.id} node={node} />
+                ) : (
+                  <Text text={`Log entry ${one.index}${one.caller ? ` by ${one.caller}` : ''}`} />
+                )}
               </td>
             </tr>
           ))}
@@ -52,12 +64,16 @@ export function Activity(): JSX.Element {
         <p class="quiet">No recent statement took longer than 100 ms.</p>
       )}
       {slow.length > 0 && (
-        <Listing label="Slow statements" columns={['Node', 'Finished', { number: 'Duration' }, 'Statement']}>
+        <Listing
+          label="Slow statements"
+          columns={['Node', 'Namespace', 'Finished', { number: 'Duration' }, 'Statement']}
+        >
           {slow
             .sort((a, b) => b.timeMs - a.timeMs)
-            .map(({ node, timeMs, tookMs, sql }, i) => (
+            .map(({ node, namespace, timeMs, tookMs, sql }, i) => (
               <tr key={i}>
                 <td>{node.member.id}</td>
+                <td>{namespace}</td>
                 <td>{timeText(timeMs)}</td>
                 <td class="number">{msText(tookMs)}</td>
                 <td class="statement">

@@ -1,6 +1,6 @@
 /** GET /metrics: the node's metrics for Prometheus, collected on each request. */
-import { Gauge, Registry } from 'prom-client'
-import type { ArchiveService, NodeStatus } from '../../../api/index.ts'
+import { Counter, Gauge, Registry } from 'prom-client'
+import type { ArchiveService, NamespaceUsage, NodeStatus } from '../../../api/index.ts'
 import { DEFAULT_NAMESPACE, errorMessage } from '../../../base/index.ts'
 import { errorReply, type HttpReply } from '../../http/index.ts'
 import { type RequestContext, within } from '../context.ts'
@@ -26,6 +26,11 @@ const METRICS: readonly Metric[] = [
     name: 'debros_raft_pending_apply',
     help: 'Entries committed and not applied yet',
     read: ({ raft }) => raft.pendingApply,
+  },
+  {
+    name: 'debros_applying_seconds',
+    help: 'How long the SQL entry that is being applied has run; 0: none is',
+    read: ({ applying }) => (applying?.ranForMs ?? 0) / 1_000,
   },
   { name: 'debros_raft_log_entries', help: 'Entries in the log', read: ({ raft }) => raft.logEntries },
   { name: 'debros_raft_log_bytes', help: 'Bytes in the log', read: ({ raft }) => raft.logBytes },
@@ -101,11 +106,33 @@ async function render(status: NodeStatus | undefined, archive: ArchiveService | 
       const value = read(status)
       if (value !== undefined) new Gauge({ name, help, registers: [registry] }).set(value)
     }
+    addUsage(registry, status)
     addIntegrity(registry, status)
     addBackups(registry, status)
     addArchive(registry, archive)
   }
   return await registry.metrics()
+}
+
+const USAGE: readonly (readonly [name: string, help: string, read: (usage: NamespaceUsage) => number])[] = [
+  ['requests', 'Requests', ({ requests }) => requests],
+  ['write_seconds', 'Execution time of SQL writes', ({ writeTimeMs }) => writeTimeMs / 1_000],
+  ['read_seconds', 'Execution time of SQL reads', ({ readTimeMs }) => readTimeMs / 1_000],
+  ['written_bytes', 'Bytes written', ({ writtenBytes }) => writtenBytes],
+  ['rejections', 'Requests that exceeded a limit or a fair share', ({ rejections }) => rejections],
+]
+
+function addUsage(registry: Registry, { usage = [] }: NodeStatus): void {
+  for (const [name, what, read] of USAGE) {
+    const help = `${what}, for the busiest namespaces and _other`
+    const counter = new Counter({
+      name: `debros_namespace_${name}_total`,
+      help,
+      labelNames: ['namespace'],
+      registers: [registry],
+    })
+    for (const one of usage) counter.inc({ namespace: one.namespace }, read(one))
+  }
 }
 
 /** For each kind of automatic backup. */

@@ -164,6 +164,7 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
     fsm_index: raft.appliedIndex,
     fsm_term: raft.appliedTerm,
     db_applied_index: status.dbAppliedIndex,
+    ...describeWork(status),
     raft: describeRaft(status),
     integrity: describeIntegrity(status),
     cdc: {
@@ -188,6 +189,24 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
       snapshots: status.snapshots.stored.map(({ index, term }) => `${term}-${index}`),
     },
     sqlite3: describeSqlite(status, pragmas),
+  }
+}
+
+/** Without the entry's SQL, which the permission `status` does not cover. */
+function describeWork({ applying, usage = [] }: NodeStatus): object {
+  return {
+    applying: applying && {
+      index: applying.index,
+      namespace: applying.namespace,
+      caller: applying.caller,
+      elapsed: formatDuration(Math.round(applying.ranForMs)),
+    },
+    usage: usage.map(({ writeTimeMs, readTimeMs, writtenBytes, ...counts }) => ({
+      ...counts,
+      write_time: formatDuration(Math.round(writeTimeMs)),
+      read_time: formatDuration(Math.round(readTimeMs)),
+      written_bytes: writtenBytes,
+    })),
   }
 }
 

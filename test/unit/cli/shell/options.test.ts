@@ -154,7 +154,7 @@ test('help and version - use the name under which the program was called', async
   const flags = (text: string): string[] =>
     [...text.matchAll(/^ {2}(?:-(\w), )?--(\S+)/gm)].map(([, a, b]) => a ?? b ?? '')
   const common = ['a', 'u', 'user-file', 'c', 'd', 'k', 'i', 'b', 'h']
-  expect(flags(own.out)).toEqual(['api', 't', ...common])
+  expect(flags(own.out)).toEqual(['api', 'namespace', 't', ...common])
   expect(flags(rqlites.out)).toEqual(['v', 'H', 'p', 's', 'P', 't', ...common])
   expect(rqlites.out).toMatch(/\(default:\s+4001\)/)
   expect((await debros(['rqlite', '-v'])).out).toMatch(/^Version \d+\.\d+\.\d+, commit \S+, built on \S+$/)

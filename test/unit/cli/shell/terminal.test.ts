@@ -197,6 +197,14 @@ describe('a terminal', () => {
     expect(await user.code).toBe(0)
   })
 
+  test('a namespace - shows in the prompt', async () => {
+    const user = await person(() => [])
+    await user.enters('.namespace shop')
+    await user.sees(`127.0.0.1:${user.port}/shop`)
+    await user.enters('.quit')
+    await user.code
+  })
+
   test('a transaction - shows in the prompt, which says when its rows come', async () => {
     const results = [{ columns: ['v'], types: ['text'], values: [['a']] }, { error: 'oh' }]
     const user = await person(() => results)

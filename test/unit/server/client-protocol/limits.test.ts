@@ -4,7 +4,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS } from '../../../../src/api/access/index.ts'
 import { sqlRequestToWire } from '../../../../src/api/index.ts'
-import { DebrosError, silentLogger } from '../../../../src/base/index.ts'
+import { Counters, DebrosError, silentLogger } from '../../../../src/base/index.ts'
 import { SharedCounts } from '../../../../src/base/system/index.ts'
 import { HOST_DEFAULTS } from '../../../../src/p2p/defaults.ts'
 import { ClientServer } from '../../../../src/server/client-protocol/client-server.ts'
@@ -41,7 +41,7 @@ async function serve(limits: Partial<ClientLimits>, services: object = {}) {
     },
   }
   const warn = vi.fn()
-  const node = { id: 'n', identity, database, ...services }
+  const node = { id: 'n', counters: new Counters(), identity, database, ...services }
   const components = { host, node: () => node, logger: { ...silentLogger, warn } } as never // only the members that are used
   const server = new ClientServer(components, { version: '1', limits, threads: 1 })
   await server.start()

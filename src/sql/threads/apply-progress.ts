@@ -1,0 +1,38 @@
+/**
+ * Tells the main thread which log entry the SQL thread is applying. A busy thread answers no messages, so it writes the
+ * index to shared memory.
+ */
+import { SqlEntryDecoder } from '../engine/entry-codec.ts'
+import { VISITOR } from '../portable/index.ts'
+import { textOf } from '../slow-statements.ts'
+import { monotonicMs } from '../sqlite/execution-guard.ts'
+import type { ApplyingEntry, SqlApplyItem, SqlEntryItem } from '../types.ts'
+
+export class ApplyProgress {
+  /** The index, and when the entry began. Not atomic: a race at worst shows an entry as younger than it is. */
+  readonly shared: Float64Array
+
+  constructor(
+    shared: Float64Array = new Float64Array(new SharedArrayBuffer(2 * Float64Array.BYTES_PER_ELEMENT)),
+  ) {
+    this.shared = shared
+  }
+
+  /** For the SQL thread. */
+  readonly begin = (index: number): void => {
+    this.shared[1] = monotonicMs()
+    this.shared[0] = index
+  }
+
+  /** For the main thread. `items`: the batch whose outcomes it is waiting for. */
+  find(items: readonly (SqlApplyItem | SqlEntryItem)[]): ApplyingEntry | undefined {
+    const [index = 0, beganMs = 0] = this.shared
+    const item = items.find((one) => one.index === index)
+    if (item === undefined) return undefined
+    const { command } = 'entry' in item ? new SqlEntryDecoder({ isLazy: true }).decode(item.entry) : item
+    const about = { index, namespace: command.namespace, ranForMs: monotonicMs() - beganMs }
+    if (command.mode === 'load') return { ...about, sql: '-- an import, a branch or a large request' }
+    const { caller, statements } = command
+    return { ...about, sql: textOf(statements), ...(caller && { caller: caller.id ?? VISITOR }) }
+  }
+}
