@@ -155,7 +155,7 @@ export class AccessCopy {
   }
 }
 
-const ALL_SCHEMAS: readonly SystemStatement[] = [
+export const ALL_SCHEMAS: readonly SystemStatement[] = [
   ...SCHEMA,
   ...LOGIN_SCHEMA,
   APPS_SCHEMA,
@@ -167,7 +167,7 @@ export function isAccessTable(name: unknown): name is string {
   return typeof name === 'string' && Object.hasOwn(TABLES, name)
 }
 
-function insertionOf({ table, row }: AccessRow): SystemStatement {
+export function insertionOf({ table, row }: AccessRow): SystemStatement {
   const { columns, returning, conflict = 'ON CONFLICT DO NOTHING' } = TABLES[table] as Table // it was checked
   const named = Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
   const values = columns.map((column) => `:${column}`)

@@ -29,6 +29,7 @@ import {
   type Consensus,
   type FeatureLevel,
   limitsOf,
+  namespaceDeleted,
   untilResumed,
 } from '../cluster/index.ts'
 import type { Clock } from '../raft/index.ts'
@@ -43,6 +44,7 @@ import type { EndUsers } from './oidc/end-users.ts'
 import { RuledNamespaces } from './ruled-namespaces.ts'
 import { noteUses, READ_ALL } from './statements.ts'
 import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import type { NamespaceChanges } from './tenants/namespace-changes.ts'
 import { Tenants } from './tenants/tenants.ts'
 import { LoginRights } from './users/login-rights.ts'
 import type { Secrets } from './users/secrets.ts'
@@ -61,6 +63,7 @@ export interface IdentityComponents {
   >
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
   readonly catchUp: CatchUp
+  readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs' | 'reopen'>
   readonly secrets: Secrets
   readonly endUsers: Pick<EndUsers, 'start' | 'stop' | 'identify' | 'rightsOf' | 'serves'>
   readonly sql: Pick<SqlMachine, 'query'>
@@ -154,6 +157,18 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#revise()
     this.#loadsPending++
     this.#loading = this.#loading.then(() => this.#load())
+  }
+
+  /** Call this when a namespace was deleted or reopened. Both, because a late response may bring back old rows. */
+  tombstoneChanged(namespace: string): void {
+    this.ring.forget(namespace)
+    this.tenants.stored.forget(namespace)
+    this.applied([]) // drops what was derived from them
+    this.#rights.changed(namespace)
+  }
+
+  #isDeleted({ namespace }: { readonly namespace: string }): boolean {
+    return this.#components.namespaceChanges.deletedMs(namespace) !== undefined
   }
 
   #revise(): void {
@@ -325,6 +340,9 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   #decide(principal: Principal, right: Right, resource: Resource): Decision {
     const { authorizer } = this.#components
+    // A login provider's settings give rights that no deletion can remove.
+    if (isBound(principal) && this.#isDeleted(principal))
+      return { allowed: false, reason: namespaceDeleted().message }
     const policy = { authorizer, nowMs: this.#nowMs, ...this.logins.policyFor(principal, resource.namespace) }
     const ended = principal.kind === 'wallet' ? this.#endOfWallet(principal) : undefined
     if (ended !== undefined) return { allowed: false, reason: ended.message }
@@ -382,7 +400,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   /**
    * Calls `ended` with a `NOT_AUTHORIZED` error when the owner of the namespace takes this right away, or when another
-   * credential takes over that lacks it. Returns a function that stops watching.
+   * credential takes over that lacks it, and with `NAMESPACE_DELETED`. Returns a function that stops watching.
    */
   watchRight(
     principal: Principal,
@@ -390,10 +408,10 @@ export class Identity extends KeyAdministration implements IdentityService {
     resource: Resource,
     ended: (reason: Error) => void,
   ): () => void {
-    if (!isBound(principal)) return () => {}
     const check = (): void => {
-      const decision = this.decide(principal, right, resource)
-      if (!decision.allowed) ended(notAuthorized(decision.reason))
+      const decision = isBound(principal) ? this.decide(principal, right, resource) : undefined
+      if (this.#isDeleted(resource)) ended(namespaceDeleted())
+      else if (decision?.allowed === false) ended(notAuthorized(decision.reason))
     }
     const stops = [
       this.#rights.add(resource.namespace, check),

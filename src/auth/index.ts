@@ -12,6 +12,7 @@ export {
 export { fetchThrough } from './oidc/provider-keys.ts'
 export { addAuditEntry } from './statements.ts'
 export { readSystem, SystemDatabase } from './system-database.ts'
+export { NamespaceChanges } from './tenants/namespace-changes.ts'
 export { changeLimits, exempt } from './tenants/stored-limits.ts'
 export { WALLETS_DEFAULTS } from './tenants/tenants.ts'
 export { Apps } from './users/apps.ts'

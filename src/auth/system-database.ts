@@ -16,14 +16,17 @@ import {
   type CallLimits,
   type Consensus,
   commit,
+  encodeCommand,
   type FeatureLevel,
+  type LogTime,
+  namespaceDeleted,
   Proposer,
   type RequestName,
   type Router,
 } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
-import { DatabaseRequest, DatabaseResponse } from '../wire/index.ts'
+import { DatabaseRequest, DatabaseResponse, NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 
 const METHOD = 'system/write'
 
@@ -32,17 +35,20 @@ export interface SystemStatement {
   readonly named: Readonly<Record<string, SqlParameter>>
 }
 
+type SystemWrite = SqlRequest & { readonly change?: NamespaceChange | undefined }
+
 export interface SystemDatabaseComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly logTime: Pick<LogTime, 'stamp'>
   readonly sql: Pick<SqlMachine, 'query' | 'stats'>
 }
 
 export class SystemDatabase {
   readonly #components: SystemDatabaseComponents
-  readonly #writer: Proposer<SqlRequest, readonly SqlResult[]>
+  readonly #writer: Proposer<SystemWrite, readonly SqlResult[]>
 
   constructor(components: SystemDatabaseComponents) {
     this.#components = components
@@ -51,11 +57,18 @@ export class SystemDatabase {
       propose: (...write) => this.#propose(...write),
       encode: (request, head) => {
         const sql = sqlRequestToWire(request)
-        return DatabaseRequest.encode({ ...head, sql, logged: true, executionTimeoutMs: 0 })
+        return DatabaseRequest.encode({
+          ...head,
+          sql,
+          change: request.change,
+          logged: true,
+          executionTimeoutMs: 0,
+        })
       },
       receive: async (bytes) => {
-        const { sql, ...head } = DatabaseRequest.decode(bytes)
-        if (sql?.namespace === SYSTEM_NAMESPACE) return { write: sqlRequestFromWire(sql), head }
+        const { sql, change, ...head } = DatabaseRequest.decode(bytes)
+        if (sql?.namespace === SYSTEM_NAMESPACE)
+          return { write: { ...sqlRequestFromWire(sql), change }, head }
         throw new DebrosError('REQUEST_INVALID', 'a write for another database')
       },
       encodeResult: (results) =>
@@ -68,12 +81,17 @@ export class SystemDatabase {
    * Runs all statements once, or none. Resolves once they are applied on this node, too, unless that takes too long.
    * The results are those of RETURNING. Rejects with `CLUSTER_VERSION_MIXED`, or as every write does.
    */
-  async write(statements: readonly SystemStatement[], limits: CallLimits): Promise<readonly SqlResult[]> {
+  async write(
+    statements: readonly SystemStatement[],
+    limits: CallLimits,
+    change?: NamespaceChange,
+  ): Promise<readonly SqlResult[]> {
     const { consensus } = this.#components
-    const request: SqlRequest = {
+    const request: SystemWrite = {
+      change,
       namespace: SYSTEM_NAMESPACE,
       mode: 'execute',
-      transaction: true,
+      transaction: change?.action !== NamespaceAction.ERASE, // which runs VACUUM
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
     }
     const deadlineMs = performance.now() + limits.timeoutMs
@@ -85,6 +103,7 @@ export class SystemDatabase {
       await consensus.readIndex({ ...limits, timeoutMs }).catch(() => {})
     }
     const failure = results.find((result) => result.kind === 'error')
+    if (failure?.message.includes('NAMESPACE_DELETED')) throw namespaceDeleted()
     if (failure !== undefined) throw new Error(`the API key database rejected a write: ${failure.message}`)
     return results
   }
@@ -98,13 +117,19 @@ export class SystemDatabase {
     await this.#components.featureLevel.require(SYSTEM_DATABASE_LEVEL, limits, 'API keys')
   }
 
-  async #propose(request: SqlRequest, name: RequestName, limits: CallLimits): Promise<readonly SqlResult[]> {
-    const { consensus, featureLevel } = this.#components
+  async #propose(
+    { change, ...request }: SystemWrite,
+    name: RequestName,
+    limits: CallLimits,
+  ): Promise<readonly SqlResult[]> {
+    const { consensus, featureLevel, logTime } = this.#components
     await this.#untilKnown(limits)
     const timeMs = Date.now()
     const sql = { ...request, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const command = { kind: 'sql', request: { ...name, timeMs }, sql } as const
-    return (await commit<readonly SqlResult[]>(consensus, command, limits)).result
+    const entry = encodeCommand(command)
+    const whole = change && encodeCommand({ kind: 'namespace', change, entry, stamp: logTime.stamp() })
+    return (await commit<readonly SqlResult[]>(consensus, whole ?? entry, limits)).result
   }
 }
 

@@ -26,7 +26,7 @@ export { type LoadShedders, openShedders } from './log/load-shedder.ts'
 export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'
 export { Proposer, type RequestName, type WriteHead, type WriteKind } from './log/proposer.ts'
 export { isUnderRepair, retryDuringRepair, untilInherited, untilResumed } from './log/read-readiness.ts'
-export { commit, freshRequestId, namedRequestId, sinceFirst } from './log/requests.ts'
+export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'
 export { Semaphore } from './log/semaphore.ts'
 export {
@@ -57,5 +57,11 @@ export { LogTime } from './state-machine/log-time.ts'
 export { OutcomeExpiry } from './state-machine/outcome-expiry.ts'
 export { Scrub } from './state-machine/scrub.ts'
 export { blocksOf, openKnownBlocks } from './state-machine/snapshot-blocks.ts'
-export { framed, frameHeader, SectionReader, type SnapshotAbout } from './state-machine/snapshot-sections.ts'
+export {
+  aboutFrame,
+  framed,
+  frameHeader,
+  SectionReader,
+  type SnapshotAbout,
+} from './state-machine/snapshot-sections.ts'
 export { type CommandResult, NodeStateMachine } from './state-machine/state-machine.ts'

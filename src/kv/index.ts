@@ -14,6 +14,7 @@ export {
 export { decodeKeyChanges, historyOfKeys } from './machine/key-history.ts'
 export { createKvMachine } from './machine/kv-machine.ts'
 export type { KvStamp } from './machine/log-clock.ts'
+export { PURGING } from './machine/purge.ts'
 export { refusalOf } from './machine/result-codec.ts'
 export type {
   KeysFollowed,

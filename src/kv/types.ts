@@ -1,5 +1,7 @@
 /** The interface of the key-value state machine. Keys and values are bytes, ordered bytewise. */
+
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
+import type { NamespaceChange } from '../wire/index.ts'
 import type { KvClock, KvStamp } from './machine/log-clock.ts'
 import type { KvOperation } from './operations/index.ts'
 
@@ -63,6 +65,8 @@ export interface KvApplyItem {
   readonly streams?: StreamCommand
   /** A third alternative. */
   readonly followed?: KeysFollowed
+  /** Always with a stamp. A deletion starts a purge, see purge.ts. */
+  readonly change?: NamespaceChange
   /** When the entry was proposed, in milliseconds since the epoch, for readers of streams. @default 0 */
   readonly timeMs?: number
   /** If several entries have the same request, only the first is applied. */

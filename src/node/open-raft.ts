@@ -132,6 +132,7 @@ export async function openRaft(
       database: dataDir.kvDatabase,
       logger: init.logger.child({ component: 'KV' }),
       origin: () => findKvOrigin({ driver, openSnapshot, messages: stateMachine.messages }),
+      isDeleted: (namespace): boolean => stateMachine.tombstones.has(namespace),
       onLost: (error) => {
         stateMachine.kvLost()
         driver.stateDamaged(error)
@@ -148,6 +149,7 @@ export async function openRaft(
       onIntegrityReport: (report) => listeners.integrity?.reported(report),
       onSqlApplied: () => listeners.outbound?.applied(),
       onSystemApplied: (results) => listeners.identity?.applied(results),
+      onTombstoneChanged: (namespace) => listeners.identity?.tombstoneChanged(namespace),
       beforeApplied: () => listeners.identity?.ruled.settle(),
       onLogTime: () => listeners.logTime?.changed(),
       onApplied: (index) => listeners.feeds?.applied(index),

@@ -9,6 +9,7 @@ import {
   EndUsers,
   fetchThrough,
   Identity,
+  NamespaceChanges,
   Secrets,
   SystemDatabase,
   WalletLogin,
@@ -160,7 +161,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
   const catchUp = new CatchUp(core)
   const secrets = new Secrets({ system, catchUp })
   const endUsers = new EndUsers({ logger, clock, fetch: fetchThrough(proxy) }, init.loginProviders)
-  const shared = { ...core, system, catchUp, secrets, endUsers }
+  const namespaceChanges = new NamespaceChanges({ ...core, system })
+  const shared = { ...core, system, catchUp, namespaceChanges, secrets, endUsers }
   const identity = new Identity({ ...shared, clock, logTimeMs: () => stateMachine.lastCommandTimeMs })
   const login = new WalletLogin({
     ...shared,
@@ -172,7 +174,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
     },
   })
   const namespaces = new Namespaces({ ...shared, identity })
-  return { identity, endUsers, login, namespaces, apps: new Apps({ system, identity, catchUp }), system }
+  const apps = new Apps({ system, identity, catchUp })
+  return { identity, endUsers, login, namespaces, namespaceChanges, apps, system }
 }
 
 /** Databases, keys, topics and change feeds. */
@@ -234,7 +237,7 @@ function createCluster(
   const stagingDirectory = transfersDirectory(dataDir)
   const access = new AccessCopy(system, { id: clusterId, ancestors })
   const backups = new ClusterBackups(
-    { ...core, database, storage, kept: durable, access },
+    { ...core, database, storage, kept: durable, access, namespaceChanges: parts.namespaceChanges },
     { servedBy, version, stagingDirectory },
   )
   const { archive } = raft
@@ -315,7 +318,10 @@ function createCluster(
       database,
       dbAppliedIndex,
       isLeader: () => consensus.isLeader,
-      namespaces: async () => (await cluster.status()).sqlite.namespaces.map(({ name }) => name),
+      namespaces: async () =>
+        (await cluster.status()).sqlite.namespaces.flatMap(({ name, sizeBytes }) =>
+          sizeBytes > 0 ? name : [],
+        ),
     },
     init.maintenance,
   )

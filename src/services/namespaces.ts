@@ -1,4 +1,4 @@
-/** Lists namespaces, and changes their limits (see NamespaceService). */
+/** Lists and deletes namespaces, and changes their limits (see NamespaceService). */
 import { type Authorizer, type Principal, permits } from '../api/access/index.ts'
 import {
   type CallOptions,
@@ -18,6 +18,7 @@ import {
   changeLimits,
   exempt,
   type Identity,
+  type NamespaceChanges,
   WALLETS_DEFAULTS,
 } from '../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
@@ -26,6 +27,7 @@ import { hasData, type Stores } from './sql/namespace-contents.ts'
 
 export interface NamespacesComponents extends Stores {
   readonly identity: Identity
+  readonly namespaceChanges: NamespaceChanges
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
@@ -90,6 +92,16 @@ export class Namespaces {
     return identity.tenants.limitsOf(namespace)
   }
 
+  async delete(name: string, options: CallOptions = {}): Promise<void> {
+    if (checkNamespace(name) === DEFAULT_NAMESPACE)
+      throw new DebrosError(
+        'REQUEST_INVALID',
+        `${name} cannot be deleted; drop its tables and delete its keys instead`,
+      )
+    await this.show(name, options)
+    await this.#components.namespaceChanges.delete(name, this.#authorize(name, options), limitsOf(options))
+  }
+
   /**
    * Exempts the existing namespaces from the defaults. The leader calls this before it raises the feature level, so no
    * replica ever has the level without the exemptions.
@@ -144,9 +156,11 @@ export class Namespaces {
     const { identity } = this.#components
     const { tenants } = identity
     const owner = identity.ownerOf(name)
+    const deletedMs = this.#components.namespaceChanges.deletedMs(name)
     return {
       name,
       ...(owner !== undefined && { owner }),
+      ...(deletedMs !== undefined && { deletedMs }),
       isClaimedByLogin: identity.logins.claimIn(name) !== undefined,
       limits: tenants.limitsOf(name),
       storedBytes: members.map((one) => stored.get(one) ?? NO_BYTES).reduce(sum, NO_BYTES),

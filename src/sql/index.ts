@@ -9,7 +9,13 @@ export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
 export { SqlEngine } from './engine/engine.ts'
-export { encodeSqlEntry, readSqlEntryHead, SqlEntryDecoder, type SqlEntryHead } from './engine/entry-codec.ts'
+export {
+  encodeSqlEntry,
+  readSqlEntryHead,
+  readSqlEntryNamespace,
+  SqlEntryDecoder,
+  type SqlEntryHead,
+} from './engine/entry-codec.ts'
 export type { WantedBlock } from './engine/known-blocks.ts'
 export { decodeBranch, encodeBranch, encodePlainWrite, encodeSqlParts } from './engine/request-codec.ts'
 export {

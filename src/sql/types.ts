@@ -1,5 +1,6 @@
 /** The interface of the SQL state machine, which is implemented by `engine.ts`. */
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
+import type { NamespaceAction } from '../wire/index.ts'
 import type {
   ChangeLogLimits,
   ChangePage,
@@ -307,6 +308,8 @@ export interface SqlOperations {
   followRows(namespace: string, index: number, timeMs: number): void
   /** Returns the first remembered changes after the log entry at `after`, about as much as the limits allow. */
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
+  /** The databases' part of a `NamespaceChange`, except for its statements. */
+  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void
 }
 
 export type Promised<Methods> = {

@@ -37,6 +37,7 @@ import {
   rotateKey,
 } from '../statements.ts'
 import type { SystemDatabase, SystemStatement } from '../system-database.ts'
+import type { NamespaceChanges } from '../tenants/namespace-changes.ts'
 import type { LoginRights } from '../users/login-rights.ts'
 import type { Validity } from '../watches.ts'
 import { KeyRing, type StoredKey, withoutHash } from './key-ring.ts'
@@ -44,6 +45,7 @@ import { KeyRing, type StoredKey, withoutHash } from './key-ring.ts'
 interface KeyAdministrationComponents {
   readonly system: Pick<SystemDatabase, 'read'>
   readonly catchUp: CatchUp
+  readonly namespaceChanges: Pick<NamespaceChanges, 'reopen'>
 }
 
 /** The administrative half of `Identity`, which adds authentication and authorization. */
@@ -71,6 +73,8 @@ export abstract class KeyAdministration {
     const { name, rights, patterns, lifetimeMs } = checkKeySettings(init)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = this.requireAdmin(namespace, options)
+    // Only operators administer a deleted namespace.
+    await this.#components.namespaceChanges.reopen(namespace, [], limitsOf(options))
     const mark = this.logins.isByLogin(principal, namespace) ? BY_LOGIN : ''
     const values = { id, hash, namespace, name, rights: rights.join(',') + mark, max: KEYS_MAX }
     const insert = issueKey({

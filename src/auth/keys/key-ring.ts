@@ -75,6 +75,12 @@ export class KeyRing {
     return Array.from({ length: number - old }, (_, i) => walletKeyId(namespace, wallet, old + i))
   }
 
+  /** Drops the owner and the grants. API keys stay, so that they are known to be revoked. */
+  forget(namespace: string): void {
+    this.#owners.delete(namespace)
+    this.#grants.delete(namespace)
+  }
+
   get(id: string): StoredKey | undefined {
     return this.#keys.get(id)
   }

@@ -58,6 +58,10 @@ export class StoredLimits {
     }
   }
 
+  forget(namespace: string): void {
+    this.#rows.delete(namespace)
+  }
+
   get namespaces(): Iterable<string> {
     return this.#rows.keys()
   }

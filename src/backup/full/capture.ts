@@ -8,7 +8,7 @@ import { type SqlMachine, type SqlSnapshot, withJournalMode } from '../../sql/in
 import { type BackupFile, type BackupLine, bytesToJson, listFiles } from '../format/index.ts'
 
 export interface CaptureComponents {
-  readonly stateMachine: Pick<NodeStateMachine, 'withApplyPaused'>
+  readonly stateMachine: Pick<NodeStateMachine, 'withApplyPaused' | 'tombstones'>
   readonly sql: Pick<SqlMachine, 'stats' | 'snapshotDatabase'>
   readonly kv: Pick<KvMachine, 'snapshot'>
   readonly access: Pick<AccessCopy, 'read'>
@@ -50,7 +50,11 @@ export async function capture(
       }
       keys = await kv.snapshot()
       const rows = await access.read(namespace)
-      return { index, files: filesOf([...databases], keys, { rows, namespace }), release }
+      // The keys of a deleted namespace may not be purged yet.
+      const records = new Map(stateMachine.tombstones.records)
+      const isWanted = (name: string) =>
+        name === (namespace ?? name) && records.get(name)?.deletedMs === undefined
+      return { index, files: filesOf([...databases], keys, { rows, isWanted }), release }
     } catch (error) {
       release()
       throw error
@@ -61,14 +65,14 @@ export async function capture(
 async function* filesOf(
   databases: readonly CapturedDatabase[],
   keys: KvSnapshot,
-  { rows, namespace }: { readonly rows: readonly AccessRow[]; readonly namespace: string | undefined },
+  { rows, isWanted }: { readonly rows: readonly AccessRow[]; readonly isWanted: (name: string) => boolean },
 ): AsyncGenerator<BackupFile> {
   yield* listFiles(rows.map(accessLine))
   for (const { namespace, bytes, snapshot } of databases) {
     // It can be opened where the reader may not create files next to it.
     yield { name: `sql/${namespace}.sqlite`, bytes, chunks: withJournalMode(snapshot.chunks(), 'delete') }
   }
-  yield* listFiles(linesOf(keys, namespace))
+  yield* listFiles(linesOf(keys, isWanted))
 }
 
 function accessLine({ table, row }: AccessRow): BackupLine {
@@ -79,11 +83,11 @@ function accessLine({ table, row }: AccessRow): BackupLine {
   return { part: { kind: 'access' }, content: { table, row: Object.fromEntries(values) } }
 }
 
-async function* linesOf(keys: KvSnapshot, wanted: string | undefined): AsyncGenerator<BackupLine> {
+async function* linesOf(keys: KvSnapshot, isWanted: (name: string) => boolean): AsyncGenerator<BackupLine> {
   for await (const step of keys.contents()) {
     for (const content of step) {
       const { namespace } = content.kind === 'key' ? content : content.stream
-      if (wanted !== undefined && namespace !== wanted) continue
+      if (!isWanted(namespace)) continue
       const line = lineOf(content)
       if (line !== undefined) yield line
     }

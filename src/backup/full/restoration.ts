@@ -1,6 +1,6 @@
 /** Restores a checked backup. Each namespace is replaced part by part: its database atomically, then keys and topics. */
 import type { DatabaseService, StorageService } from '../../api/index.ts'
-import type { AccessCopy } from '../../auth/index.ts'
+import type { AccessCopy, NamespaceChanges } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { CallLimits } from '../../cluster/index.ts'
 import { logName } from '../../feeds/index.ts'
@@ -22,6 +22,7 @@ export interface RestorationComponents {
   readonly kept: Pick<DurableTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
   readonly sql: Pick<SqlMachine, 'stats'>
   readonly access: AccessCopy
+  readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs' | 'reopen'>
 }
 
 export class Restoration {
@@ -66,10 +67,17 @@ export class Restoration {
   }
 
   async #restoreAccess(cluster: Parameters<AccessCopy['foreignTo']>[0], namespace: string | undefined) {
-    const { access } = this.#components
+    const { access, namespaceChanges } = this.#components
+    const isDeleted = (name: unknown): boolean => namespaceChanges.deletedMs(String(name)) !== undefined
+    for (const name of [...this.#plan.namespaces.keys()].filter(isDeleted)) {
+      this.isBegun = true
+      await namespaceChanges.reopen(name, this.#plan.access, this.#limits)
+    }
     const isForeign = await access.foreignTo(cluster)
-    const rows = this.#plan.access.filter(({ row }) =>
-      isForeign(typeof row.namespace === 'string' ? row.namespace : undefined),
+    const rows = this.#plan.access.filter(
+      ({ row }) =>
+        !isDeleted(row.namespace ?? '') &&
+        isForeign(typeof row.namespace === 'string' ? row.namespace : undefined),
     )
     if (rows.length === 0) return
     this.isBegun = true

@@ -223,5 +223,5 @@ export function timeOfEntry({ kind, data }: Pick<Entry, 'kind' | 'data'>): numbe
 
 function timeWithin(data: Uint8Array): number | undefined {
   const command = readCommand(data)
-  return command.kind === 'sql-with-messages' ? readSqlEntryHead(command.entry)?.timeMs : undefined
+  return 'entry' in command ? readSqlEntryHead(command.entry)?.timeMs : undefined
 }

@@ -1,5 +1,5 @@
 /** Feeds the archive from the node's state machine: applied entries, and base snapshots. */
-import { framed, frameHeader, type NodeStateMachine } from '../../cluster/index.ts'
+import { aboutFrame, framed, frameHeader, type NodeStateMachine } from '../../cluster/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { LogPosition, StateMachine, StoredLog } from '../../raft/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
@@ -66,10 +66,8 @@ export async function fullState({ stateMachine, sql, kv }: FullStateComponents):
     const [databases, keys] = await Promise.all([sql.snapshot(), kv.snapshot()])
     // Entries that are not for the store do not always reach it.
     const about = stateMachine.about(Math.max(index, keys.appliedIndex))
-    const meta = Buffer.from(JSON.stringify(about))
     const chunks = async function* () {
-      yield frameHeader('meta', meta.length)
-      yield meta
+      yield* aboutFrame(about)
       yield* framed('sql', databases.chunks())
       yield* framed('kv', keys.chunks())
       yield frameHeader('end', 0)

@@ -97,7 +97,11 @@ export class Replay {
     const sql = createSqlMachine({ logger }, { cache: { directory, bytes: 0 } })
     const location = join(directory, 'kv')
     await mkdir(location, { recursive: true, mode: 0o700 })
-    const kv = createKvMachine({ database: buffered(levelDatabase(location)), logger }, { location })
+    const isDeleted = (namespace: string): boolean => stateMachine.tombstones.has(namespace)
+    const kv = createKvMachine(
+      { database: buffered(levelDatabase(location)), logger, isDeleted },
+      { location },
+    )
     const openSnapshot = async () => ({
       chunks: () => {
         if (this.#baseChunks === undefined) throw damaged('a state is missing')

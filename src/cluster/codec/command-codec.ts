@@ -11,6 +11,7 @@ import {
   FOREIGN_KEYS_LEVEL,
   LOG_TIME_LEVEL,
   revised,
+  TENANT_LEVEL,
 } from '../../base/index.ts'
 import type {
   KeysFollowed,
@@ -31,7 +32,13 @@ import {
   type SqlEntryHead,
   type SqlLoad,
 } from '../../sql/index.ts'
-import { LoadAction, type LoadStep, type StreamsRequest, Command as WireCommand } from '../../wire/index.ts'
+import {
+  LoadAction,
+  type LoadStep,
+  type NamespaceChange,
+  type StreamsRequest,
+  Command as WireCommand,
+} from '../../wire/index.ts'
 
 export type Command =
   | { readonly kind: 'sql'; readonly request: RequestTag; readonly sql: SqlCommand }
@@ -51,6 +58,13 @@ export type Command =
       /** Encoded like an entry of its own, see `encodeSqlEntry`. */
       readonly entry: Uint8Array
       readonly messages: StreamCommand
+      readonly stamp: KvStamp
+    }
+  /** `entry`: a SQL command for `_system`. */
+  | {
+      readonly kind: 'namespace'
+      readonly change: NamespaceChange
+      readonly entry: Uint8Array
       readonly stamp: KvStamp
     }
   /** Deletes keys that have expired. */
@@ -143,6 +157,10 @@ export function encodeCommand(command: Command): Uint8Array {
         stamp: command.stamp,
       })
     }
+    case 'namespace': {
+      const { stamp, ...namespaceEntry } = command
+      return WireCommand.encode({ ...NO_REQUEST, featureLevel: TENANT_LEVEL, namespaceEntry, stamp })
+    }
     case 'digest':
       return WireCommand.encode({ ...NO_REQUEST, digest: {} })
     case 'report': {
@@ -212,6 +230,8 @@ export function decodeCommand(bytes: Uint8Array): Command {
     checkLevel(wire.featureLevel)
     const { stamp } = wire
     if (wire.kvExpiry !== undefined) return { kind: 'kv-expiry', stamp, timeMs }
+    const { change, entry } = wire.namespaceEntry ?? {}
+    if (change && entry) return { kind: 'namespace', change, entry, stamp }
     if (wire.keysFollowed !== undefined) {
       const { namespace, leaseMs, count, ageMs, bytes } = wire.keysFollowed
       const limits = { count, bytes, ageMs: ageMs || undefined }

@@ -8,6 +8,7 @@ import { randomLatin1 } from '../../base/system/index.ts'
 import { REQUEST_ID_BYTES, type RequestOutcome } from '../../raft/dedup/index.ts'
 import { type Command, encodeCommand } from '../codec/command-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
+import type { CommandResult } from '../state-machine/state-machine.ts'
 
 const LENGTH_BYTES = 4
 
@@ -67,6 +68,7 @@ export async function commit<T>(
     command instanceof Uint8Array ? command : encodeCommand(command),
     limits,
   )
+  if ((result as CommandResult).kind === 'deleted') throw namespaceDeleted()
   return settle((result as { readonly outcome: RequestOutcome<T> }).outcome) // requests have outcomes
 }
 
@@ -84,6 +86,11 @@ export function settle<T>(outcome: RequestOutcome<T>): { readonly result: T; rea
         { retryable: true },
       )
   }
+}
+
+export function namespaceDeleted(): DebrosError {
+  const message = 'the namespace was deleted; an operator can reopen it by restoring it or issuing an API key'
+  return new DebrosError('NAMESPACE_DELETED', message)
 }
 
 function answerLost(index: number): DebrosError {

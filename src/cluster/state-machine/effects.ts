@@ -6,7 +6,7 @@ import { assert, FIRST_LEVEL } from '../../base/index.ts'
 import type { KvApplyItem } from '../../kv/index.ts'
 import type { RequestTag } from '../../raft/dedup/index.ts'
 import type { Entry } from '../../raft/index.ts'
-import { readSqlEntryHead, type SqlApplyItem, type SqlEntryItem } from '../../sql/index.ts'
+import { readSqlEntryHead, type SqlApplyItem, SqlEntryDecoder, type SqlEntryItem } from '../../sql/index.ts'
 import type { readCommand } from '../codec/command-codec.ts'
 
 export type LogCommand = ReturnType<typeof readCommand>
@@ -24,7 +24,7 @@ export interface Effects {
     /** Whether it is for the database `_system`. */
     readonly isSystem: boolean
   }
-  /** If the entry is for the databases, too, this only counts if it succeeds there. */
+  /** With the messages of a SQL request, this only counts if it succeeds there. */
   readonly kv?: KvApplyItem
   /** Whether the outcome is remembered, so that a retried request gets it. */
   readonly isRequest: boolean
@@ -78,6 +78,13 @@ export function effectsOf(
         command.kind === 'kv' ? { command: command.kv } : { command: undefined, streams: command.streams }
       const kv = { index, ...what, stamp, request: tagOf(request), timeMs: request.timeMs }
       return { kv, isRequest: true }
+    }
+    case 'namespace': {
+      const item = { index, command: new SqlEntryDecoder().decode(command.entry).command }
+      const { timeMs } = item.command
+      const kv = { index, command: undefined, stamp: command.stamp, timeMs, change: command.change }
+      const sql = { item, timeMs, isRead: false, mayChangeDatabase: true, isSystem: true }
+      return { sql, kv, isRequest: true }
     }
     case 'kv-expiry':
       return { ...NONE, kv: { index, command: undefined, stamp: command.stamp, timeMs: command.timeMs ?? 0 } }

@@ -7,7 +7,8 @@ import type { KvApplyItem, KvOrigin } from '../../kv/index.ts'
 import type { Entry, RaftDriver } from '../../raft/index.ts'
 import { readCommand } from '../codec/command-codec.ts'
 import { effectsOf } from './effects.ts'
-import { type OpenSnapshot, SectionReader } from './snapshot-sections.ts'
+import { type OpenSnapshot, SectionReader, type SnapshotAbout } from './snapshot-sections.ts'
+import { Tombstones } from './tombstones.ts'
 
 export interface KvOriginComponents {
   readonly driver: Pick<RaftDriver, 'role' | 'log' | 'transferLeadership'>
@@ -25,11 +26,12 @@ export async function findKvOrigin(components: KvOriginComponents): Promise<KvOr
   for (;;) {
     const { snapshot, entries } = driver.log()
     const through = entries.at(-1)?.index ?? snapshot?.index ?? 0
-    const fromLog = (featureLevel: number, appliedIndex = 0): KvOrigin => ({
+    const fromLog = (featureLevel: number, about?: SnapshotAbout): KvOrigin => ({
       snapshot: undefined,
-      items: (index) => itemsOf(entries, { through: index, featureLevel, messages }),
+      items: (index) =>
+        itemsOf(entries, { through: index, featureLevel, messages }, new Tombstones(about?.namespaces)),
       knownThrough: (index) => knownThrough(entries, index, messages),
-      through: Math.max(through, appliedIndex),
+      through: Math.max(through, about?.kvAppliedIndex ?? 0),
       release: async () => {},
     })
     if (snapshot === undefined) return fromLog(FIRST_LEVEL)
@@ -37,8 +39,9 @@ export async function findKvOrigin(components: KvOriginComponents): Promise<KvOr
     try {
       const reader = new SectionReader((await openSnapshot(snapshot)).chunks())
       opened = reader
-      const { kvAppliedIndex: appliedIndex, featureLevel, isOwn } = await reader.about()
-      const origin = fromLog(featureLevel, appliedIndex)
+      const about = await reader.about()
+      const { kvAppliedIndex: appliedIndex, featureLevel, isOwn } = about
+      const origin = fromLog(featureLevel, about)
       if (!isOwn) {
         const chunks = reader.section('kv')
         return { ...origin, snapshot: { appliedIndex, chunks }, release: () => reader.close() }
@@ -81,13 +84,16 @@ interface ItemsInit {
 function* itemsOf(
   entries: readonly Entry[],
   { through, featureLevel, messages }: ItemsInit,
+  tombstones: Tombstones,
 ): Generator<KvApplyItem> {
   let inForce = featureLevel
   for (const entry of entries) {
     if (entry.index > through) return
     const command = entry.kind === 'command' ? readCommand(entry.data) : undefined
-    const { sql, kv } = effectsOf(entry, command, inForce)
-    if (kv !== undefined && (sql === undefined || messages.isStored(entry.index))) yield kv
+    if (!tombstones.admit(entry, command)) continue
+    const { kv } = effectsOf(entry, command, inForce)
+    if (kv !== undefined && (command?.kind !== 'sql-with-messages' || messages.isStored(entry.index)))
+      yield kv
     if (command?.kind === 'rules-raised') inForce = Math.max(inForce, command.featureLevel)
   }
 }

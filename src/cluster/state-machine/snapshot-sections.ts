@@ -10,6 +10,7 @@
 import type { IntegrityReport } from '../../api/index.ts'
 import { assert, checkRevised, DebrosError, FIRST_LEVEL } from '../../base/index.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
+import type { NamespaceRecord } from './tombstones.ts'
 
 const SECTIONS = { meta: 1, sql: 2, kv: 3, end: 255 } as const
 export type Section = keyof typeof SECTIONS
@@ -115,6 +116,7 @@ export interface SnapshotAbout {
   readonly revision?: number | undefined
   /** From feature level 5. */
   readonly foreignKeys?: boolean | undefined
+  readonly namespaces?: readonly (readonly [string, NamespaceRecord])[]
   readonly dbAppliedIndex: number
   /** The applied index of its key-value part. Not lower than the snapshot's own index. */
   readonly kvAppliedIndex: number
@@ -127,8 +129,10 @@ export interface SnapshotAbout {
 
 export function* aboutFrame(about: SnapshotAbout): Generator<Uint8Array> {
   const bytes = Buffer.from(JSON.stringify(about))
-  yield frameHeader('meta', bytes.length)
-  yield bytes
+  for (let at = 0; at < bytes.length; at += FRAME_BYTES_MAX) {
+    const part = bytes.subarray(at, at + FRAME_BYTES_MAX)
+    yield* [frameHeader('meta', part.length), part]
+  }
 }
 
 function parseAbout(text: string): SnapshotAbout & { readonly featureLevel: number } {

@@ -17,6 +17,7 @@ import type { KvApplyItem, KvMachine, KvResult } from '../../kv/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import type { Callback, Entry, SnapshotMeta, StateMachine, StateSnapshot } from '../../raft/index.ts'
 import type { SqlMachine, SqlResult } from '../../sql/index.ts'
+import { NamespaceAction } from '../../wire/index.ts'
 import { type Command, readCommand } from '../codec/command-codec.ts'
 import { type Effects, effectsOf, type LogCommand } from './effects.ts'
 import { MessageOutcomes } from './kv-origin.ts'
@@ -29,6 +30,7 @@ import {
   type SnapshotAbout,
 } from './snapshot-sections.ts'
 import { StateDigests } from './state-digests.ts'
+import { Tombstones } from './tombstones.ts'
 
 /** The key-value store's applied index is never further behind. So little is replayed after a restart. */
 const KV_INDEX_LAG_MAX = 1_000
@@ -62,6 +64,8 @@ export interface NodeStateMachineInit {
   readonly onLogTime?: () => void
   /** Everything up to this index can be read. */
   readonly onApplied?: (index: number) => void
+  /** The namespace was deleted or reopened. Called before the results for `_system`. */
+  readonly onTombstoneChanged?: (namespace: string) => void
   /** All data was replaced by that of a snapshot. */
   readonly onRestored?: () => void
 }
@@ -70,6 +74,8 @@ export interface NodeStateMachineInit {
 export type CommandResult =
   | { readonly kind: 'sql'; readonly outcome: RequestOutcome<readonly SqlResult[]> }
   | { readonly kind: 'kv'; readonly outcome: RequestOutcome<KvResult> }
+  /** The entry had no effect, because of a tombstone. */
+  | { readonly kind: 'deleted' }
   | { readonly kind: 'digest' }
   | { readonly kind: 'report' }
   | { readonly kind: 'changes' }
@@ -126,6 +132,7 @@ export class NodeStateMachine implements StateMachine {
   readonly digests: StateDigests
   /** For rebuilding the key-value store. */
   readonly messages = new MessageOutcomes()
+  tombstones = new Tombstones()
   #appliedIndex = 0
   /** Index of the stored snapshot that is only for this node, if that is the last one. */
   #ownIndex: number | undefined
@@ -217,7 +224,11 @@ export class NodeStateMachine implements StateMachine {
     let batch: Decoded[] = []
     for (const entry of entries) {
       const command = entry.kind === 'command' ? readCommand(entry.data) : undefined
+      // Applied alone, so that the tombstones are never ahead of earlier entries.
+      if (command?.kind === 'namespace' && batch.length > 0)
+        results.push(...(await this.#applyBatch(batch.splice(0))))
       batch.push({ entry, command })
+      if (command?.kind === 'namespace') results.push(...(await this.#applyBatch(batch.splice(0))))
       // Commands about the state at their own index take effect before later entries are applied.
       if (!isAboutState(command)) continue
       results.push(...(await this.#applyBatch(batch)))
@@ -257,6 +268,9 @@ export class NodeStateMachine implements StateMachine {
     assert((batch[0]?.entry.index ?? 0) > this.#appliedIndex, 'entries are applied once, in log order')
     const steps = batch.map((decoded) => this.#begin(decoded))
     const last = (batch.at(-1) as Decoded).entry.index
+    const change = steps[0]?.kv?.change
+    if (change && change.action !== NamespaceAction.ERASE) this.#init.onTombstoneChanged?.(change.namespace)
+    if (change) await this.#sql.changeNamespace(change.namespace, change.action, last)
     const inDatabases = steps.filter((step) => step.sql !== undefined)
     const applyingSql = this.#applySql(inDatabases)
     // Messages are only stored if the databases accept the request that they belong to.
@@ -290,6 +304,8 @@ export class NodeStateMachine implements StateMachine {
 
   /** Records the entry's effect on the node's own state, and returns its effects on the two machines. */
   #begin({ entry, command }: Decoded): Step {
+    if (!this.tombstones.admit(entry, command))
+      return { entry, isRequest: false, result: { kind: 'deleted' } }
     const effects = effectsOf(entry, command, this.featureLevel)
     if (effects.isRequest) this.requests.last = entry.index
     if (command?.kind === 'rules-raised')
@@ -321,7 +337,7 @@ export class NodeStateMachine implements StateMachine {
   /** The item for the store. It has no effect if the messages belong to a SQL request that failed. */
   #itemOf({ entry: { index }, sql, kv, result }: Step): KvApplyItem {
     assert(kv !== undefined, 'it is for the store')
-    if (sql === undefined) return kv
+    if (sql === undefined || sql.isSystem) return kv
     const isStored = result?.kind === 'sql' && isDone(result.outcome, index)
     this.messages.note(index, isStored)
     return isStored ? kv : { index, command: undefined }
@@ -418,6 +434,7 @@ export class NodeStateMachine implements StateMachine {
     return {
       ...(rules === FIRST_LEVEL ? { version: 1 } : { version: 2, rules, revision }),
       foreignKeys: this.#loggedForeignKeys,
+      ...(this.tombstones.records.size > 0 && { namespaces: [...this.tombstones.records] }),
       dbAppliedIndex: this.dbAppliedIndex,
       kvAppliedIndex,
       ...(this.requests.last === 0 && { hasNoRequests: true }),
@@ -464,6 +481,10 @@ export class NodeStateMachine implements StateMachine {
       this.featureLevel = featureLevel
       this.requests.last = about.hasNoRequests ? 0 : snapshot.index
       if (integrity !== undefined) this.#noteReport(integrity)
+      const before = this.tombstones.records
+      this.tombstones = new Tombstones(about.namespaces)
+      for (const [name, { index }] of this.tombstones.records)
+        if (index !== before.get(name)?.index) this.#init.onTombstoneChanged?.(name)
       this.#init.onRestored?.()
       this.#init.onApplied?.(snapshot.index)
     } finally {

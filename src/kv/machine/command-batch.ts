@@ -19,8 +19,9 @@ import { planStreams, StreamBatch, type StreamMoment } from '../streams/stream-b
 import { isHeadKey } from '../streams/stream-keys.ts'
 import type { KvApplyItem, KvCommand, KvResult } from '../types.ts'
 import { type Expiring, expiryKey, putExpiry } from './expiry.ts'
-import { KeyHistories } from './key-history.ts'
+import { historyOfKeys, KeyHistories } from './key-history.ts'
 import { advance, type KvClock } from './log-clock.ts'
+import { PURGED_KEYS_MAX, type PurgeStep, purgeMarker } from './purge.ts'
 import type { RequestBatch } from './stored-history.ts'
 import { TouchedKey } from './touched-key.ts'
 
@@ -109,6 +110,26 @@ export class CommandBatch {
         expireHistories(moment, timeMs)
       },
     }
+  }
+
+  /** Like {@link expire}. The removed keys are not recorded in the key history. */
+  purge({ namespace, keys }: PurgeStep): (moment: StreamMoment) => void {
+    const marker = this.#touch(purgeMarker(namespace), purgeMarker(namespace))
+    const removed = keys.map((key) =>
+      isHeadKey(keyText(key)) ? this.#streams.openHead(key) : this.#touch(key, key),
+    )
+    return (moment) => {
+      for (const one of removed) {
+        if (one instanceof TouchedKey) one.write(undefined, moment.index)
+        else one.shrink(PURGED_KEYS_MAX, moment)
+      }
+      marker.write(keys.at(-1) ?? new Uint8Array(0), moment.index, moment.nowMs + 1)
+    }
+  }
+
+  emptyHistory(namespace: string): (moment: StreamMoment) => void {
+    const history = this.#streams.open(historyOfKeys(namespace))
+    return (moment) => history.dropGroups(Infinity, moment)
   }
 
   /**

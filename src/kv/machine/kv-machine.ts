@@ -57,6 +57,8 @@ export interface KvMachineComponents {
    * another member helps.
    */
   readonly onLost?: (error: DebrosError) => void
+  /** Such a namespace reads as empty, however far its purge has come. */
+  readonly isDeleted?: (namespace: string) => boolean
 }
 
 export interface KvMachineInit {
@@ -105,6 +107,7 @@ class LevelKvMachine implements KvMachine {
       location,
     )
     this.#state = new KvState(this.#database, outcomeLimits)
+    this.#state.streams.isDeleted = components.isDeleted
   }
 
   get appliedIndex(): number {
@@ -166,6 +169,7 @@ class LevelKvMachine implements KvMachine {
     const storedKey = concat(namespacePrefix(namespace), key)
     return await this.#database.read(async (db, snapshot) => {
       const record = await db.get(storedKey, { snapshot })
+      if (this.#components.isDeleted?.(namespace)) return undefined
       return record && decodeStored(storedKey, key, record)
     })
   }
@@ -177,7 +181,8 @@ class LevelKvMachine implements KvMachine {
   async list(namespace: string, options: KvListOptions = {}): Promise<KvPage> {
     const query = parseList(namespace, options)
     const nowMs = this.#state.clock?.timeMs ?? 0
-    return this.#database.read((db, snapshot) => readPage(db, snapshot, query, { nowMs }))
+    const page = await this.#database.read((db, snapshot) => readPage(db, snapshot, query, { nowMs }))
+    return this.#components.isDeleted?.(namespace) ? { entries: [], cursor: undefined } : page
   }
 
   async hasKeys(): Promise<boolean> {

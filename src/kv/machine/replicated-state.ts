@@ -1,6 +1,7 @@
 /** The replicated state in the database: applies log entries to it, and caches what applying needs. */
 import { assert } from '../../base/index.ts'
 import { DedupTable, type OutcomeLimits, type RequestOutcome } from '../../raft/dedup/index.ts'
+import { NamespaceAction } from '../../wire/index.ts'
 import type { KvDatabase, KvDatabaseOperation } from '../leveldb/database.ts'
 import { StoredStreams } from '../streams/stored-streams.ts'
 import type { KvApplyItem, KvResult } from '../types.ts'
@@ -8,6 +9,8 @@ import { type AppliedMark, putApplied } from './applied.ts'
 import { CommandBatch } from './command-batch.ts'
 import { applySteps, firstToExpire, isExpiry } from './expiry.ts'
 import { advance, type KvClock } from './log-clock.ts'
+import { isPurgeMarker, nextPurgeStep } from './purge.ts'
+import { decodeResult } from './result-codec.ts'
 import type { RunningDatabase } from './running-database.ts'
 import type { StateView } from './state-view.ts'
 import { OutcomeRecords, RequestBatch, recallOutcome } from './stored-history.ts'
@@ -74,19 +77,37 @@ export class KvState {
     return recallOutcome(this.history, request, index)
   }
 
-  /** Deletes expired keys. */
-  async #expire(db: KvDatabase, { index, stamp, timeMs = 0 }: KvApplyItem): Promise<void> {
+  /** Deletes expired keys, and applies a change of a namespace. */
+  async #expire(db: KvDatabase, { index, stamp, timeMs = 0, change }: KvApplyItem): Promise<void> {
     assert(stamp !== undefined, 'keys expire when time moves on')
     const clock = advance(this.#clock, index, stamp)
     const first = await firstToExpire(db, EXPIRED_MAX + 1)
     const due = first.slice(0, EXPIRED_MAX).filter(({ deadlineMs }) => deadlineMs <= clock.timeMs)
+    // An entry continues at most one purge.
+    const marker = due.find(isPurgeMarker)
+    if (marker !== undefined) due.length = due.indexOf(marker) + 1
+    const step = marker && (await nextPurgeStep(db, marker))
     const batch = new CommandBatch([], clock)
     const expiry = batch.expire(due)
+    const purges = step ? [batch.purge(step)] : []
+    if (change?.action === NamespaceAction.DELETE)
+      purges.push(batch.purge({ namespace: change.namespace, keys: [] }))
+    if (change?.action === NamespaceAction.ERASE) purges.push(batch.emptyHistory(change.namespace))
     await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
+    for (const purge of purges) purge({ index, nowMs: clock.timeMs })
     // The write may set new deadlines for streams.
     this.#nextExpiryMs = first[due.length]?.deadlineMs
-    await this.#write(db, batch, { index, operations: [] })
+    await this.#write(db, batch, {
+      index,
+      operations: change?.action === NamespaceAction.ERASE ? this.#redact() : [],
+    })
+  }
+
+  /** The outcome of a failed comparison contains the key and its value. */
+  #redact(): KvDatabaseOperation[] {
+    this.history.redact((outcome) => decodeResult(outcome)?.kind === 'conflict')
+    return this.records.rewrite([...this.history.entries()])
   }
 
   async #applyCommands(db: KvDatabase, items: readonly KvApplyItem[]): Promise<readonly Outcome[]> {

@@ -68,6 +68,15 @@ export class OutcomeRecords {
     return [put]
   }
 
+  /** Replaces all records with one that has these outcomes. */
+  rewrite(outcomes: readonly RecordedOutcome[]): KvDatabaseOperation[] {
+    const old = this.#records
+      .slice(this.#begin)
+      .map(({ first }) => ({ type: 'del', key: outcomeKey(first) }) as const)
+    this.replace([], this.#forgotten)
+    return [...old, ...this.add(outcomes)]
+  }
+
   /** Deletes the records whose outcomes are all at or before this index, which are evicted. */
   forget(through: number): KvDatabaseOperation[] {
     const put = putForgotten(through)

@@ -11,6 +11,8 @@ import { headKey, isHeadKey, isHeadOf, streamOfHead } from './stream-keys.ts'
 
 export class StoredStreams implements KvStreams {
   readonly knownHeads = new KnownHeads()
+  /** See `KvMachineComponents`. */
+  isDeleted: ((namespace: string) => boolean) | undefined
   readonly #database: RunningDatabase
   readonly #watchers: KeyWatchers
   readonly #appliedIndex: () => number
@@ -29,6 +31,7 @@ export class StoredStreams implements KvStreams {
   }
 
   names(namespace: string): readonly string[] {
+    if (this.isDeleted?.(namespace)) return []
     const prefix = keyText(headKey({ namespace, name: '' }))
     const keys = [...this.#heads].filter((key) => key.startsWith(prefix))
     return keys.map((key) => streamOfHead(Buffer.from(key, 'latin1')).name)
@@ -41,6 +44,7 @@ export class StoredStreams implements KvStreams {
 
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined> {
     return this.#database.read(async (db, restoring) => {
+      if (this.isDeleted?.(stream.namespace)) return undefined
       // The index of the previous state is no longer known.
       const appliedIndex = restoring === undefined ? this.#appliedIndex() : 0
       const recent =

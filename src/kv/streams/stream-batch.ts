@@ -18,6 +18,7 @@ import {
   deadlineOfHead,
   decodeHead,
   encodeHead,
+  firstOffset,
   newHead,
   type StreamHead,
   trim,
@@ -140,11 +141,7 @@ export class OpenStream {
   keep(limits: StreamLimits | undefined, moment: StreamMoment): void {
     const head = this.#current
     if (limits === undefined) {
-      if (head === undefined) return
-      this.#changed = moment.index
-      for (const [i, { first, checksum }] of head.groups.entries()) {
-        this.#records.remove(first, head.groups[i + 1]?.first ?? head.next, checksum)
-      }
+      this.dropGroups(Infinity, moment)
       this.#head = undefined
       this.#added = []
       return
@@ -152,6 +149,25 @@ export class OpenStream {
     if (head === undefined) this.#head = newHead(limits, moment.index)
     else head.limits = limits
     this.trim(moment)
+  }
+
+  /** Removes the oldest groups of records. */
+  dropGroups(count: number, { index }: StreamMoment): void {
+    const head = this.#current
+    if (head === undefined) return
+    this.#changed = index
+    const removed = head.groups.splice(0, count)
+    for (const [i, { first, checksum, lastIndex }] of removed.entries()) {
+      this.#records.remove(first, removed[i + 1]?.first ?? firstOffset(head), checksum)
+      head.since = lastIndex
+    }
+  }
+
+  /** Deletes the stream if it has at most this many records, and otherwise its oldest group. */
+  shrink(recordsMax: number, moment: StreamMoment): void {
+    const head = this.#current
+    if (head !== undefined && head.next - firstOffset(head) > recordsMax) this.dropGroups(1, moment)
+    else this.keep(undefined, moment)
   }
 
   /** Does nothing if the stream does not exist. Readers get `timeMs` as the record's time. */

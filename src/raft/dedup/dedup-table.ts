@@ -162,6 +162,13 @@ export class DedupTable {
     this.#forgottenThrough = forgottenThrough
   }
 
+  /** Drops the content of some outcomes, as if it were too large. Their requests are still applied only once. */
+  redact(hasData: (outcome: Uint8Array) => boolean): void {
+    const redacted = (one: RecordedOutcome) =>
+      one.outcome && hasData(one.outcome) ? { ...one, outcome: undefined } : one
+    this.replace([...this.entries()].map(redacted), this.#forgottenThrough)
+  }
+
   /** Adds an outcome that another table has recorded. Returns false if there is one with the same id. */
   addEncoded({ bytes, outcome }: EncodedOutcome): boolean {
     if (!this.#store.addEncoded(bytes)) return false

@@ -69,6 +69,7 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   BACKUP_KEY_MISSING: MALFORMED,
   ARCHIVE_MOMENT_MISSING: { status: 404 },
   NAMESPACE_NOT_FOUND: { status: 404 },
+  NAMESPACE_DELETED: { status: 410 },
   BRANCH_REFUSED: { status: 409 },
   RESTORE_REFUSED: { status: 409 },
   SQL_IMAGE_INVALID: MALFORMED,

@@ -151,6 +151,18 @@ export class ChangeLog {
     while (this.#count > 0 && this.#oldest.index <= index) this.#takeOldest()
   }
 
+  /** Replaces the events of a namespace with an error, so that the endpoint learns what it has missed. */
+  redact(namespace: string): void {
+    const events = new TextEncoder().encode(
+      '[{"error":"these changes were erased: read the database again"}]',
+    )
+    const state = this.snapshot()
+    const messages = state.messages.map((one) =>
+      one.namespace === namespace ? { ...plain(one), events } : one,
+    )
+    this.restore({ ...state, messages })
+  }
+
   /** Returns the first messages after `after`, at least one if there are any. */
   read(after: number, limits: ChangeLogLimits): ChangePage {
     const messages: ChangeMessage[] = []

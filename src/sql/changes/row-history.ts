@@ -93,6 +93,14 @@ export class RowHistories {
     return known === undefined
   }
 
+  /** Drops all entries, so that cursors before `index` are reset. */
+  empty(namespace: string, index: number): void {
+    const history = this.#histories.get(namespace)
+    if (history === undefined) return
+    this.#bytes -= history.bytes
+    this.#histories.set(namespace, new RowHistory(index, history.keptUntilMs, []))
+  }
+
   /** Whether a history ends with the next entries, which have these times. */
   endsDuring(timesMs: readonly number[]): boolean {
     if (this.#histories.size === 0) return false

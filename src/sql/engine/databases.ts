@@ -8,7 +8,7 @@ import { type Checkpoint, PageStore } from '../pages/page-store.ts'
 import { DAMAGED } from '../pages/pages.ts'
 import { type ScrubStep, scrubSteps } from '../pages/scrub.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
-import type { Sticky } from '../sqlite/connection.ts'
+import { NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
 import { Database } from './database.ts'
 import type { DatabaseComponents } from './open-database.ts'
 import type { Publication, PublishedDatabase } from './publication.ts'
@@ -93,6 +93,12 @@ export class Databases {
     this.#add(namespace, file)
   }
 
+  remove(namespace: string): void {
+    this.#discard(namespace)
+    this.#databases.delete(namespace)
+    this.#unpublished.add(namespace)
+  }
+
   /** Replaces all databases. */
   restore(databases: RestoredState['databases']): void {
     for (const name of this.#databases.keys()) this.#discard(name)
@@ -121,9 +127,9 @@ export class Databases {
     this.#publishedForeignKeys = foreignKeys
     const databases: PublishedDatabase[] = []
     for (const namespace of this.#unpublished) {
-      const database = this.#databases.get(namespace)
-      if (database === undefined) continue
-      databases.push({ namespace, sticky: database.sticky, change: database.file.takeChange() })
+      // Readers get an empty file in place of a removed database.
+      const { sticky = NOTHING_STICKY, file = this.newFile() } = this.#databases.get(namespace) ?? {}
+      databases.push({ namespace, sticky, change: file.takeChange() })
       this.#space.wrote(namespace)
     }
     const isReset = this.#wasReplaced

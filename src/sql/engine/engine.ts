@@ -4,6 +4,7 @@
  */
 import { FIRST_LEVEL } from '../../base/index.ts'
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
+import type { NamespaceAction } from '../../wire/index.ts'
 import type {
   ChangeLogLimits,
   ChangePage,
@@ -183,6 +184,15 @@ export class SqlEngine implements SqlOperations {
 
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage {
     return this.#state.check().captures.rowHistories.read(namespace, after, limits)
+  }
+
+  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void {
+    const { databases, captures, history } = this.#state.check()
+    captures.rowHistories.empty(namespace, index)
+    if (action === 'DELETE') databases.remove(namespace)
+    if (action !== 'ERASE') return
+    captures.changes.redact(namespace)
+    history.redact()
   }
 
   trimChanges(through: number): void {

@@ -250,6 +250,20 @@ export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
   return undefined
 }
 
+/** Undefined for entries of other kinds. Not part of the head, because applying an entry does not need it. */
+export function readSqlEntryNamespace(bytes: Uint8Array): string | undefined {
+  const reader = new ByteReader(bytes)
+  while (!reader.isAtEnd) {
+    const field = reader.byte()
+    if (field === COMMAND.sql || field === COMMAND.leveledSql) {
+      const end = messageEnd(reader)
+      return reader.at < end && reader.byte() === REQUEST.namespace ? reader.text() : undefined
+    }
+    skipField(reader, field)
+  }
+  return undefined
+}
+
 /** Fields are written in the order of their numbers, and left out if they are 0. */
 function readMode(reader: ByteReader, end: number): SqlMode {
   while (reader.at < end) {

@@ -94,6 +94,13 @@ export class ResultHistory {
     this.outcomes.record(tag, index, outcome)
   }
 
+  /** Rows and error messages can contain a caller's data. */
+  redact(): void {
+    this.outcomes.redact((outcome) =>
+      decodeResults(outcome).some(({ kind }) => kind === 'rows' || kind === 'error'),
+    )
+  }
+
   /** The current state, which later changes do not affect. */
   snapshot(): HistoryState {
     return { forgottenThrough: this.outcomes.forgottenThrough, outcomes: this.outcomes.entries() }

@@ -36,6 +36,7 @@ export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'
   forgetRequests: 'writes',
   followRows: 'writes',
   rowHistory: 'reads',
+  changeNamespace: 'writes',
 }
 
 /** Calls a worker with one message per call. `failed` creates the error for calls after it has died or was terminated. */

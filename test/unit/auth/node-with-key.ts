@@ -71,6 +71,7 @@ export async function nodeWithKey() {
         nowMs += around.answerMs
       },
     } as never,
+    namespaceChanges: { deletedMs: () => undefined, reopen: async () => {} },
     secrets: { applied: () => {} } as never,
     endUsers: new EndUsers({ logger: silentLogger, clock, fetch: async () => ({}) }, []),
     sql: { query: async () => [] },

@@ -1,0 +1,111 @@
+/** Deletes and reopens namespaces. One log entry carries the change and its statements for `_system`. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Principal } from '../../api/access/index.ts'
+import { hasErrorCode, TENANT_LEVEL } from '../../base/index.ts'
+import {
+  type CallLimits,
+  callTimeout,
+  type FeatureLevel,
+  type NodeStateMachine,
+} from '../../cluster/index.ts'
+import { type KvMachine, PURGING } from '../../kv/index.ts'
+import { NamespaceAction, type NamespaceChange } from '../../wire/index.ts'
+import { type AccessRow, ALL_SCHEMAS, insertionOf } from '../access-copy.ts'
+import { addAuditEntry, KEY_COLUMNS, LOGIN_CLAIM, NOW } from '../statements.ts'
+import type { SystemDatabase, SystemStatement } from '../system-database.ts'
+import { LIMITS_SCHEMA } from './stored-limits.ts'
+
+const PURGE_POLL_MS = 20
+const EMPTIED = ['owners', 'grants', 'refresh_tokens', 'apps', 'limits']
+
+/** The triggers reject writes that were authorized before the deletion, and are ordered after it. */
+const SCHEMA = [
+  'CREATE TABLE IF NOT EXISTS tombstones (namespace TEXT PRIMARY KEY) STRICT, WITHOUT ROWID',
+  ...[...EMPTIED, 'keys'].map(
+    (table) => `CREATE TRIGGER IF NOT EXISTS ${table}_tombstone BEFORE INSERT ON ${table}
+      WHEN NEW.namespace IN tombstones BEGIN SELECT RAISE(ABORT, 'NAMESPACE_DELETED'); END`,
+  ),
+].map((sql) => ({ sql, named: {} }))
+
+/** No login can claim a namespace that has a grant. Unlike the tombstone, this one is also in backups. */
+const RESERVE = `INSERT INTO grants (namespace, grantee, granted) VALUES (:namespace, '${LOGIN_CLAIM}', '')
+  ON CONFLICT DO NOTHING RETURNING *`
+
+const DELETE = [
+  `UPDATE keys SET revoked = ifnull(revoked, ${NOW}), name = '', version = version + 1
+    WHERE namespace = :namespace RETURNING ${KEY_COLUMNS}`,
+  // A wallet's API key is derived, not stored. Without a new number, it would be valid again when the owner is restored.
+  `INSERT INTO wallet_keys SELECT namespace, substr(owner, 8), 2 FROM owners WHERE namespace = :namespace
+    AND owner GLOB 'wallet:*' ON CONFLICT DO UPDATE SET key_number = key_number + 1 RETURNING *`,
+  ...[...EMPTIED, 'deeds'].map((table) => `DELETE FROM ${table} WHERE namespace = :namespace`),
+  RESERVE,
+  'INSERT INTO tombstones VALUES (:namespace)',
+]
+const REOPEN = ['tombstones', 'grants'].map((table) => `DELETE FROM ${table} WHERE namespace = :namespace`)
+
+interface NamespaceChangesComponents {
+  readonly system: Pick<SystemDatabase, 'write'>
+  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly stateMachine: Pick<NodeStateMachine, 'tombstones'>
+  readonly kv: Pick<KvMachine, 'exists'>
+}
+
+export class NamespaceChanges {
+  readonly #components: NamespaceChangesComponents
+
+  constructor(components: NamespaceChangesComponents) {
+    this.#components = components
+  }
+
+  /** Undefined unless the namespace has a tombstone on this node. */
+  deletedMs(namespace: string): number | undefined {
+    return this.#components.stateMachine.tombstones.records.get(namespace)?.deletedMs
+  }
+
+  /** Call this after catching up. */
+  async delete(namespace: string, principal: Principal, limits: CallLimits): Promise<void> {
+    if (this.deletedMs(namespace) !== undefined) return
+    const entry = addAuditEntry({ principal, namespace, what: 'namespace deleted', about: namespace })
+    const statements = [...ALL_SCHEMAS, LIMITS_SCHEMA, ...SCHEMA, ...bound(DELETE, namespace), ...entry]
+    await this.#write({ namespace, action: NamespaceAction.DELETE }, statements, limits)
+  }
+
+  /** Removes the tombstone, if there is one. Restores a backup's `rows`, except those that may have been revoked since. */
+  async reopen(namespace: string, rows: readonly AccessRow[], limits: CallLimits): Promise<void> {
+    if (this.deletedMs(namespace) === undefined) return
+    const restored = rows
+      .filter(({ table, row }) => row.namespace === namespace && EMPTIED.includes(table))
+      .filter(({ row }) => (row.grantee ?? LOGIN_CLAIM) === LOGIN_CLAIM)
+      .map(insertionOf)
+    const statements = [...bound(REOPEN, namespace), ...restored, ...bound([RESERVE], namespace)]
+    await this.#write({ namespace, action: NamespaceAction.REOPEN }, statements, limits)
+  }
+
+  /** Removes deleted data from the replicated state, except from the pages of the namespace's own database. */
+  async erase(namespace: string, limits: CallLimits): Promise<void> {
+    await this.#write({ namespace, action: NamespaceAction.ERASE }, [{ sql: 'VACUUM', named: {} }], limits)
+  }
+
+  async #write(
+    change: Omit<NamespaceChange, 'seen'>,
+    statements: readonly SystemStatement[],
+    limits: CallLimits,
+  ) {
+    const { system, featureLevel, stateMachine, kv } = this.#components
+    const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
+    await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
+    const deadlineMs = performance.now() + limits.timeoutMs
+    while (await kv.exists(PURGING, Buffer.from(change.namespace))) {
+      if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'not-applied')
+      await sleep(PURGE_POLL_MS)
+    }
+    await system.write(statements, limits, { ...change, seen }).catch((error: unknown) => {
+      // `seen` is outdated: an earlier attempt or another caller has made the same change.
+      if (!hasErrorCode(error, 'NAMESPACE_DELETED')) throw error
+    })
+  }
+}
+
+function bound(texts: readonly string[], namespace: string): SystemStatement[] {
+  return texts.map((sql) => ({ sql, named: { namespace } }))
+}
