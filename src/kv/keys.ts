@@ -35,6 +35,9 @@ export const HISTORY: KeyRange = prefixRange(encoder.encode('meta::history::'))
 /** The keys that expire, by deadline. Derived from the namespaces. */
 export const EXPIRY: KeyRange = prefixRange(encoder.encode('meta::expiry::'))
 
+/** The size of each namespace. Derived from the namespaces, see machine/sizes.ts. */
+export const SIZES: KeyRange = prefixRange(encoder.encode('meta::size::'))
+
 const OUTCOME_PREFIX = encoder.encode('meta::history::outcome::')
 
 /** The key for the outcome of the request applied at `index`. Outcomes are in log order. */

@@ -119,6 +119,11 @@ export interface KvMachine {
   list(namespace: string, options?: KvListOptions): Promise<KvPage>
   /** Whether any namespace of callers has keys. */
   hasKeys(): Promise<boolean>
+  /**
+   * The sizes of the namespaces that are not empty. The map follows later writes, until a `restore`. The first call may
+   * have to read the whole database. `maySave`: no version from before feature level 5 will open it again.
+   */
+  sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>>
   /** Log time. Undefined until the first key has had a TTL. */
   readonly clock: KvClock | undefined
   /** No key expires before this log time. Undefined if none will. */
@@ -148,6 +153,12 @@ export interface KvMachine {
   checkpoint(): Promise<number>
   /** Reads the whole database slowly, while later calls run. */
   digest(): Promise<KvDigest>
+}
+
+/** In bytes, see machine/sizes.ts. */
+export interface KvSizes {
+  readonly keys: number
+  readonly topics: number
 }
 
 export interface KvView {

@@ -22,6 +22,7 @@ import { type Expiring, expiryKey, putExpiry } from './expiry.ts'
 import { historyOfKeys, KeyHistories } from './key-history.ts'
 import { advance, type KvClock } from './log-clock.ts'
 import { PURGED_KEYS_MAX, type PurgeStep, purgeMarker } from './purge.ts'
+import { countedBytes, type NamespaceSizes } from './sizes.ts'
 import type { RequestBatch } from './stored-history.ts'
 import { TouchedKey } from './touched-key.ts'
 
@@ -134,9 +135,9 @@ export class CommandBatch {
 
   /**
    * Returns what the commands have written, each key once, and the new checksum over the records of all keys,
-   * which was `sum` before. Call this once.
+   * which was `sum` before. Adds the changes to `sizes`. Call this once.
    */
-  writes(sum: number): BatchWrites {
+  writes(sum: number, sizes: NamespaceSizes): BatchWrites {
     const streams = this.#streams.writes()
     const { operations } = streams
     let total = addChecksum(sum, streams.sum)
@@ -155,6 +156,9 @@ export class CommandBatch {
         }
         touched.recordDeadlineMs = deadlineMs
       }
+      const bytes = entry === undefined ? 0 : countedBytes(touched.name, entry.value)
+      sizes.add(key, bytes - touched.recordBytes)
+      touched.recordBytes = bytes
       if (record !== 'absent') total = takeChecksum(total, record)
       if (entry === undefined) {
         touched.record = 'absent'

@@ -19,6 +19,7 @@ import type {
   KvOrigin,
   KvPage,
   KvResult,
+  KvSizes,
   KvSnapshot,
   KvStreams,
   KvView,
@@ -31,6 +32,7 @@ import { begin, clearState, type Recovered, recover } from './recovery.ts'
 import { RepairingKvMachine } from './repair.ts'
 import { KvState } from './replicated-state.ts'
 import { kvNotRunning, mapErrors, RunningDatabase } from './running-database.ts'
+import { NamespaceSizes } from './sizes.ts'
 import { encodeKvSnapshot, restoreState } from './snapshot-format.ts'
 import { contentsOf, digestOf, readState, type StateView } from './state-view.ts'
 
@@ -155,6 +157,7 @@ class LevelKvMachine implements KvMachine {
   }
 
   async #continue(db: KvDatabase, { applied, nextExpiryMs }: Recovered): Promise<void> {
+    this.#state.sizes = await NamespaceSizes.load(db)
     this.#state.replaced(applied, nextExpiryMs, await readHeads(db))
   }
 
@@ -192,6 +195,10 @@ class LevelKvMachine implements KvMachine {
       }
       return false
     })
+  }
+
+  async sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
+    return await this.#database.read((db) => this.#state.sizes.all(db, maySave))
   }
 
   async view(namespace: string, prefix: Uint8Array): Promise<KvView> {
@@ -281,6 +288,7 @@ class LevelKvMachine implements KvMachine {
       })
       database.endRestore()
       history.moveInto(state.history, state.records)
+      state.sizes = new NamespaceSizes()
       state.replaced(applied, first?.deadlineMs, heads)
       state.watchers.changedAll()
     })

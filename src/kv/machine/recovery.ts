@@ -10,7 +10,7 @@
  * snapshot and the log have to restore the state.
  */
 import type { DedupTable } from '../../raft/dedup/index.ts'
-import { ALL_NAMESPACES, APPLIED_KEY, BOOT_KEY, EXPIRY, HISTORY, RESTORING_KEY } from '../keys.ts'
+import { ALL_NAMESPACES, APPLIED_KEY, BOOT_KEY, EXPIRY, HISTORY, RESTORING_KEY, SIZES } from '../keys.ts'
 import { type KvDatabase, type KvDatabaseOperation, readRange } from '../leveldb/database.ts'
 import { Damage, recordCrc, SystemRestarted, verifyRecord } from '../record.ts'
 import { type AppliedMark, decodeApplied, endReplacing, NOTHING_APPLIED, unreadableStore } from './applied.ts'
@@ -93,6 +93,7 @@ export async function clearState(db: KvDatabase): Promise<void> {
   await db.clear(ALL_NAMESPACES)
   await db.clear(HISTORY)
   await db.clear(EXPIRY)
+  await db.clear(SIZES)
 }
 
 async function readHistory(db: KvDatabase, location: string): Promise<StoredHistory> {

@@ -18,6 +18,7 @@ import type {
   KvMachine,
   KvOrigin,
   KvPage,
+  KvSizes,
   KvSnapshot,
   KvStreams,
   KvView,
@@ -147,6 +148,10 @@ export class RepairingKvMachine implements KvMachine {
 
   async hasKeys(): Promise<boolean> {
     return await this.#read(() => this.#machine.hasKeys())
+  }
+
+  async sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
+    return await this.#read(() => this.#machine.sizes(maySave))
   }
 
   async digest(): Promise<KvDigest> {

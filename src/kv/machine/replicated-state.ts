@@ -12,6 +12,7 @@ import { advance, type KvClock } from './log-clock.ts'
 import { isPurgeMarker, nextPurgeStep } from './purge.ts'
 import { decodeResult } from './result-codec.ts'
 import type { RunningDatabase } from './running-database.ts'
+import { NamespaceSizes } from './sizes.ts'
 import type { StateView } from './state-view.ts'
 import { OutcomeRecords, RequestBatch, recallOutcome } from './stored-history.ts'
 import { KnownKeys, readTouched } from './touched-key.ts'
@@ -29,6 +30,7 @@ export class KvState {
   /** As stored in the database. Only ahead of it during `apply`. */
   readonly history: DedupTable
   readonly records = new OutcomeRecords()
+  sizes = new NamespaceSizes()
   readonly #database: RunningDatabase
   readonly #known = new KnownKeys(KNOWN_KEYS_BYTES)
   #applied = 0
@@ -130,10 +132,10 @@ export class KvState {
     { index, operations }: { readonly index: number; readonly operations: readonly KvDatabaseOperation[] },
   ): Promise<void> {
     assert(index > this.#applied, 'an entry is applied once')
-    const entries = batch.writes(this.#entriesSum)
+    const entries = batch.writes(this.#entriesSum, this.sizes)
     const { clock } = batch
     const applied = { index, entriesSum: entries.sum, outcomesSum: this.records.sum, clock }
-    await db.batch([...entries.operations, ...operations, putApplied(applied)], { sync: false })
+    await this.sizes.write(db, [...entries.operations, ...operations, putApplied(applied)])
     this.#applied = index
     this.#entriesSum = entries.sum
     this.#clock = clock

@@ -4,6 +4,7 @@ import type { KvDatabase } from '../leveldb/database.ts'
 import { Damage, deadlineOf, entryOf, openStored, recordCrc } from '../record.ts'
 import type { KnownHeads } from '../streams/stored-streams.ts'
 import type { KvEntry } from '../types.ts'
+import { countedBytes } from './sizes.ts'
 
 /** How many values are read at a time: with the largest size, they take 32 MiB. */
 const STEP_KEYS = 32
@@ -17,9 +18,10 @@ export class TouchedKey {
   readonly name: string
   /** Whether a comparison needs its value. Otherwise only the record that a write replaces matters. */
   compared = false
-  /** The checksum of the record in the database, and its deadline if it expires. */
+  /** The checksum of the record in the database, its deadline if it expires, and the bytes that it counts for. */
   record: number | 'absent' = 'absent'
   recordDeadlineMs: number | undefined
+  recordBytes = 0
   present = false
   /** The current value. Known if `compared`, or after the batch has written it. */
   entry: KvEntry | undefined
@@ -33,29 +35,32 @@ export class TouchedKey {
   }
 
   know(record: KnownRecord): void {
-    const isExpiring = typeof record === 'object'
-    this.record = isExpiring ? record.checksum : record
-    this.recordDeadlineMs = isExpiring ? record.deadlineMs : undefined
-    this.present = record !== 'absent'
+    const isPresent = record !== 'absent'
+    this.record = isPresent ? record.checksum : record
+    this.recordDeadlineMs = isPresent ? record.deadlineMs : undefined
+    this.recordBytes = isPresent ? record.bytes : 0
+    this.present = isPresent
     this.deadlineMs = this.recordDeadlineMs
   }
 
   /** The information for the cache. */
   get known(): KnownRecord {
-    const { record: checksum, recordDeadlineMs: deadlineMs } = this
-    return deadlineMs === undefined || checksum === 'absent' ? checksum : { checksum, deadlineMs }
+    const { record: checksum, recordDeadlineMs: deadlineMs, recordBytes: bytes } = this
+    return checksum === 'absent' ? checksum : { checksum, deadlineMs, bytes }
   }
 
   /** Throws {@link Damage}, also for a valid record that is not the one known to be there. */
   find(stored: Uint8Array | undefined): void {
     const content = stored && openStored(this.storedKey, stored)
-    if (this.compared) this.entry = content && entryOf(this.key, content)
+    const entry = content && entryOf(this.key, content)
+    if (this.compared) this.entry = entry
     const found = stored === undefined ? 'absent' : recordCrc(stored)
     if (this.present && found !== this.record) {
       throw new Damage(`what was written last under ${describeKey(this.storedKey)} is gone`)
     }
     const deadlineMs = content && deadlineOf(content)
-    this.know(deadlineMs === undefined || found === 'absent' ? found : { checksum: found, deadlineMs })
+    const bytes = entry === undefined ? 0 : countedBytes(this.name, entry.value)
+    this.know(found === 'absent' ? found : { checksum: found, deadlineMs, bytes })
   }
 
   write(value: Uint8Array | undefined, revision: number, deadlineMs?: number): void {
@@ -108,8 +113,8 @@ async function checkMissing(db: KvDatabase, missing: readonly TouchedKey[]): Pro
   if (missed !== undefined) throw new Damage(`${describeKey(missed.storedKey)} is there and is not found`)
 }
 
-/** The checksum of a key's record, with its deadline if it expires. */
-type KnownRecord = number | 'absent' | { readonly checksum: number; readonly deadlineMs: number }
+/** What a write needs to know about the record that it replaces. */
+type KnownRecord = 'absent' | { readonly checksum: number; readonly deadlineMs: number | undefined; readonly bytes: number }
 
 /** The size of an entry besides its name, which takes a byte per character. */
 const ENTRY_BYTES = 64

@@ -1,0 +1,115 @@
+/**
+ * The size of each namespace's keys and durable topics, for storage quotas. It is derived from the data, so snapshots and
+ * digests do not contain it, and no entry's effect depends on it.
+ *
+ * The first request for the sizes reads a snapshot of the database while writes continue. From then on every batch updates
+ * them. From feature level 5 they are also saved with each batch, so that a start need not count again. Not earlier,
+ * because an older version would write without updating them.
+ */
+import { encodeUint64, readUint64 } from '../bytes.ts'
+import { ALL_NAMESPACES, concat, keyText, SIZES, splitStoredKey } from '../keys.ts'
+import { type KvDatabase, type KvDatabaseOperation, readRange } from '../leveldb/database.ts'
+import { decodeStored, makeRecord, openStored } from '../record.ts'
+import { decodeHead, firstOffset } from '../streams/stream-head.ts'
+import { isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
+import type { KvSizes } from '../types.ts'
+
+/** Counted for each key, topic and message besides its content, so that empty ones are not free. */
+export const KV_ENTRY_BYTES = 64
+
+const NAMESPACE_AT = ALL_NAMESPACES.gte.byteLength
+const STEP_ENTRIES = 256
+const STEP_BYTES = 256 * 1024
+
+/** The bytes that a record counts for. `name` is its stored key as text. A topic's head stands for all its messages. */
+export function countedBytes(name: string, value: Uint8Array): number {
+  if (name[NAMESPACE_AT] !== '_') {
+    const keyBytes = name.length - name.indexOf(':', NAMESPACE_AT) - '::'.length
+    return KV_ENTRY_BYTES + keyBytes + value.byteLength
+  }
+  if (!isHeadKey(name) || !isHeadOf(name, 'topic:')) return 0
+  const head = decodeHead(value)
+  const entries = 1 + head.next - firstOffset(head)
+  return head.groups.reduce((sum, { bytes }) => sum + bytes, entries * KV_ENTRY_BYTES)
+}
+
+export class NamespaceSizes {
+  /** Undefined until counting has begun. Without the namespaces that are empty. */
+  #sizes: Map<string, KvSizes> | undefined
+  #counted: Promise<ReadonlyMap<string, KvSizes>> | undefined
+  /** Undefined while the sizes are not saved. They are saved all together or not at all. */
+  #unsaved: Set<string> | undefined
+  #writing: Promise<void> | undefined
+
+  /** Throws `Damage`. */
+  static async load(db: KvDatabase): Promise<NamespaceSizes> {
+    const sizes = new Map<string, KvSizes>()
+    for await (const step of readRange(db, { ...SIZES, snapshot: undefined }, STEP_ENTRIES)) {
+      for (const [key, record] of step) {
+        const content = openStored(key, record)
+        const size = { keys: readUint64(content), topics: readUint64(content.subarray(8)) }
+        sizes.set(keyText(key.subarray(SIZES.gte.byteLength)), size)
+      }
+    }
+    const loaded = new NamespaceSizes()
+    if (sizes.size === 0) return loaded
+    loaded.#sizes = sizes
+    loaded.#counted = Promise.resolve(sizes)
+    loaded.#unsaved = new Set()
+    return loaded
+  }
+
+  /** See {@link KvMachine.sizes}. */
+  async all(db: KvDatabase, maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
+    this.#counted ??= this.#count(db).catch((error: unknown) => {
+      this.#counted = undefined
+      throw error
+    })
+    const sizes = await this.#counted
+    if (maySave) this.#unsaved ??= new Set(sizes.keys())
+    return sizes
+  }
+
+  async #count(db: KvDatabase): Promise<ReadonlyMap<string, KvSizes>> {
+    // Each batch must be either in the snapshot or among the changes that are added.
+    for (let written: unknown; written !== this.#writing; await written) written = this.#writing
+    const sizes = new Map<string, KvSizes>()
+    this.#sizes = sizes
+    const options = { ...ALL_NAMESPACES, snapshot: db.snapshot(), highWaterMarkBytes: STEP_BYTES }
+    try {
+      for await (const step of readRange(db, options, STEP_ENTRIES)) {
+        for (const [key, record] of step)
+          this.add(key, countedBytes(keyText(key), decodeStored(key, key, record).value))
+      }
+      return sizes
+    } finally {
+      await options.snapshot.close()
+    }
+  }
+
+  /** Call this for each changed record, and then {@link write} without awaiting anything. */
+  add(storedKey: Uint8Array, bytes: number): void {
+    if (bytes === 0 || this.#sizes === undefined) return
+    const owner = splitStoredKey(storedKey).namespace
+    const isTopic = owner.startsWith('_')
+    const namespace = isTopic ? streamOfHead(storedKey).namespace : owner
+    const { keys = 0, topics = 0 } = this.#sizes.get(namespace) ?? {}
+    const size = isTopic ? { keys, topics: topics + bytes } : { keys: keys + bytes, topics }
+    if (size.keys === 0 && size.topics === 0) this.#sizes.delete(namespace)
+    else this.#sizes.set(namespace, size)
+    this.#unsaved?.add(namespace)
+  }
+
+  /** Writes a batch, atomically with the sizes that it has changed. */
+  write(db: KvDatabase, operations: KvDatabaseOperation[]): Promise<void> {
+    for (const namespace of this.#unsaved ?? []) {
+      const key = concat(SIZES.gte, Buffer.from(namespace))
+      const size = this.#sizes?.get(namespace)
+      const value = size && makeRecord(key, concat(encodeUint64(size.keys), encodeUint64(size.topics)))
+      operations.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value })
+    }
+    this.#unsaved?.clear()
+    this.#writing = db.batch(operations, { sync: false })
+    return this.#writing
+  }
+}
