@@ -16,7 +16,7 @@ export { createKvMachine } from './machine/kv-machine.ts'
 export type { KvStamp } from './machine/log-clock.ts'
 export { PURGING } from './machine/purge.ts'
 export { refusalOf } from './machine/result-codec.ts'
-export { KV_ENTRY_BYTES } from './machine/sizes.ts'
+export { growthOf, writtenBy } from './machine/sizes.ts'
 export type {
   KeysFollowed,
   KvAnswer,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Identity } from '../auth/index.ts'
+import type { Identity, Quotas } from '../auth/index.ts'
 import { Archive, type ArchiveInit, archivedMachine, archiveStored } from '../backup/index.ts'
 import { type Counters, createPrng } from '../base/index.ts'
 import {
@@ -50,6 +50,7 @@ export interface RaftListeners {
   outbound?: Outbound
   featureLevel?: FeatureLevel
   identity?: Identity
+  quotas?: Quotas
   logTime?: LogTime
   feeds?: Feeds
   namespaces?: Namespaces
@@ -207,7 +208,10 @@ export async function openRaft(
       onFatal,
     },
   )
-  sql.onPublished = (publication) => listeners.identity?.ruled.published(publication)
+  sql.onPublished = (publication) => {
+    listeners.identity?.ruled.published(publication)
+    listeners.quotas?.published(publication)
+  }
   sql.onFailed = (error) => driver.stateDamaged(error)
   transport.onMessage = (message) => driver.receive(message)
   transport.onConnectionLost = (id) => driver.connectionLost(id)

@@ -10,6 +10,7 @@ import {
   fetchThrough,
   Identity,
   NamespaceChanges,
+  Quotas,
   Secrets,
   SystemDatabase,
   WalletLogin,
@@ -90,7 +91,7 @@ export async function openServices(
 ) {
   const log = createLogParts(components, init, where)
   const access = createAccess(components, init, log.core)
-  const data = createData(components, init, where, { ...log.core, identity: access.identity })
+  const data = createData(components, init, where, { ...log.core, ...access })
   const cluster = createCluster(components, init, where, { core: log.core, ...access, ...data })
   const parts = {
     ...log,
@@ -173,9 +174,10 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
       return (await kv.list(namespace, { limit: 1, keysOnly: true })).entries.length > 0
     },
   })
-  const namespaces = new Namespaces({ ...shared, identity })
+  const quotas = new Quotas({ ...core, identity })
+  const namespaces = new Namespaces({ ...shared, identity, quotas })
   const apps = new Apps({ system, identity, catchUp })
-  return { identity, endUsers, login, namespaces, namespaceChanges, apps, system }
+  return { identity, endUsers, login, namespaces, namespaceChanges, quotas, apps, system }
 }
 
 /** Databases, keys, topics and change feeds. */
@@ -183,9 +185,9 @@ function createData(
   { dataDir, network }: OpenServicesComponents,
   init: ResolvedNodeInit,
   { self: { id: selfId, address }, clusterId, apiUrl }: OpenServicesInit,
-  core: Core & Pick<Access, 'identity'>,
+  core: Core & Pick<Access, 'identity' | 'quotas'>,
 ) {
-  const { sql, identity, counters, logger } = core
+  const { sql, counters, logger } = core
   const servedBy = (): string => apiUrl()?.replace(/^https?:\/\//, '') ?? address
   const feeds = new Feeds(core, { clusterId })
   const tableHistories = new TableHistories({ ...core, feeds })
@@ -213,7 +215,7 @@ function createData(
     storage: embeddedStorage(storage),
   }
   const topics = new Topics({ ...network, identity: dataDir.identity })
-  const pubsub = new PubSub({ topics, durable, identity })
+  const pubsub = new PubSub({ ...core, topics, durable })
   const forCallers = { database, lookups, encodedWrites, queuedWrites, copies, storage, pubsub }
   return { ...forCallers, embedded, servedBy, feeds, tableHistories, keyFeeds, topics, durable }
 }
@@ -368,6 +370,8 @@ async function startServices(
   cleanup.add('feature level', () => featureLevel.stop())
   identity.start()
   cleanup.add('identity', () => identity.stop())
+  parts.quotas.start()
+  cleanup.add('quotas', () => parts.quotas.stop())
   cleanup.add('feeds', () => feeds.end())
   reaper.start()
   cleanup.add('reaper', () => reaper.stop())

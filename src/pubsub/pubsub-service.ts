@@ -17,7 +17,7 @@ import {
   type TopicSubscription,
   type TopicsOptions,
 } from '../api/index.ts'
-import { enforce, type Identity } from '../auth/index.ts'
+import { enforce, type Identity, type Quotas } from '../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, plainBytes, TIMER_MS_MAX } from '../base/index.ts'
 import { abortable } from '../base/system/index.ts'
 import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn } from '../cluster/index.ts'
@@ -31,6 +31,7 @@ import type { Topics } from './gossip/topics.ts'
 export interface PubSubComponents {
   readonly topics: Topics
   readonly durable: DurableTopics
+  readonly quotas: Quotas
   readonly identity: Pick<Identity, 'admit' | 'decide' | 'watch' | 'watchRight'>
 }
 
@@ -38,8 +39,10 @@ export class PubSub implements NodePubSub {
   readonly #topics: Topics
   readonly #durable: DurableTopics
   readonly #identity: PubSubComponents['identity']
+  readonly #quotas: Quotas
 
-  constructor({ topics, durable, identity }: PubSubComponents) {
+  constructor({ topics, durable, identity, quotas }: PubSubComponents) {
+    this.#quotas = quotas
     this.#topics = topics
     this.#durable = durable
     this.#identity = identity
@@ -55,10 +58,11 @@ export class PubSub implements NodePubSub {
     messages: readonly Uint8Array[],
     options: PublishOptions = {},
   ): Promise<void> {
-    const { name, namespace } = this.#check('publish', topic, options)
+    const { name, namespace, principal } = this.#check('publish', topic, options)
     for (const data of messages) checkMessage(data)
+    const payer = this.#quotas.check(principal, namespace, messages)
     if (this.#durable.has({ namespace, topic })) {
-      await this.#durable.publish({ namespace, topic }, messages, options)
+      await this.#durable.publish({ namespace, topic }, messages, options, payer)
       return
     }
     if (options.mustBeKept === true) {

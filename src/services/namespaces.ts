@@ -19,13 +19,14 @@ import {
   exempt,
   type Identity,
   type NamespaceChanges,
+  type Quotas,
   WALLETS_DEFAULTS,
 } from '../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
-import { hasData, type Stores } from './sql/namespace-contents.ts'
 
-export interface NamespacesComponents extends Stores {
+export interface NamespacesComponents {
+  readonly quotas: Pick<Quotas, 'storedBytes'>
   readonly identity: Identity
   readonly namespaceChanges: NamespaceChanges
   readonly authorizer: Authorizer
@@ -47,7 +48,7 @@ export class Namespaces {
     const { identity } = this.#components
     const principal = principalIn(options)
     await this.#catchUp(options)
-    const stored = await this.#storedBytes()
+    const stored = await this.#components.quotas.storedBytes()
     return [...this.#names(stored)]
       .filter((namespace) => identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed)
       .sort()
@@ -58,14 +59,13 @@ export class Namespaces {
     const { identity } = this.#components
     this.#authorize(name, options)
     await this.#catchUp(options)
-    const stored = await this.#storedBytes()
+    const stored = await this.#components.quotas.storedBytes()
     const names = this.#names(stored)
     if (name === WALLETS_SHARE) {
       const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
       return this.#describe(name, claimed, stored)
     }
-    if (names.has(name) || (await hasData(this.#components, name)))
-      return this.#describe(name, [name], stored)
+    if (names.has(name)) return this.#describe(name, [name], stored)
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
   }
 
@@ -109,7 +109,9 @@ export class Namespaces {
   async exemptExisting(limits: CallLimits): Promise<void> {
     const { identity } = this.#components
     await identity.loaded
-    const names = new Set([...(await this.#storedBytes()).keys(), ...identity.namespaces].filter(isNamespace))
+    const names = new Set(
+      [...(await this.#components.quotas.storedBytes()).keys(), ...identity.namespaces].filter(isNamespace),
+    )
     const exemptions = [...names].flatMap((namespace) =>
       Object.keys(identity.tenants.defaultsOf(namespace)).map((name) => [namespace, name]),
     )
@@ -133,12 +135,6 @@ export class Namespaces {
   async #catchUp(options: CallOptions): Promise<void> {
     await this.#components.catchUp.applied(limitsOf(options))
     await this.#components.identity.loaded
-  }
-
-  /** Only for namespaces that have data. */
-  async #storedBytes(): Promise<ReadonlyMap<string, StoredBytes>> {
-    const filled = (await this.#components.sql.stats()).namespaces.filter(({ sizeBytes }) => sizeBytes > 0)
-    return new Map(filled.map(({ name, sizeBytes }) => [name, { ...NO_BYTES, sql: sizeBytes }]))
   }
 
   #names(stored: ReadonlyMap<string, StoredBytes>): ReadonlySet<string> {

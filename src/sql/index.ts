@@ -8,6 +8,7 @@ export {
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
+export { isDatabaseFull } from './engine/database.ts'
 export { SqlEngine } from './engine/engine.ts'
 export {
   encodeSqlEntry,

@@ -151,6 +151,8 @@ export type SqlLoad = {
   readonly timeMs: number
   /** As in a {@link SqlCommand}. */
   readonly featureLevel?: number
+  /** For a commit, as in a {@link SqlCommand}. */
+  readonly databaseBytesMax?: number | undefined
 } & (
   | { readonly step: 'stage'; readonly offset: number; readonly data: Uint8Array }
   | {
@@ -361,6 +363,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * `FEED_FILTER_INVALID` if a table cannot be copied.
    */
   copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
+  /** The size of a database without its free pages, after the last answered call. */
+  usedBytes(namespace: string): number
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
   /** For another thread of this process that looks up rows itself, with `WorkerPointReads`. */
@@ -439,6 +443,8 @@ export interface PublishedSchemas {
     /** `isWhole`: it is another file. `schema`: SQLite's schema cookie. */
     readonly change: { readonly isWhole: boolean; readonly schema: number } | undefined
   }[]
+  /** The bytes by which each write of a restricted caller with a quota has grown its database. */
+  readonly growth?: { readonly namespace: string; readonly caller: RowCaller; readonly bytes: number }[]
 }
 
 export interface SqlSnapshot {

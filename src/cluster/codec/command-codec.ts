@@ -299,11 +299,11 @@ const COMMITS = {
 } as const
 
 export function loadToWire(load: SqlLoad): LoadStep {
-  const { namespace, loadId } = load
+  const { namespace, loadId, databaseBytesMax } = load
   const offset = load.step === 'abort' ? 0 : load.offset
   const data = load.step === 'abort' ? new Uint8Array(0) : load.data
   const action = load.step === 'commit' ? COMMITS[load.content] : STEPS[load.step]
-  return { namespace, loadId: requestIdToWire(loadId), action, offset, data }
+  return { namespace, loadId: requestIdToWire(loadId), action, offset, data, databaseBytesMax }
 }
 
 /** The fields that the leader chooses. */
@@ -315,7 +315,7 @@ interface LeaderFields {
 
 /** A load's id has the same form as a request's. */
 export function loadFromWire(
-  { namespace, loadId: id, action, offset, data }: LoadStep,
+  { namespace, loadId: id, action, offset, data, databaseBytesMax }: LoadStep,
   { timeMs, seed, featureLevel }: LeaderFields,
 ): SqlLoad {
   const common = { mode: 'load', namespace, loadId: requestIdFromWire(id), timeMs, featureLevel } as const
@@ -325,7 +325,7 @@ export function loadFromWire(
     case LoadAction.ABORT:
       return { ...common, step: 'abort' }
     default:
-      return { ...common, step: 'commit', offset, data, content: contentOf(action), seed }
+      return { ...common, step: 'commit', offset, data, content: contentOf(action), seed, databaseBytesMax }
   }
 }
 

@@ -157,7 +157,7 @@ class LevelKvMachine implements KvMachine {
   }
 
   async #continue(db: KvDatabase, { applied, nextExpiryMs }: Recovered): Promise<void> {
-    this.#state.sizes = await NamespaceSizes.load(db)
+    this.#state.sizes = await new NamespaceSizes().load(db)
     this.#state.replaced(applied, nextExpiryMs, await readHeads(db))
   }
 

@@ -6,31 +6,55 @@
  * them. From feature level 5 they are also saved with each batch, so that a start need not count again. Not earlier,
  * because an older version would write without updating them.
  */
-import { encodeUint64, readUint64 } from '../bytes.ts'
 import { ALL_NAMESPACES, concat, keyText, SIZES, splitStoredKey } from '../keys.ts'
 import { type KvDatabase, type KvDatabaseOperation, readRange } from '../leveldb/database.ts'
+import type { KvOperation } from '../operations/index.ts'
 import { decodeStored, makeRecord, openStored } from '../record.ts'
 import { decodeHead, firstOffset } from '../streams/stream-head.ts'
 import { isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
-import type { KvSizes } from '../types.ts'
+import type { KvCommand, KvMachine, KvSizes, StreamCommand, StreamOperation } from '../types.ts'
 
 /** Counted for each key, topic and message besides its content, so that empty ones are not free. */
-export const KV_ENTRY_BYTES = 64
+const ENTRY_BYTES = 64
 
 const NAMESPACE_AT = ALL_NAMESPACES.gte.byteLength
 const STEP_ENTRIES = 256
-const STEP_BYTES = 256 * 1024
 
 /** The bytes that a record counts for. `name` is its stored key as text. A topic's head stands for all its messages. */
 export function countedBytes(name: string, value: Uint8Array): number {
   if (name[NAMESPACE_AT] !== '_') {
     const keyBytes = name.length - name.indexOf(':', NAMESPACE_AT) - '::'.length
-    return KV_ENTRY_BYTES + keyBytes + value.byteLength
+    return ENTRY_BYTES + keyBytes + value.byteLength
   }
   if (!isHeadKey(name) || !isHeadOf(name, 'topic:')) return 0
   const head = decodeHead(value)
   const entries = 1 + head.next - firstOffset(head)
-  return head.groups.reduce((sum, { bytes }) => sum + bytes, entries * KV_ENTRY_BYTES)
+  return head.groups.reduce((sum, { bytes }) => sum + bytes, entries * ENTRY_BYTES)
+}
+
+/** The bytes that a command stores if it replaces nothing. A counter's few digits are left out. */
+export function writtenBy({ operations }: KvCommand | StreamCommand): number {
+  return operations.reduce((sum, operation) => sum + bytesOf(operation), 0)
+}
+
+function bytesOf(operation: KvOperation | StreamOperation): number {
+  if (operation.kind === 'keep') return operation.limits === undefined ? 0 : ENTRY_BYTES
+  if (operation.kind === 'append') return ENTRY_BYTES + operation.data.length
+  if (operation.kind === 'increment') return ENTRY_BYTES + operation.key.length
+  return 'value' in operation && operation.value
+    ? ENTRY_BYTES + operation.key.length + operation.value.length
+    : 0
+}
+
+/** Like {@link writtenBy}, less what is replaced. Space that a command frees is no credit: another may free it, too. */
+export async function growthOf(command: KvCommand | StreamCommand, kv: KvMachine): Promise<number> {
+  const puts = command.operations.flatMap((one) => ('key' in one && bytesOf(one) > 0 ? one : []))
+  let growth = puts.length === 0 ? writtenBy(command) : 0
+  for (const put of new Map(puts.map((one) => [keyText(one.key), one])).values()) {
+    const replaced = await kv.get(command.namespace, put.key)
+    growth += Math.max(0, bytesOf(put) - (replaced ? bytesOf({ kind: 'put', ...replaced }) : 0))
+  }
+  return growth
 }
 
 export class NamespaceSizes {
@@ -42,21 +66,15 @@ export class NamespaceSizes {
   #writing: Promise<void> | undefined
 
   /** Throws `Damage`. */
-  static async load(db: KvDatabase): Promise<NamespaceSizes> {
-    const sizes = new Map<string, KvSizes>()
+  async load(db: KvDatabase): Promise<this> {
     for await (const step of readRange(db, { ...SIZES, snapshot: undefined }, STEP_ENTRIES)) {
-      for (const [key, record] of step) {
-        const content = openStored(key, record)
-        const size = { keys: readUint64(content), topics: readUint64(content.subarray(8)) }
-        sizes.set(keyText(key.subarray(SIZES.gte.byteLength)), size)
-      }
+      this.#sizes ??= new Map()
+      for (const [key, record] of step)
+        this.#sizes.set(keyText(key.subarray(SIZES.gte.length)), JSON.parse(keyText(openStored(key, record))))
     }
-    const loaded = new NamespaceSizes()
-    if (sizes.size === 0) return loaded
-    loaded.#sizes = sizes
-    loaded.#counted = Promise.resolve(sizes)
-    loaded.#unsaved = new Set()
-    return loaded
+    this.#counted = this.#sizes && Promise.resolve(this.#sizes)
+    this.#unsaved = this.#sizes && new Set()
+    return this
   }
 
   /** See {@link KvMachine.sizes}. */
@@ -75,7 +93,7 @@ export class NamespaceSizes {
     for (let written: unknown; written !== this.#writing; await written) written = this.#writing
     const sizes = new Map<string, KvSizes>()
     this.#sizes = sizes
-    const options = { ...ALL_NAMESPACES, snapshot: db.snapshot(), highWaterMarkBytes: STEP_BYTES }
+    const options = { ...ALL_NAMESPACES, snapshot: db.snapshot(), highWaterMarkBytes: 256 * 1024 }
     try {
       for await (const step of readRange(db, options, STEP_ENTRIES)) {
         for (const [key, record] of step)
@@ -105,7 +123,7 @@ export class NamespaceSizes {
     for (const namespace of this.#unsaved ?? []) {
       const key = concat(SIZES.gte, Buffer.from(namespace))
       const size = this.#sizes?.get(namespace)
-      const value = size && makeRecord(key, concat(encodeUint64(size.keys), encodeUint64(size.topics)))
+      const value = size && makeRecord(key, Buffer.from(JSON.stringify(size)))
       operations.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value })
     }
     this.#unsaved?.clear()

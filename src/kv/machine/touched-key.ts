@@ -114,7 +114,9 @@ async function checkMissing(db: KvDatabase, missing: readonly TouchedKey[]): Pro
 }
 
 /** What a write needs to know about the record that it replaces. */
-type KnownRecord = 'absent' | { readonly checksum: number; readonly deadlineMs: number | undefined; readonly bytes: number }
+type KnownRecord =
+  | 'absent'
+  | { readonly checksum: number; readonly deadlineMs: number | undefined; readonly bytes: number }
 
 /** The size of an entry besides its name, which takes a byte per character. */
 const ENTRY_BYTES = 64

@@ -9,7 +9,7 @@ import {
   type TopicMemory,
   type TopicPost,
 } from '../../api/index.ts'
-import { enforce, type Identity } from '../../auth/index.ts'
+import { enforce, type Identity, type Payer, type Quotas } from '../../auth/index.ts'
 import { DebrosError, FEEDS_LEVEL } from '../../base/index.ts'
 import {
   type CallerChecks,
@@ -78,6 +78,7 @@ export interface DurableTopicsComponents {
   readonly shedders: LoadShedders
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
+  readonly quotas: Quotas
 }
 
 /** A change of topics. */
@@ -85,6 +86,7 @@ interface TopicsWrite {
   readonly command: StreamCommand
   /** When its messages were published. @default now */
   readonly publishedMs?: number | undefined
+  readonly payer?: Payer
 }
 
 /** A message from a backup. */
@@ -109,8 +111,8 @@ export class DurableTopics {
     this.#writer = new Proposer(components, {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
-      encode: ({ command, publishedMs = 0 }, head) =>
-        StreamsWriteRequest.encode({ ...head, streams: streamsToWire(command), publishedMs }),
+      encode: ({ command, publishedMs = 0, payer }, head) =>
+        StreamsWriteRequest.encode({ ...head, streams: streamsToWire(command), publishedMs, payer }),
       receive: (bytes) => this.#receive(bytes),
       shedder: () => components.shedders.writes,
       encodeResult: (result) => KvWriteResponse.encode(kvResultToWire(result)),
@@ -128,9 +130,10 @@ export class DurableTopics {
     { namespace, topic }: TopicName,
     messages: readonly Uint8Array[],
     options: PublishOptions,
+    payer: Payer,
   ): Promise<void> {
     const operations = messages.map((data) => appendOf({ topic, data }))
-    await this.#write({ namespace, operations }, options)
+    await this.#write({ namespace, operations }, options, { payer })
   }
 
   /** Whether messages would be lost with the new settings. */
@@ -148,10 +151,10 @@ export class DurableTopics {
     memory: TopicMemory | undefined,
     options: CallOptions & { readonly requestId?: string },
   ): Promise<void> {
-    const { streams } = this.#components.kv
+    const { kv, quotas } = this.#components
     const limits = memory && limitsFrom(memory)
     const isFull = (): boolean =>
-      streams.size() >= keptTopicsMax && streams.size(streamName('')) >= keptTopicsMax
+      kv.streams.size() >= keptTopicsMax && kv.streams.size(streamName('')) >= keptTopicsMax
     if (limits !== undefined && !this.has(name) && isFull()) {
       throw new DebrosError('PUBSUB_LIMIT_REACHED', `${keptTopicsMax} topics are already durable`, {
         retryable: true,
@@ -159,7 +162,8 @@ export class DurableTopics {
     }
     const operations: StreamOperation[] = [{ kind: 'keep', stream: streamName(name.topic), limits }]
     if (limits === undefined) operations.push(forgetOrigin(name.topic))
-    await this.#write({ namespace: name.namespace, operations }, options)
+    const payer = this.has(name) ? undefined : quotas.check(principalIn(options), name.namespace)
+    await this.#write({ namespace: name.namespace, operations }, options, { payer })
     // From now on, messages published through this node are kept.
     await this.catchUp(options)
   }
@@ -238,7 +242,7 @@ export class DurableTopics {
       publishedMs: messages[0]?.publishedMs,
     }))
     if (!this.#components.consensus.isLeader) {
-      for (const { command, publishedMs } of writes) await this.#write(command, options, publishedMs)
+      for (const { command, publishedMs } of writes) await this.#write(command, options, { publishedMs })
       return
     }
     // The log takes them in the order in which they are proposed, so there is no need to wait for each.
@@ -262,34 +266,42 @@ export class DurableTopics {
     }
   }
 
-  async #write(command: StreamCommand, options: PublishOptions, publishedMs?: number): Promise<KvAnswer> {
+  async #write(
+    command: StreamCommand,
+    options: PublishOptions,
+    more?: Omit<TopicsWrite, 'command'>,
+  ): Promise<KvAnswer> {
     const { shedders, featureLevel } = this.#components
     const limits = limitsOf(options)
     await featureLevel.require(FEEDS_LEVEL, limits, 'durable topics')
     const call = { requestId: requestIdOf(command, options), caller: () => holderToWire(options) }
-    return await shedders.writes.run(() => this.#writer.write({ command, publishedMs }, call, limits))
+    return await shedders.writes.run(() => this.#writer.write({ command, ...more }, call, limits))
   }
 
   async #propose(
-    { command: streams, publishedMs = Date.now() }: TopicsWrite,
+    { command: streams, publishedMs = Date.now(), payer }: TopicsWrite,
     request: RequestName,
     limits: CallLimits,
   ): Promise<KvAnswer> {
-    const { consensus, logTime } = this.#components
+    const { consensus, logTime, quotas } = this.#components
     const tag = { ...request, timeMs: publishedMs }
-    const command = { kind: 'streams', streams, stamp: logTime.stamp(), request: tag } as const
-    const { result } = await commit<KvResult>(consensus, command, limits)
+    const { result } = await quotas.store(streams, payer, () =>
+      commit<KvResult>(consensus, { kind: 'streams', streams, stamp: logTime.stamp(), request: tag }, limits),
+    )
     if (result.kind === 'invalid') throw new DebrosError(result.code, result.message)
     return result
   }
 
   async #receive(bytes: Uint8Array): Promise<{ readonly write: TopicsWrite; readonly head: WriteHead }> {
-    const { streams, publishedMs, ...head } = decodeFrame('change of a topic', () =>
+    const { streams, publishedMs, payer, ...head } = decodeFrame('change of a topic', () =>
       StreamsWriteRequest.decode(bytes),
     )
     if (streams === undefined) throw pubsubInvalid('a request without operations')
     await checkKey(this.#components.identity, head)
-    return { write: { command: streamsFromWire(streams), publishedMs: publishedMs || undefined }, head }
+    return {
+      write: { command: streamsFromWire(streams), publishedMs: publishedMs || undefined, payer },
+      head,
+    }
   }
 }
 
@@ -331,6 +343,7 @@ const { transactionMessagesMax } = PUBSUB_LIMITS
 interface TransactionMessagesComponents {
   readonly durable: Pick<DurableTopics, 'has' | 'catchUp'>
   readonly identity: Pick<Identity, 'decide'>
+  readonly quotas: Quotas
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
 }
@@ -349,7 +362,7 @@ export class TransactionMessages {
     namespace: string,
     options: CallOptions,
   ): Promise<StreamCommand> {
-    const { identity, featureLevel, durable } = this.#components
+    const { identity, featureLevel, durable, quotas } = this.#components
     if (messages.length > transactionMessagesMax) {
       throw new DebrosError('PUBSUB_INVALID', `a transaction can have ${transactionMessagesMax} messages`)
     }
@@ -358,6 +371,7 @@ export class TransactionMessages {
     for (const { topic, data } of messages) {
       checkMessage(data)
       enforce(identity.decide(principal, 'publish', { kind: 'topic', namespace, topic }))
+      quotas.check(principal, namespace, [data])
     }
     await featureLevel.require(FEEDS_LEVEL, limitsOf(options), 'messages in a transaction')
     const isUnknown = ({ topic }: TopicPost): boolean => !durable.has({ namespace, topic })

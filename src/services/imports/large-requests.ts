@@ -5,6 +5,7 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
+import { payerFor } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import {
   type CallLimits,
@@ -72,7 +73,7 @@ export class LargeRequests {
     if (last === undefined) return undefined
     const { mode, namespace } = request
     const load = { loadId: freshRequestId(), namespace }
-    const options: StepOptions = { principal, requestMode: mode }
+    const options: StepOptions = { principal, requestMode: mode, payer: payerFor(request.caller) }
     let offset = 0
     try {
       for (const data of pieces) {

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Principal } from '../../api/access/index.ts'
 import { type DatabaseResponse, MODES, modeFromWire } from '../../api/index.ts'
+import type { Payer, Quotas } from '../../auth/index.ts'
 import { checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
@@ -47,6 +48,7 @@ export interface LoadStepsComponents extends CallerChecks {
   readonly router: Router
   readonly rpc: Rpc
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly quotas: Quotas
 }
 
 type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never
@@ -60,6 +62,7 @@ export interface StepOptions {
   readonly requestId?: string
   /** For a step of a request: how the request runs. @default the step of a load */
   readonly requestMode?: SqlMode | undefined
+  readonly payer?: Payer
   /** See `sinceFirst`. @default this is the first attempt */
   readonly since?: Since
 }
@@ -77,9 +80,10 @@ export class LoadSteps {
     this.#proposer = new Proposer(components, {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
-      encode: ({ step, requestMode }, head) =>
+      encode: ({ step, requestMode, payer }, head) =>
         WireRequest.encode({
           ...head,
+          payer,
           step: loadToWire(completed(step, UNSTAMPED)),
           requestMode: requestMode && MODES[requestMode],
         }),
@@ -114,14 +118,14 @@ export class LoadSteps {
   /** A step can be retried safely. If the log is too busy, it is sent again later. */
   async send(step: Step, options: StepOptions, limits: CallLimits): Promise<DatabaseResponse> {
     const { consensus, featureLevel } = this.#components
-    const { principal, requestMode, requestId = freshRequestId() } = options
+    const { principal, requestMode, payer, requestId = freshRequestId() } = options
     const { since = sinceFirst(() => consensus.commitIndex) } = options
     await this.#untilKnown(options, limits)
     const call = { requestId, since, caller: () => principalToWire(principal, featureLevel) }
     const pauses = new Pauses(limits)
     for (;;) {
       try {
-        return await this.#proposer.write({ step, requestMode }, call, pauses.remaining)
+        return await this.#proposer.write({ step, requestMode, payer }, call, pauses.remaining)
       } catch (error) {
         const isBusy = error instanceof DebrosError && BUSY.has(error.code) && error.outcome === 'not-applied'
         if (!isBusy || !(await pauses.next())) throw error
@@ -141,27 +145,25 @@ export class LoadSteps {
   }
 
   async #propose(
-    { step, requestMode }: StepRequest,
+    { step, requestMode, payer }: StepRequest,
     name: RequestName,
     limits: CallLimits,
   ): Promise<DatabaseResponse> {
-    const { consensus, featureLevel } = this.#components
+    const { consensus, featureLevel, quotas } = this.#components
     await this.#untilKnown({ requestMode }, limits)
     const timeMs = Date.now()
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
     const request = step.step === 'commit' ? { ...name, timeMs } : undefined
-    const command = { kind: 'load', request, load } as const
-    const { result: results, index: raftIndex } = await commit<readonly SqlResult[]>(
-      consensus,
-      command,
-      limits,
-    )
-    return { results, raftIndex, servedBy: this.#servedBy() }
+    const { result, index } = await quotas.grow(step.namespace, request && payer, (databaseBytesMax) => {
+      const command = { kind: 'load', request, load: { ...load, databaseBytesMax } } as const
+      return commit<readonly SqlResult[]>(consensus, command, limits)
+    })
+    return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }
 
   /** A step from another node, which believes that this one leads. */
   async #receive(bytes: Uint8Array): Promise<{ readonly write: StepRequest; readonly head: WriteHead }> {
-    const { step, requestMode: mode, ...head } = WireRequest.decode(bytes)
+    const { step, requestMode: mode, payer, ...head } = WireRequest.decode(bytes)
     if (step === undefined) throw new DebrosError('REQUEST_INVALID', 'a load without a step')
     checkNamespace(step.namespace)
     const made = loadFromWire(step, UNSTAMPED)
@@ -171,11 +173,11 @@ export class LoadSteps {
     if (isBranch) checkNamespace(decodeBranch(made.data).from)
     const { permissions, what } = requestMode === undefined ? (isBranch ? BRANCH : LOAD) : NEEDED[requestMode]
     await checkClient(this.#components, head, permissions, what)
-    return { write: { step: made, requestMode }, head }
+    return { write: { step: made, requestMode, payer }, head }
   }
 }
 
-interface StepRequest extends Pick<StepOptions, 'requestMode'> {
+interface StepRequest extends Pick<StepOptions, 'requestMode' | 'payer'> {
   readonly step: Step
 }
 

@@ -25,7 +25,7 @@ import {
   type StorageReadOptions,
   type StorageWriteOptions,
 } from '../../api/index.ts'
-import type { Identity } from '../../auth/index.ts'
+import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import {
   type CallerChecks,
@@ -87,13 +87,15 @@ interface KvServiceComponents {
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly followed: Pick<KeyFeeds, 'watch'>
+  readonly quotas: Quotas
 }
 
+type Write = KvCommand & { readonly payer: Payer }
 type Read = { readonly get: Uint8Array } | { readonly list: KvListOptions }
 
 export class KvService implements GuardedStorage {
   readonly #components: KvServiceComponents
-  readonly #proposer: Proposer<KvCommand, KvAnswer>
+  readonly #proposer: Proposer<Write, KvAnswer>
   /** Calls to `changed` in progress. */
   #waiting = 0
 
@@ -102,7 +104,8 @@ export class KvService implements GuardedStorage {
     this.#proposer = new Proposer(components, {
       method: WRITE,
       propose: (...write) => this.#propose(...write),
-      encode: (command, head) => KvWriteRequest.encode({ ...head, kv: kvCommandToWire(command) }),
+      encode: (write, head) =>
+        KvWriteRequest.encode({ ...head, kv: kvCommandToWire(write), payer: write.payer }),
       receive: (bytes) => this.#receive(bytes),
       shedder: () => components.shedders.writes,
       encodeResult: (result) => KvWriteResponse.encode(kvResultToWire(result)),
@@ -206,12 +209,14 @@ export class KvService implements GuardedStorage {
     this.#authorizeWrite(operations, options)
     const command: KvCommand = { namespace: options.namespace ?? DEFAULT_NAMESPACE, operations }
     checkKvCommand(command)
-    const { shedders, featureLevel } = this.#components
+    const { shedders, featureLevel, quotas } = this.#components
+    const values = operations.flatMap((operation) => ('value' in operation && operation.value) || [])
+    const write = { ...command, payer: quotas.check(options.principal, command.namespace, values) }
     const limits = limitsOf(options)
     const needed = requirementOf(operations)
     if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
     const call = { requestId: requestIdOf(command, options), caller: () => holderToWire(options) }
-    const result = await shedders.writes.run(() => this.#proposer.write(command, call, limits))
+    const result = await shedders.writes.run(() => this.#proposer.write(write, call, limits))
     return options.hidesEntries === true && result.kind === 'conflict'
       ? { ...result, actual: undefined }
       : result
@@ -239,19 +244,21 @@ export class KvService implements GuardedStorage {
     if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }
 
-  async #propose(kv: KvCommand, request: RequestName, limits: CallLimits): Promise<KvAnswer> {
-    const { consensus, logTime } = this.#components
-    const stamp = requirementOf(kv.operations) === undefined ? undefined : logTime.stamp()
-    const command = { kind: 'kv', request: { ...request, timeMs: Date.now() }, kv, stamp } as const
-    const { result } = await commit<KvResult>(consensus, command, limits)
+  async #propose(kv: Write, request: RequestName, limits: CallLimits): Promise<KvAnswer> {
+    const { consensus, logTime, quotas } = this.#components
+    const { result } = await quotas.store(kv, kv.payer, () => {
+      const stamp = requirementOf(kv.operations) === undefined ? undefined : logTime.stamp()
+      const command = { kind: 'kv', request: { ...request, timeMs: Date.now() }, kv, stamp } as const
+      return commit<KvResult>(consensus, command, limits)
+    })
     if (result.kind === 'invalid') throw refusalOf(result, kv)
     return result
   }
 
-  async #receive(bytes: Uint8Array): Promise<{ readonly write: KvCommand; readonly head: WriteHead }> {
-    const { kv, ...head } = KvWriteRequest.decode(bytes)
+  async #receive(bytes: Uint8Array): Promise<{ readonly write: Write; readonly head: WriteHead }> {
+    const { kv, payer, ...head } = KvWriteRequest.decode(bytes)
     if (kv === undefined) throw new DebrosError('REQUEST_INVALID', 'a key-value request without operations')
-    const write = kvCommandFromWire(kv)
+    const write = { ...kvCommandFromWire(kv), payer }
     checkKvCommand(write)
     await checkKey(this.#components.identity, head)
     return { write, head }

@@ -7,6 +7,7 @@ import {
   sqlRequestFromWire,
   sqlRequestToWire,
 } from '../../api/index.ts'
+import { payerFor, type Quotas } from '../../auth/index.ts'
 import { checkNamespace, DebrosError } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
@@ -52,6 +53,7 @@ export interface SqlLeaderComponents extends CallerChecks {
   readonly featureLevel: FeatureLevel
   readonly sql: SqlMachine
   readonly shedders: LoadShedders
+  readonly quotas: Quotas
   readonly messages: Pick<TransactionMessages, 'stamp'>
 }
 
@@ -79,7 +81,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
   ): Promise<DatabaseResponse> {
     const { request, messages } = proposal
     if (!proposal.logged || request.mode === 'query') return await this.#read(proposal, since, limits)
-    const { consensus, featureLevel, sql, messages: outbox } = this.#components
+    const { consensus, featureLevel, sql, quotas, messages: outbox } = this.#components
     const { writeLimit, servedBy } = this.#init
     await untilSessions(featureLevel, proposal, limits)
     const timeMs = Date.now()
@@ -88,12 +90,18 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
         ? { content: request.content, stepsMax: writeLimit.stepsMax }
         : writeLimit.limited(request)
     const command = { ...asked, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
-    const entry = encodeSqlEntry({ request: { id, since, timeMs }, command })
-    const { result, index } = await commit<readonly SqlResult[]>(
-      consensus,
-      messages === undefined ? entry : { kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() },
-      limits,
-    )
+    const payer = payerFor(request.caller)
+    const write = () =>
+      quotas.grow(request.namespace, payer, (databaseBytesMax) => {
+        const entry = encodeSqlEntry({
+          request: { id, since, timeMs },
+          command: Object.assign(command, { databaseBytesMax }),
+        })
+        const both =
+          messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
+        return commit<readonly SqlResult[]>(consensus, both ?? entry, limits)
+      })
+    const { result, index } = await (messages === undefined ? write() : quotas.store(messages, payer, write))
     sql.activity.slow.note('write', request, timeOf(result))
     return { results: writeLimit.explained(request, result), raftIndex: index, servedBy: servedBy() }
   }

@@ -5,8 +5,9 @@ import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
+import { usedBytes } from '../pages/free-pages.ts'
 import type { SqlApplyItem, SqlLoad, SqlResult } from '../types.ts'
-import type { Database } from './database.ts'
+import { DATABASE_FULL, type Database } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
 import type { SqlState } from './replicated-state.ts'
@@ -117,15 +118,20 @@ export class SqlApplier {
       const database = this.#state.databases.obtain(command.namespace)
       this.#touched.add(database)
       if (command.mode === 'query') return database.reads.readLogged(command, keeper, isAbandoned)
-      return this.#state.captures.during(command, index, (recorder) =>
+      const { namespace, caller, databaseBytesMax } = command
+      const before = caller && databaseBytesMax !== undefined ? usedBytes(database.file) : undefined
+      const results = this.#state.captures.during(command, index, (recorder) =>
         database.apply(command, keeper, recorder),
       )
+      const bytes = before === undefined ? 0 : usedBytes(database.file) - before
+      if (caller && bytes > 0) this.#state.databases.growth.push({ namespace, caller, bytes })
+      return results
     })
   }
 
   /** A request that came in pieces is applied like any other. If a piece is missing, it is not remembered. */
   #applyStaged(item: EngineItem, load: Extract<SqlLoad, { step: 'commit' }>): SqlOutcome {
-    const { timeMs, seed, featureLevel = FIRST_LEVEL } = load
+    const { timeMs, seed, featureLevel = FIRST_LEVEL, databaseBytesMax } = load
     this.#state.loads.forget(timeMs)
     const content = this.#state.loads.finish(load)
     if (typeof content === 'string') {
@@ -138,7 +144,10 @@ export class SqlApplier {
     content.discard()
     const { command } = this.#orFail(item.index, () => decodeSqlParts(entry))
     const salt = featureLevel < SALT_LEVEL ? undefined : item.request?.id
-    return this.#applyOnce({ ...item, command: { ...command, timeMs, seed, featureLevel, salt } })
+    return this.#applyOnce({
+      ...item,
+      command: { ...command, timeMs, seed, featureLevel, salt, databaseBytesMax },
+    })
   }
 
   /**
@@ -178,7 +187,7 @@ export class SqlApplier {
         const content = this.#state.loads.finish(load)
         if (typeof content === 'string') return errorOrNothing(content)
         return this.#state.captures.during(load, index, (recorder) => {
-          const target = { databases: this.#state.databases, namespace: load.namespace, recorder }
+          const target = { ...load, databases: this.#state.databases, recorder }
           if (load.content === 'file') return errorOrNothing(replaceDatabase(target, content))
           if (load.content === 'branch') return errorOrNothing(branchDatabase(target, content))
           const results = this.#state.databases.obtain(load.namespace).load(content, load, recorder)
@@ -203,16 +212,19 @@ function errorOrNothing(message: string | undefined): SqlResult[] {
   return message === undefined ? [] : [{ kind: 'error', message }]
 }
 
-interface Target {
+interface Target extends Pick<SqlLoad, 'namespace' | 'databaseBytesMax'> {
   readonly databases: Databases
-  readonly namespace: string
   readonly recorder: ChangeRecorder | undefined
 }
 
 /** Replaces a namespace's database with a file. Returns the reason if the file is rejected. */
-function replaceDatabase({ databases, namespace, recorder }: Target, file: BlockFile): string | undefined {
+function replaceDatabase(target: Target, file: BlockFile): string | undefined {
+  const { databases, namespace, recorder, databaseBytesMax = Infinity } = target
   try {
     normalizeHeader(file)
+    const present = databases.get(namespace)?.file
+    const bytesMax = Math.max(databaseBytesMax, present ? usedBytes(present) : 0)
+    if (usedBytes(file) > bytesMax) throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
   } catch (error) {
     file.discard()
     if (error instanceof DebrosError) return error.message

@@ -25,8 +25,13 @@ import { type Numbered, runEach, runSession, runTransaction } from './transactio
 /** The error of a statement, whose changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
 /** The error of a command that exceeds its `databaseBytesMax`. */
-const DATABASE_FULL =
-  'the limit storedBytes was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
+export const DATABASE_FULL =
+  'the limit storedBytes or callerWrittenBytesPerDay was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
+
+/** Whether these are the results of such a command. */
+export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
+  return result?.kind === 'error' && result.message.startsWith(DATABASE_FULL)
+}
 
 /** The state of a running command. */
 interface Running {
@@ -272,11 +277,13 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   load(
     content: BlockFile,
-    { timeMs, seed }: { readonly timeMs: number; readonly seed: number },
+    { timeMs, seed, databaseBytesMax = Infinity }: Pick<SqlCommand, 'timeMs' | 'seed' | 'databaseBytesMax'>,
     recorder?: ChangeRecorder,
   ): SqlResult[] {
     this.dropSession()
     const before = this.sticky
+    const mark = recorder?.mark ?? 0
+    const bytesMax = Math.max(databaseBytesMax, usedBytes(this.file))
     this.file.begin()
     const session = this.#openToBlame(timeMs)
     if (recorder !== undefined) session.expectReplace()
@@ -292,6 +299,11 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       ),
     )
     if (session.connection.ranOutOfMemory) results = this.#outOfMemory(session, before, results)
+    if (usedBytes(this.file) > bytesMax) {
+      this.#putBack(before, false)
+      recorder?.rewind(mark)
+      results = [{ kind: 'error', message: DATABASE_FULL }]
+    }
     this.file.settle()
     this.dropSession()
     return results

@@ -36,6 +36,8 @@ export class Databases {
   #scrub = scrubSteps(this.#databases)
   /** Namespaces whose databases may differ from the published version. */
   readonly #unpublished = new Set<string>()
+  /** For the next publication. */
+  readonly growth: NonNullable<Publication['growth']> = []
   #wasReplaced = false
   #publishedForeignKeys = false
 
@@ -121,6 +123,7 @@ export class Databases {
 
   /** The changes since the last call, for readers in other threads. Undefined if there are none. */
   publish(index: number, foreignKeys: boolean): Publication | undefined {
+    const growth = this.growth.splice(0)
     if (!this.#init.isShared) return undefined
     const isSame = this.#unpublished.size === 0 && !this.#wasReplaced && !this.#store.hasChanged
     if (isSame && foreignKeys === this.#publishedForeignKeys) return undefined
@@ -136,7 +139,7 @@ export class Databases {
     this.#unpublished.clear()
     this.#wasReplaced = false
     const pages = this.#store.takeChange()
-    return { version: this.#store.versions.publish(), index, foreignKeys, isReset, pages, databases }
+    return { version: this.#store.versions.publish(), index, foreignKeys, isReset, pages, databases, growth }
   }
 
   /** `storeId`: names the file with the pages, which begins now at the latest, so that it becomes durable with them. */

@@ -4,7 +4,7 @@ import { FileView } from '../pages/file-view.ts'
 import type { PageDisk } from '../pages/page-disk.ts'
 import { Pages, type PagesChange } from '../pages/pages.ts'
 import type { Sticky } from '../sqlite/connection.ts'
-import type { SqlStats } from '../types.ts'
+import type { PublishedSchemas, SqlStats } from '../types.ts'
 
 export interface PublishedDatabase {
   readonly namespace: string
@@ -14,7 +14,7 @@ export interface PublishedDatabase {
 }
 
 /** The differences from the previous version. */
-export interface Publication {
+export interface Publication extends Pick<PublishedSchemas, 'growth'> {
   readonly version: number
   /** Index of the last log entry in it. */
   readonly index: number

@@ -1,6 +1,7 @@
 /** A read-only view of a file that another thread writes: the slot table of one version. */
 import { assert } from '../../base/index.ts'
 import { type BlockFile, type FileChange, temporaryIn, type UndoableFile } from './block-file.ts'
+import { usedBytes } from './free-pages.ts'
 import { NO_SLOT, newBase, Pages, SECTION_SLOTS, SLOT_BYTES, type WholeTable } from './pages.ts'
 
 /** A file that this thread only reads. */
@@ -38,6 +39,7 @@ export class FileView extends ReadFile {
   readonly #table = new SlotTable()
   #size = 0
   #schema = 0
+  #usedBytes: number | undefined
   #changeCounter = 1
 
   /** `pages`: this thread's view of the page store. */
@@ -56,6 +58,11 @@ export class FileView extends ReadFile {
 
   get changeCounter(): number {
     return this.#changeCounter
+  }
+
+  get usedBytes(): number {
+    this.#usedBytes ??= usedBytes(this)
+    return this.#usedBytes
   }
 
   /** The schema's cookie. */
@@ -83,6 +90,7 @@ export class FileView extends ReadFile {
     for (let i = 0; i < moved.length; i += 2) this.#table.set(moved[i] as number, moved[i + 1] as number)
     this.#size = size
     this.#schema = schema
+    this.#usedBytes = undefined
     this.#changeCounter = (this.#changeCounter + 1) >>> 0
   }
 

@@ -72,8 +72,9 @@ function pack(response: EngineResponse): boolean {
     writer.bytes(result.bytes)
     return true
   }
-  const { version, index, foreignKeys, isReset, pages, databases } = response.published
-  if (isReset || pages !== undefined) return false // memory cannot be described by bytes
+  const { version, index, foreignKeys, isReset, pages, databases, growth = [] } = response.published
+  // Memory cannot be described by bytes, and few versions have growth.
+  if (isReset || pages !== undefined || growth.length > 0) return false
   writer.byte(RESPONSE.published)
   writer.count(version)
   writer.count(index)

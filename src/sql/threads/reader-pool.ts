@@ -146,7 +146,7 @@ export class ReaderPool implements SqlActivity {
     return { newest: this.#state.version, inUse: [...inUse] }
   }
 
-  get published(): Pick<PublishedState, 'sizes'> {
+  get published(): Pick<PublishedState, 'sizes' | 'file'> {
     return this.#state
   }
 

@@ -294,6 +294,10 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     yield* (await this.#reading()).copy({ kind: 'copy', namespace, statements, read }, signal)
   }
 
+  usedBytes(namespace: string): number {
+    return this.#readers?.published.file(namespace)?.usedBytes ?? 0
+  }
+
   get hasReaders(): boolean {
     return this.#readers !== undefined && this.#readers.threads > 0
   }

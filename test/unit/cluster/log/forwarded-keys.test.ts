@@ -11,6 +11,7 @@ import { holderToWire } from '../../../../src/cluster/codec/principal-codec.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
 import { KvService } from '../../../../src/services/kv/storage-service.ts'
 import { KvReadRequest, KvWriteRequest, StreamsWriteRequest } from '../../../../src/wire/index.ts'
+import { NO_QUOTAS } from '../../auth/no-quotas.ts'
 
 const KEY = Uint8Array.of(1)
 const principal = { kind: 'key', id: 'ak_1' } as KeyPrincipal
@@ -28,6 +29,7 @@ function leader(isRevoked: boolean) {
   const components = {
     consensus: { isLeader: true, inherited: true, readable: true, propose: reached },
     rpc: { handle: (method: string, _: string, handler: Handler) => handlers.set(method, handler) },
+    quotas: NO_QUOTAS,
     kv: { get: reached, streams: {} },
     shedders: { reads: shedder, writes: shedder },
     logTime: { stamp: () => ({ source: 1, readingMs: 1, seenIndex: 0, seenMs: 0 }) },

@@ -16,9 +16,13 @@ const append = (size) => ({
 })
 
 async function open(db = new MemoryLevel(KV_ENCODINGS), database = () => db) {
-  const machine = createKvMachine({ database, logger: silentLogger, bootId: async () => '1' }, { location: 'memory' })
+  const machine = createKvMachine(
+    { database, logger: silentLogger, bootId: async () => '1' },
+    { location: 'memory' },
+  )
   await machine.start()
-  const apply = (item, nowMs = 0) => machine.apply([{ index: machine.appliedIndex + 1, stamp: stampAt(nowMs), ...item }])
+  const apply = (item, nowMs = 0) =>
+    machine.apply([{ index: machine.appliedIndex + 1, stamp: stampAt(nowMs), ...item }])
   return {
     db,
     machine,
@@ -37,7 +41,10 @@ describe('sizes of namespaces', () => {
     await apply({ followed: { namespace: 'a', leaseMs: 9_000, limits: { count: 10, bytes: 10_000 } } })
     await keys('a', put('k', 10), put('brief', 31, 100), { kind: 'increment', key: bytes('n'), by: 100 })
     await topics('b', append(1_000), append(100), append(10))
-    expect(await sizes()).toEqual({ a: { keys: 75 + 100 + 68, topics: 0 }, b: { keys: 0, topics: 3 * 64 + 110 } })
+    expect(await sizes()).toEqual({
+      a: { keys: 75 + 100 + 68, topics: 0 },
+      b: { keys: 0, topics: 3 * 64 + 110 },
+    })
     await apply({}, 1_000)
     expect(await sizes()).toEqual({ a: { keys: 75 + 68, topics: 0 }, b: { keys: 0, topics: 64 } })
     await keys('a', { kind: 'delete', key: bytes('k') }, { kind: 'delete', key: bytes('n') })
@@ -72,28 +79,31 @@ describe('sizes of namespaces', () => {
     expect(await (await open(target.db)).sizes()).toEqual({ new: { keys: 265, topics: 0 } })
   })
 
-  test.each([false, true])('are exact if they are counted during writes (buffered: %s)', async (isBuffered) => {
-    for (let seed = 1; seed <= 30; seed++) {
-      const prng = createPrng(seed)
-      const db = new MemoryLevel(KV_ENCODINGS)
-      const batch = db.batch.bind(db)
-      const store = await open(db, isBuffered ? buffered(() => db) : () => db)
-      let [counting, batches] = [undefined, 0]
-      vi.spyOn(db, 'batch').mockImplementation(async (...args) => {
-        await new Promise(setImmediate)
-        if (++batches === 1 + (seed % 5)) counting = store.sizes()
-        await new Promise(setImmediate)
-        return batch(...args)
-      })
-      const model = new Map()
-      for (let i = 0; i < 10; i++) {
-        const [key, size] = [`k${prng.between(0, 3)}`, prng.between(0, 999)]
-        model.set(key, 66 + size)
-        await store.keys('a', put(key, size))
+  test.each([false, true])(
+    'are exact if they are counted during writes (buffered: %s)',
+    async (isBuffered) => {
+      for (let seed = 1; seed <= 30; seed++) {
+        const prng = createPrng(seed)
+        const db = new MemoryLevel(KV_ENCODINGS)
+        const batch = db.batch.bind(db)
+        const store = await open(db, isBuffered ? buffered(() => db) : () => db)
+        let [counting, batches] = [undefined, 0]
+        vi.spyOn(db, 'batch').mockImplementation(async (...args) => {
+          await new Promise(setImmediate)
+          if (++batches === 1 + (seed % 5)) counting = store.sizes()
+          await new Promise(setImmediate)
+          return batch(...args)
+        })
+        const model = new Map()
+        for (let i = 0; i < 10; i++) {
+          const [key, size] = [`k${prng.between(0, 3)}`, prng.between(0, 999)]
+          model.set(key, 66 + size)
+          await store.keys('a', put(key, size))
+        }
+        await counting
+        expect((await store.sizes()).a.keys).toBe([...model.values()].reduce((sum, size) => sum + size))
+        await store.machine.stop()
       }
-      await counting
-      expect((await store.sizes()).a.keys).toBe([...model.values()].reduce((sum, size) => sum + size))
-      await store.machine.stop()
-    }
-  })
+    },
+  )
 })

@@ -8,6 +8,7 @@ import { LargeRequests } from '../../../../src/services/imports/large-requests.t
 import { LoadSteps, type LoadStepsComponents } from '../../../../src/services/imports/load-steps.ts'
 import type { SqlLoad, SqlMode, SqlResult } from '../../../../src/sql/index.ts'
 import { LoadAction, LoadRequest, SqlMode as WireMode } from '../../../../src/wire/index.ts'
+import { NO_QUOTAS } from '../../auth/no-quotas.ts'
 import { stmt } from '../../sql/support.ts'
 
 interface Bench {
@@ -57,6 +58,7 @@ function bench({ inForce = 1, may = [], propose = () => [] }: BenchInit = {}, en
         if (featureLevel > inForce) throw new DebrosError('CLUSTER_VERSION_MIXED', 'not yet')
       },
     },
+    quotas: NO_QUOTAS,
     authorizer: { allows: (_: unknown, permission: Permission) => may.includes(permission) },
   }
   // Only the called methods exist.

@@ -5,6 +5,7 @@ import { readCommand } from '../../../../src/cluster/codec/command-codec.ts'
 import { LoadSteps, type LoadStepsComponents } from '../../../../src/services/imports/load-steps.ts'
 import { Loads, type LoadsComponents } from '../../../../src/services/imports/loads.ts'
 import { Scratches } from '../../../../src/services/imports/scratches.ts'
+import { NO_QUOTAS } from '../../auth/no-quotas.ts'
 
 function loads(scratches: Scratches) {
   const steps: { readonly step: string; readonly data?: Uint8Array }[] = []
@@ -23,6 +24,7 @@ function loads(scratches: Scratches) {
     },
     rpc: { handle: () => {} },
     featureLevel: { inForce: 1 },
+    quotas: NO_QUOTAS,
     scratches,
     counters: new Counters(),
   }

@@ -1,0 +1,170 @@
+/**
+ * Storage quotas: `storedBytes` of a namespace and of the wallets' share, and `callerWrittenBytesPerDay`. The leader decides
+ * just before it proposes an entry. It knows the size of keys and messages, so it rejects them itself, and reserves space
+ * for those in flight. The growth of a database is only known afterwards, so a SQL entry carries the largest allowed size,
+ * and is rolled back beyond it. That size is absolute, so concurrent writes to a database share the free space.
+ */
+import { NODE, type Principal, RESTORER, rowCallerOf } from '../../api/access/index.ts'
+import type { StoredBytes } from '../../api/index.ts'
+import { TENANT_LEVEL } from '../../base/index.ts'
+import { BackgroundJob, repeat } from '../../base/system/index.ts'
+import type { FeatureLevel } from '../../cluster/index.ts'
+import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
+import { isDatabaseFull, type PublishedSchemas, type SqlMachine, type SqlResult } from '../../sql/index.ts'
+import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
+import type { Identity } from '../identity.ts'
+import { DailyBytes, type DailyBytesComponents } from './daily-bytes.ts'
+import type { Tenant } from './tenants.ts'
+
+/** How often the daily counts are saved, and all namespaces of wallets are added up. */
+const INTERVAL_MS = 1_000
+
+/** The id of a write's restricted caller, or else the empty string. A write without a payer is exempt from quotas. */
+export type Payer = string | undefined
+
+export function payerFor(caller: RowCaller | undefined): string {
+  return caller === undefined ? '' : caller.id || VISITOR
+}
+
+interface QuotasComponents extends DailyBytesComponents {
+  readonly sql: SqlMachine
+  readonly identity: Identity
+  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+}
+
+export class Quotas extends BackgroundJob {
+  readonly #components: QuotasComponents
+  readonly #daily: DailyBytes
+  /** The bytes of keys and messages in flight, by namespace. */
+  readonly #reserved = new Map<string, number>()
+  /** The size of the wallets' namespaces as of this interval's first write, without the `active` ones, written to since. */
+  #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
+
+  constructor(components: QuotasComponents) {
+    super()
+    this.#components = components
+    this.#daily = new DailyBytes(components)
+  }
+
+  protected async run(): Promise<void> {
+    await repeat(INTERVAL_MS, this.signal, async () => {
+      this.#wallets = undefined
+      // Every node counts in advance, so that writes need not wait for it after an election.
+      if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
+      await this.#daily.save({ timeoutMs: INTERVAL_MS }).catch(() => {}) // another node may lead now
+    })
+  }
+
+  get #isInForce(): boolean {
+    return this.#components.featureLevel.inForce >= TENANT_LEVEL
+  }
+
+  /** For all namespaces that are not empty, as this node has applied them. */
+  async storedBytes(): Promise<ReadonlyMap<string, StoredBytes>> {
+    const { sql, kv } = this.#components
+    const [sizes, { namespaces }] = await Promise.all([kv.sizes(this.#isInForce), sql.stats()])
+    const names = [...sizes.keys(), ...namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes ? name : []))]
+    const of = (name: string) => ({ sql: sql.usedBytes(name), keys: 0, topics: 0, ...sizes.get(name) })
+    return new Map(names.map((name) => [name, of(name)]))
+  }
+
+  /** For the node that receives a write. Throws `LIMIT_EXCEEDED` if a value or message is too large. */
+  check(principal: Principal, namespace: string, values: readonly Uint8Array[] = []): Payer {
+    const { identity } = this.#components
+    if (principal === RESTORER || !this.#isInForce) return undefined
+    const tenant = identity.tenants.of(principal, namespace, identity.isRestricted(principal, namespace))
+    for (const name of ['valueBytes', 'callerValueBytes'] as const) {
+      const max = tenant.limits[name] ?? Infinity
+      if (values.some(({ length }) => length > max)) throw identity.tenants.exceeded(tenant, name)
+    }
+    return payerFor(tenant.isRestricted ? rowCallerOf(principal) : undefined)
+  }
+
+  /** For the leader: calls `propose` if the keys or messages fit, and otherwise rejects with `LIMIT_EXCEEDED`. */
+  async store<T>(command: KvCommand | StreamCommand, payer: Payer, propose: () => Promise<T>): Promise<T> {
+    const { namespace } = command
+    const tenant = this.#tenantOf(namespace, payer)
+    if (tenant === undefined) return await propose()
+    const roomNow = await this.#roomFor(tenant, payer)
+    let bytes = writtenBy(command)
+    // Only a write that would not fit pays for looking up the values that it replaces.
+    if (bytes > roomNow().bytes) bytes = await growthOf(command, this.#components.kv)
+    const room = roomNow()
+    if (bytes > room.bytes) throw room.exceeded()
+    if (room.today !== undefined) room.today.added += bytes
+    this.#reserve(namespace, bytes)
+    return await propose().finally(() => this.#reserve(namespace, -bytes))
+  }
+
+  #reserve(namespace: string, change: number): void {
+    const bytes = (this.#reserved.get(namespace) ?? 0) + change
+    if (bytes === 0) this.#reserved.delete(namespace)
+    else this.#reserved.set(namespace, bytes)
+  }
+
+  /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` if the entry exceeded it. */
+  async grow<T extends { readonly result: readonly SqlResult[] }>(
+    namespace: string,
+    payer: Payer,
+    propose: (databaseBytesMax?: number) => Promise<T>,
+  ): Promise<T> {
+    const tenant = this.#tenantOf(namespace, payer)
+    if (tenant === undefined) return await propose()
+    const { bytes, exceeded } = (await this.#roomFor(tenant, payer))()
+    const outcome = await propose(Math.min(this.#components.sql.usedBytes(namespace) + bytes, 2 ** 48))
+    if (isDatabaseFull(outcome.result)) throw exceeded()
+    return outcome
+  }
+
+  /** Counts the growth of databases as it is applied, because a caller need not wait for its result. */
+  published({ growth = [] }: PublishedSchemas): void {
+    const { consensus } = this.#components
+    // Earlier leaders have counted the entries that are replayed.
+    if (!consensus.isLeader || !consensus.inherited) return
+    for (const { namespace, caller, bytes } of growth)
+      this.#daily.of(namespace, payerFor(caller)).added += bytes
+  }
+
+  /** Undefined if no quota applies. */
+  #tenantOf(namespace: string, payer: Payer): Tenant | undefined {
+    const tenant = this.#components.identity.tenants.of(NODE, namespace, Boolean(payer))
+    const { limits, shareLimits } = tenant
+    const limit = limits.storedBytes ?? shareLimits.storedBytes ?? limits.callerWrittenBytesPerDay
+    return payer === undefined || limit === undefined ? undefined : tenant
+  }
+
+  /** Resolves with a function that finds the tightest quota. It is synchronous, so that no other write comes in between. */
+  async #roomFor(tenant: Tenant, payer = '') {
+    const { identity, kv, sql } = this.#components
+    const { namespace, limits, shareLimits } = tenant
+    const { storedBytes = Infinity, callerWrittenBytesPerDay: perDay = Infinity } = limits
+    const { storedBytes: shared = Infinity } = shareLimits
+    const today = perDay < Infinity ? this.#daily.of(namespace, payer) : undefined
+    const counting = Math.min(storedBytes, shared) < Infinity ? kv.sizes(true) : new Map<string, KvSizes>()
+    const [sizes, storedToday = 0] = await Promise.all([counting, today?.stored])
+    const bytesIn = (name: string): number => {
+      const { keys = 0, topics = 0 } = sizes.get(name) ?? {}
+      return sql.usedBytes(name) + keys + topics + (this.#reserved.get(name) ?? 0)
+    }
+    return () => {
+      const own = storedBytes - bytesIn(namespace)
+      const common = shared < Infinity ? shared - this.#bytesOfWallets(namespace, bytesIn) : Infinity
+      const least = Math.min(own, common, perDay - storedToday - (today?.added ?? 0))
+      const name = least < Math.min(own, common) ? 'callerWrittenBytesPerDay' : 'storedBytes'
+      const exceeded = () => identity.tenants.exceeded(tenant, name, least === common ? 'share' : 'namespace')
+      return { bytes: Math.max(0, least), exceeded, today }
+    }
+  }
+
+  #bytesOfWallets(written: string, bytesIn: (namespace: string) => number): number {
+    const { identity } = this.#components
+    if (this.#wallets === undefined) {
+      const claimed = identity.namespaces.filter((name) => identity.logins.claimIn(name) !== undefined)
+      const idle = new Map(claimed.map((name) => [name, bytesIn(name)]))
+      this.#wallets = { idle, idleBytes: [...idle.values()].reduce((a, b) => a + b, 0), active: new Set() }
+    }
+    const { idle, active } = this.#wallets
+    if (!active.has(written)) this.#wallets.idleBytes -= idle.get(written) ?? 0
+    return [...active.add(written)].reduce((sum, name) => sum + bytesIn(name), this.#wallets.idleBytes)
+  }
+}

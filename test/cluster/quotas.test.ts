@@ -1,0 +1,262 @@
+/** Storage quotas on every path into the log. Requests go through a follower, which forwards them. */
+import { Readable } from 'node:stream'
+import { beforeAll, expect, test, vi } from 'vitest'
+import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
+import { encodePlainWrite } from '../../src/sql/index.ts'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { ethereumWallet } from '../wallets.ts'
+import { startGateway } from './gateway.ts'
+
+const KIB = 1024
+const MIB = 1024 * KIB
+let cluster: TestCluster
+let leading = 0
+const leader = () => cluster.nodes[leading]!.node
+const node = () => cluster.nodes[(leading + 1) % 3]!.node
+
+beforeAll(async () => {
+  cluster = await startCluster()
+  leading = await cluster.leader()
+  return () => cluster.close()
+})
+
+const key = (text: string) => new TextEncoder().encode(text)
+const zeros = (bytes: number) => new Uint8Array(bytes)
+const insert = (bytes: number) => `INSERT INTO t VALUES (zeroblob(${bytes}))`
+const exceeded = (limit: string) => ({
+  code: 'LIMIT_EXCEEDED',
+  outcome: 'not-applied',
+  message: expect.stringMatching(new RegExp(`the limit ${limit}.* can raise it`)),
+})
+const FULL = exceeded('storedBytes')
+const TODAY = exceeded('callerWrittenBytesPerDay')
+
+/** Creates a namespace with a table that restricted callers may use, and a durable topic. */
+async function create(namespace: string, limits = {}) {
+  const rules = ['read', 'insert', 'delete'].map((action) => `('t', '${action}', 'true')`)
+  await node().database.transaction(['CREATE TABLE t (v)', `INSERT INTO debros_rules VALUES ${rules}`], {
+    namespace,
+  })
+  await node().pubsub.keep('news', { count: 100 }, { namespace })
+  await node().namespaces.limit(namespace, limits)
+  return { namespace }
+}
+
+async function stored(namespace: string, at = node()) {
+  const { sql, keys, topics } = (await at.namespaces.show(namespace)).storedBytes
+  return sql + keys + topics
+}
+
+async function restrictedIn(namespace: string) {
+  const { text } = await node().identity.issue({ rights: ['rows', 'write', 'publish'] }, { namespace })
+  return { namespace, principal: await node().identity.authenticate({ kind: 'key', text }, '127.0.0.1') }
+}
+
+test('quotas - every way to store is rejected in a full namespace, and changes nothing', async () => {
+  const at = await create('full', { storedBytes: MIB })
+  const source = await create('large')
+  const { database, storage, pubsub, queuedWrites, encodedWrites } = node()
+  await database.execute([insert(2 * MIB)], source)
+  await database.execute([insert(300 * KIB)], at)
+  await storage.put(key('k'), zeros(300 * KIB), at)
+  await pubsub.publish('news', zeros(300 * KIB), at)
+  const before = (await node().namespaces.show('full')).storedBytes
+  expect(before).toMatchObject({ keys: 300 * KIB + 65, topics: 300 * KIB + 128 })
+
+  const value = zeros(200 * KIB)
+  const statements = [{ sql: insert(200 * KIB), positional: [], named: {} }]
+  const encoded = { ...at, mode: 'execute' } as const
+  const content = encodePlainWrite({ ...encoded, transaction: false, statements })!
+  const inPieces = Array(12).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
+  for (const write of [
+    () => database.execute(statements, at),
+    () => database.request(['INSERT INTO t SELECT * FROM t'], at),
+    () => database.execute(inPieces, at),
+    () => encodedWrites.execute({ ...encoded, content }, {}),
+    async () => await (await queuedWrites.enqueue(statements, at)).written,
+    () => database.execute(['DELETE FROM t WHERE 0'], { ...at, messages: [{ topic: 'news', data: value }] }),
+    () =>
+      database.execute([insert(70 * KIB)], { ...at, messages: [{ topic: 'news', data: zeros(70 * KIB) }] }),
+    () => database.load(Readable.from([key(`${insert(200 * KIB)};`)]), at),
+    async () => await database.load((await database.backup(source)).chunks, at),
+    () => node().cluster.branch('large', 'full', { replace: true }),
+    () => storage.put(key('other'), value, at),
+    () => storage.put(key('k'), zeros(500 * KIB), at),
+    () => storage.compareAndSwap({ key: key('other'), expected: { kind: 'absent' }, value }, at),
+    () => pubsub.publish('news', value, at),
+  ]) {
+    await expect(write(), String(write)).rejects.toMatchObject(FULL)
+  }
+  for (const { node } of cluster.nodes)
+    expect((await node.namespaces.show('full')).storedBytes).toEqual(before)
+})
+
+test('quotas - a namespace above its limit can delete, shrink and release, and then write again', async () => {
+  const at = await create('over')
+  const { database, storage, pubsub, queuedWrites } = node()
+  await database.execute([insert(300 * KIB), insert(300 * KIB)], at)
+  await storage.put(key('k'), zeros(300 * KIB), at)
+  await storage.batch([{ kind: 'increment', key: key('n'), by: 1 }], at)
+  const lock = await storage.put(key('lock'), key('mine'), { ...at, ttlMs: 60_000 })
+  await node().namespaces.limit('over', { storedBytes: 200 * KIB })
+  await expect(storage.batch([{ kind: 'increment', key: key('new'), by: 1 }], at)).rejects.toMatchObject(FULL)
+  await expect(pubsub.keep('new', { count: 1 }, at)).rejects.toMatchObject(FULL)
+
+  await storage.batch(
+    [
+      { kind: 'increment', key: key('n'), by: 100 },
+      { kind: 'touch', key: key('lock'), ttlMs: 60_000 },
+    ],
+    at,
+  )
+  const expected = { kind: 'revision', revision: lock.revision } as const
+  await storage.compareAndSwap({ key: key('lock'), expected, value: undefined }, at)
+  await storage.put(key('k'), zeros(250 * KIB), at)
+  await storage.delete(key('k'), at)
+  await pubsub.keep('news', { count: 1 }, at)
+  await pubsub.keep('news', undefined, at)
+  await database.transaction(['UPDATE t SET v = 1 WHERE rowid = 1'], at)
+  // The queue puts both in one entry at first.
+  const queued = await Promise.all(
+    [insert(MIB), 'DELETE FROM t'].map((sql) => queuedWrites.enqueue([sql], at)),
+  )
+  await Promise.allSettled(queued.map((write) => write.written))
+
+  await database.transaction([insert(50 * KIB)], at)
+  await storage.put(key('k'), zeros(100 * KIB), at)
+})
+
+test.each([
+  ['rows', (at, _) => leader().database.execute([insert(100 * KIB)], at)],
+  ['keys', (at, i) => leader().storage.put(key(`k${i}`), zeros(100 * KIB), at)],
+  ['messages', (at, _) => leader().pubsub.publish('news', zeros(100 * KIB), at)],
+])('quotas - concurrent writes of %s share the free space', async (name, write) => {
+  const at = await create(name, { storedBytes: MIB })
+  await Promise.allSettled(Array.from({ length: 40 }, (_, i) => write(at, i)))
+  expect(await stored(name)).toBeGreaterThan(MIB - 110 * KIB)
+  expect(await stored(name)).toBeLessThanOrEqual(MIB)
+})
+
+test('quotas - the space of a key cannot be spent by each of the batches that delete it', async () => {
+  const at = await create('moves')
+  await node().storage.put(key('old'), zeros(100 * KIB), at)
+  const storedBytes = await stored('moves')
+  await node().namespaces.limit('moves', { storedBytes })
+  const move = (to: string) =>
+    leader().storage.batch(
+      [
+        { kind: 'delete', key: key('old') },
+        { kind: 'put', key: key(to), value: zeros(99 * KIB) },
+      ],
+      at,
+    )
+  await Promise.allSettled(['a', 'b', 'c'].map(move))
+  expect(await stored('moves')).toBeLessThanOrEqual(storedBytes)
+})
+
+test('quotas - values and messages have a largest size, and a smaller one for restricted callers', async () => {
+  const at = await create('values', { valueBytes: 100, callerValueBytes: 10 })
+  const anna = await restrictedIn('values')
+  const { database, storage, pubsub } = node()
+  for (const write of [
+    (bytes, options) => storage.put(key('k'), zeros(bytes), options),
+    (bytes, options) => pubsub.publish('news', zeros(bytes), options),
+    (bytes, options) => pubsub.publish('not durable', zeros(bytes), options),
+  ]) {
+    await write(100, at)
+    await expect(write(101, at)).rejects.toMatchObject(exceeded('valueBytes'))
+    await write(10, anna)
+    await expect(write(11, anna)).rejects.toMatchObject(exceeded('callerValueBytes'))
+  }
+  const messages = [{ topic: 'news', data: zeros(101) }]
+  await expect(database.execute([insert(1)], { ...at, messages })).rejects.toMatchObject(
+    exceeded('valueBytes'),
+  )
+})
+
+test('quotas - the namespaces of wallets have one cap together', async () => {
+  const { ask } = await startGateway(node, { requireAuth: true })
+  for (const namespace of ['w1', 'w2', 'w3']) {
+    const { address: wallet, sign } = ethereumWallet()
+    const { nonce } = (await ask('POST', '/v1/auth/challenge', { body: { wallet, namespace } })).json
+    await ask('POST', '/v1/auth/verify', { body: { wallet, namespace, nonce, signature: sign(nonce) } })
+  }
+  await node().namespaces.limit('_wallets', { storedBytes: MIB })
+  const { database, storage } = node()
+  const rows = ['CREATE TABLE t (v)', insert(400 * KIB)]
+  await database.transaction(rows, { namespace: 'w1' })
+  await storage.put(key('k'), zeros(400 * KIB), { namespace: 'w2' })
+  const cap = exceeded('storedBytes .* of all namespaces claimed by wallets')
+  await expect(database.transaction(rows, { namespace: 'w3' })).rejects.toMatchObject(cap)
+  await expect(storage.put(key('k'), zeros(400 * KIB), { namespace: 'w3' })).rejects.toMatchObject(cap)
+  await database.transaction(rows, { namespace: 'not-claimed' })
+  await storage.delete(key('k'), { namespace: 'w2' })
+  await database.transaction(rows, { namespace: 'w3' })
+})
+
+test('quotas - a sync client learns that its write was rejected, and continues', async () => {
+  await node().database.execute(
+    ['CREATE TABLE t (id INTEGER PRIMARY KEY, v)', 'INSERT INTO t VALUES (1, 1)'],
+    { namespace: 'offline' },
+  )
+  await node().namespaces.limit('offline', { storedBytes: 1 })
+  await using replica = await cluster
+    .client({ namespace: 'offline' })
+    .replica({ tables: ['t'], owner: 'anna', inMemory: true })
+  const large = await replica.write('INSERT INTO t VALUES (2, zeroblob(100000))')
+  const deletion = await replica.write('DELETE FROM t')
+  expect(await large.outcome).toMatchObject({
+    kind: 'refused',
+    message: expect.stringContaining('storedBytes'),
+  })
+  expect(await deletion.outcome).toEqual({ kind: 'done' })
+})
+
+test('quotas - do not stop the restore of a backup', async () => {
+  const at = await create('restored')
+  await node().database.execute([insert(100 * KIB)], at)
+  await node().storage.put(key('k'), zeros(KIB), at)
+  await node().pubsub.publish('news', zeros(KIB), at)
+  const before = await stored('restored')
+  const backup = await Array.fromAsync((await node().cluster.backup(at)).chunks)
+  await node().database.execute(['DROP TABLE t'], at)
+  await node().storage.delete(key('k'), at)
+  await node().namespaces.limit('restored', { storedBytes: 1, valueBytes: 1 })
+  await node().cluster.restore(Readable.from(backup), { ...at, replace: true })
+  expect(await stored('restored')).toBe(before)
+})
+
+test('quotas - bytes per day count what each caller stores, also under the next leader', async () => {
+  const at = await create('daily', { callerWrittenBytesPerDay: MIB })
+  const [anna, bob] = [await restrictedIn('daily'), await restrictedIn('daily')]
+  await node().storage.put(key('k'), zeros(300 * KIB), anna)
+  await node().pubsub.publish('news', zeros(300 * KIB), anna)
+  await leader().database.execute([insert(300 * KIB)], anna)
+
+  const checkAnna = async () => {
+    await expect(node().database.execute([insert(200 * KIB)], anna)).rejects.toMatchObject(TODAY)
+    await expect(node().pubsub.publish('news', zeros(200 * KIB), anna)).rejects.toMatchObject(TODAY)
+  }
+  await checkAnna()
+  // Deleting is allowed, and gives nothing back.
+  await node().database.transaction(['DELETE FROM t'], anna)
+  await checkAnna()
+  await node().database.transaction([insert(900 * KIB)], bob)
+  await node().database.transaction([insert(2 * MIB)], at)
+
+  const before = await stored('daily')
+  const former = leading
+  const save = vi.spyOn(DailyBytes.prototype, 'save')
+  await vi.waitUntil(
+    () =>
+      new Set(save.mock.contexts.filter((_, i) => save.mock.settledResults[i]?.type === 'fulfilled')).size ===
+      3,
+    20_000,
+  )
+  await cluster.stop(former)
+  leading = await cluster.leader()
+  await cluster.restart(former)
+  await cluster.converged()
+  await checkAnna()
+  expect(await stored('daily', cluster.nodes[former]!.node)).toBe(before)
+})
