@@ -68,9 +68,10 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
   }
 }
 
-function writeLimitsIn({ countsWork, valueBytesMax, databaseBytesMax }: SqlWriteLimits) {
+function writeLimitsIn({ countsWork, valueBytesMax, databaseBytesMax, isTrial }: SqlWriteLimits) {
   return {
     ...(countsWork === true && { countsWork }),
+    ...(isTrial === true && { isTrial }),
     ...(valueBytesMax !== undefined && { valueBytesMax }),
     ...(databaseBytesMax !== undefined && { databaseBytesMax }),
   }

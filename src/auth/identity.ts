@@ -13,6 +13,7 @@ import {
   isSameDigest,
   LoginLimiter,
   limitedCaller,
+  NODE,
   type Principal,
   principalOf,
   type Resource,
@@ -22,12 +23,19 @@ import {
   visitorOf,
   type WalletPrincipal,
 } from '../api/access/index.ts'
-import { type Credential, type IdentityService, parseApiKey, splitWalletKey } from '../api/index.ts'
-import { DebrosError, errorMessage, type Logger, TENANT_LEVEL } from '../base/index.ts'
+import {
+  type CallOptions,
+  type Credential,
+  type IdentityService,
+  parseApiKey,
+  splitWalletKey,
+} from '../api/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, errorMessage, type Logger, TENANT_LEVEL } from '../base/index.ts'
 import {
   type CallLimits,
   type Consensus,
   type FeatureLevel,
+  type LogSharer,
   limitsOf,
   namespaceDeleted,
   untilResumed,
@@ -323,6 +331,12 @@ export class Identity extends KeyAdministration implements IdentityService {
   /** `Tenants.admit` for keys and topics, which do not need to know whether the caller is restricted. */
   admit(principal: Principal, namespace: string): void {
     this.tenants.admit(principal, namespace, this.isRestricted(principal, namespace))
+  }
+
+  /** The same for `Tenants.sharerOf`. */
+  sharerOf(options: CallOptions): LogSharer | undefined {
+    const { principal = NODE, namespace = DEFAULT_NAMESPACE } = options
+    return this.tenants.sharerOf(principal, namespace, this.isRestricted(principal, namespace))
   }
 
   /** Whether row-level security applies to the caller in the namespace's database. */

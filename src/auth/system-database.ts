@@ -4,25 +4,29 @@
  */
 
 import {
+  type CallOptions,
   type SqlRequest,
   sqlRequestFromWire,
   sqlRequestToWire,
   sqlResultFromWire,
   sqlResultToWire,
 } from '../api/index.ts'
-import { DebrosError, SYSTEM_DATABASE_LEVEL, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { DebrosError, type Sharer, SYSTEM_DATABASE_LEVEL, SYSTEM_NAMESPACE } from '../base/index.ts'
 import { randomUint32 } from '../base/system/index.ts'
 import {
+  type Admission,
   type CallLimits,
   type Consensus,
   commit,
   encodeCommand,
   type FeatureLevel,
   type LogTime,
+  limitsOf,
   namespaceDeleted,
   Proposer,
   type RequestName,
   type Router,
+  WORK_MS,
 } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
@@ -37,10 +41,23 @@ export interface SystemStatement {
 
 type SystemWrite = SqlRequest & { readonly change?: NamespaceChange | undefined }
 
+export interface SystemLimits extends CallLimits {
+  readonly sharer?: Sharer | undefined
+}
+
+/**
+ * The limits of a write that anybody with a wallet can cause. All of them have a fair share of their own, so that
+ * logins do not wait behind the data of wallets.
+ */
+export function loginLimits(options: CallOptions, caller: string): SystemLimits {
+  return { ...limitsOf(options), sharer: { share: SYSTEM_NAMESPACE, caller } }
+}
+
 export interface SystemDatabaseComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly sql: Pick<SqlMachine, 'query' | 'stats'>
@@ -55,6 +72,7 @@ export class SystemDatabase {
     this.#writer = new Proposer(components, {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
+      cost: ({ change }) => ({ workMs: change === undefined ? WORK_MS.trial : WORK_MS.full }),
       encode: (request, head) => {
         const sql = sqlRequestToWire(request)
         return DatabaseRequest.encode({
@@ -83,7 +101,7 @@ export class SystemDatabase {
    */
   async write(
     statements: readonly SystemStatement[],
-    limits: CallLimits,
+    limits: SystemLimits,
     change?: NamespaceChange,
   ): Promise<readonly SqlResult[]> {
     const { consensus } = this.#components
@@ -96,7 +114,7 @@ export class SystemDatabase {
     }
     const deadlineMs = performance.now() + limits.timeoutMs
     await this.#untilKnown(limits)
-    const results = await this.#writer.write(request, {}, limits)
+    const results = await this.#writer.write(request, { sharer: limits.sharer }, limits)
     if (!consensus.isLeader) {
       const timeoutMs = Math.max(1, deadlineMs - performance.now())
       // The write has happened, whether or not this node catches up in time.

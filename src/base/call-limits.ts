@@ -7,7 +7,7 @@ export interface CallLimits {
   readonly signal?: AbortSignal | undefined
 }
 
-export function limited<T>(
+export function withinLimits<T>(
   limits: CallLimits,
   outcome: 'unknown' | 'not-applied',
   start: (done: (error: Error | undefined, value: T) => void) => void,

@@ -2,7 +2,7 @@
  * Divides a resource among shares, and within each share among its callers. {@link FairSlots} counts things that are
  * held for long; {@link FairScheduler} orders work by the time that it was measured to take.
  */
-import { type CallLimits, limited } from './call-limits.ts'
+import { type CallLimits, withinLimits } from './call-limits.ts'
 
 export interface Sharer {
   readonly share: string
@@ -144,7 +144,7 @@ export class FairScheduler {
     let leave = release
     let isStarted = false
     try {
-      return await limited<EndTurn>(limits, 'not-applied', (done) => {
+      return await withinLimits<EndTurn>(limits, 'not-applied', (done) => {
         const start = (): void => {
           isStarted = true
           leave()

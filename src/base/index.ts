@@ -1,7 +1,7 @@
 export { permissionFor } from './api-permissions.ts'
 export { assert, assertNever } from './assert.ts'
 export { plainBytes, varintBytes, viewOf } from './bytes.ts'
-export { type CallLimits, callAborted, callTimeout, limited } from './call-limits.ts'
+export { type CallLimits, callAborted, callTimeout, withinLimits } from './call-limits.ts'
 export {
   type ArgsOf,
   type CallAnswer,
@@ -33,6 +33,7 @@ export {
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
+export { FairScheduler, FairSlots, type Sharer } from './fair-shares.ts'
 export {
   AUTO_UPGRADE_LEVEL_MAX,
   checkLevel,

@@ -1,7 +1,7 @@
 /** Wraps the Raft driver in promises for the services. */
 
 import type { CallOptions } from '../api/index.ts'
-import { type CallLimits, limited, TIMER_MS_MAX } from '../base/index.ts'
+import { type CallLimits, TIMER_MS_MAX, withinLimits } from '../base/index.ts'
 import type {
   Applied,
   ClusterConfig,
@@ -92,16 +92,16 @@ export class Consensus {
     })
   }
 
-  readonly #inTurn: typeof limited = (limits, outcome, start) => {
+  readonly #inTurn: typeof withinLimits = (limits, outcome, start) => {
     // The driver reports a new role a little after it has taken it.
     const isHoldDue = this.#wasLeader === false && this.isLeader
-    if (this.#hold === undefined && !isHoldDue) return limited(limits, outcome, start)
+    if (this.#hold === undefined && !isHoldDue) return withinLimits(limits, outcome, start)
     let call = (): void => {}
     const waiting: typeof start = (done) => {
       call = () => start(done)
       this.#held.add(call)
     }
-    return limited(limits, outcome, waiting).finally(() => this.#held.delete(call))
+    return withinLimits(limits, outcome, waiting).finally(() => this.#held.delete(call))
   }
 
   /**
@@ -113,7 +113,7 @@ export class Consensus {
   }
 
   changeMembership(changes: readonly ConfigChange[], limits: CallLimits): Promise<Applied> {
-    return limited(limits, 'unknown', (resolve) => this.#driver.changeMembership(changes, resolve))
+    return withinLimits(limits, 'unknown', (resolve) => this.#driver.changeMembership(changes, resolve))
   }
 
   /** Resolves with the index once a read here sees everything committed before the call. */
@@ -133,7 +133,7 @@ export class Consensus {
 
   /** Resolves once {@link readable} is true. */
   resume(limits: CallLimits): Promise<number> {
-    return limited(limits, 'not-applied', (resolve) => this.#driver.resume(resolve))
+    return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve))
   }
 
   /** See {@link RaftDriver.inherited}. */
@@ -151,7 +151,7 @@ export class Consensus {
    * RaftDriver.takeSnapshot}.
    */
   takeSnapshot(trailingEntries: number | undefined, limits: CallLimits): Promise<boolean> {
-    return limited(limits, 'unknown', (resolve) => this.#driver.takeSnapshot(trailingEntries, resolve))
+    return withinLimits(limits, 'unknown', (resolve) => this.#driver.takeSnapshot(trailingEntries, resolve))
   }
 
   get snapshotsInUse(): readonly SnapshotMeta[] {
@@ -162,7 +162,7 @@ export class Consensus {
   async transferLeadership(to: NodeId | undefined, limits: CallLimits): Promise<void> {
     await this.#handover?.prepare()
     try {
-      await limited<void>(limits, 'unknown', (resolve) => this.#driver.transferLeadership(to, resolve))
+      await withinLimits<void>(limits, 'unknown', (resolve) => this.#driver.transferLeadership(to, resolve))
     } catch (error) {
       this.#handover?.failed()
       throw error

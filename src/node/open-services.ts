@@ -18,6 +18,7 @@ import {
 import { ClusterBackups, NodeArchiveService, openOffSiteWriter } from '../backup/index.ts'
 import type { Logger } from '../base/index.ts'
 import {
+  Admission,
   type CallLimits,
   ClusterChanges,
   type ClusterSecret,
@@ -129,7 +130,7 @@ function createLogParts(
     { selfId, bootstraps, foreignKeys },
   )
   const logTime = new LogTime({ consensus, kv, logger })
-  const writing = { consensus, router, rpc, featureLevel, logTime }
+  const writing = { consensus, router, rpc, admission: new Admission(), featureLevel, logTime }
   return {
     core: { ...writing, stateMachine, sql, kv, authorizer, counters, logger: nodeLogger },
     integrity: new Integrity(

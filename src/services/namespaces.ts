@@ -88,7 +88,10 @@ export class Namespaces {
       throw new DebrosError('NOT_AUTHORIZED', `only the operator of the cluster can ${verb} ${name} here`)
     }
     const entry = addAuditEntry({ principal, namespace, what: 'limits changed', about: limitFlags(changes) })
-    await identity.write([...changeLimits(namespace, changes, onlyLowers), ...entry], limitsOf(options))
+    await identity.write(
+      [...changeLimits(namespace, changes, onlyLowers), ...entry],
+      identity.writeLimitsOf(options),
+    )
     return identity.tenants.limitsOf(namespace)
   }
 
@@ -99,7 +102,8 @@ export class Namespaces {
         `${name} cannot be deleted; drop its tables and delete its keys instead`,
       )
     await this.show(name, options)
-    await this.#components.namespaceChanges.delete(name, this.#authorize(name, options), limitsOf(options))
+    const { namespaceChanges, identity } = this.#components
+    await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
   }
 
   /**

@@ -74,6 +74,8 @@ export interface SqlWriteLimits {
   readonly valueBytesMax?: number | undefined
   /** The whole command is rolled back if it grows the used pages beyond this. With 0, they cannot grow. */
   readonly databaseBytesMax?: number | undefined
+  /** If `stepsMax` is not enough, the command is rolled back and not remembered: its outcome is `forgotten`. */
+  readonly isTrial?: boolean | undefined
 }
 
 /** A replicated request. Everything that could differ between replicas is in it. */
@@ -334,10 +336,12 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /**
    * Returns one outcome per item. A repeated request has no effect; it returns the index and results of the
    * first attempt, with 0 for the time each statement took. Results are empty if `wantResults` is false. The
-   * effect of an item does not depend on the other items of the call.
+   * effect of an item does not depend on the other items of the call. The time that each took here, including
+   * failures and reruns, is appended to `timesMs`.
    */
   apply(
     items: readonly (SqlApplyItem | SqlEntryItem)[],
+    timesMs?: number[],
   ): Promise<readonly RequestOutcome<readonly SqlResult[]>[]>
   /**
    * Reads the state after the last answered `apply`, or a later one. The namespace need not exist yet. All

@@ -18,6 +18,7 @@ import { READ_BUGS } from './reads.ts'
 import { REPLICATION_BUGS } from './replication.ts'
 import { RULES } from './rules.ts'
 import { SECURITY } from './security.ts'
+import { SHARES } from './shares.ts'
 import { SNAPSHOTS } from './snapshots.ts'
 import { STORAGE } from './storage.ts'
 import { VOTES } from './votes.ts'
@@ -45,6 +46,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...FOLLOWING,
   ...SECURITY,
   ...DATA,
+  ...SHARES,
   ...LOCK_BUGS,
   ...BACKUPS,
   ...BUILDS,

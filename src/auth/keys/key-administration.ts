@@ -36,7 +36,12 @@ import {
   revokeKey,
   rotateKey,
 } from '../statements.ts'
-import type { SystemDatabase, SystemStatement } from '../system-database.ts'
+import {
+  loginLimits,
+  type SystemDatabase,
+  type SystemLimits,
+  type SystemStatement,
+} from '../system-database.ts'
 import type { NamespaceChanges } from '../tenants/namespace-changes.ts'
 import type { LoginRights } from '../users/login-rights.ts'
 import type { Validity } from '../watches.ts'
@@ -85,7 +90,7 @@ export abstract class KeyAdministration {
     })
     const about = `${id} ${name}`.trim()
     const entry = addAuditEntry({ principal, namespace, what: 'key issued', about, key: id })
-    const stored = await this.#add({ id, hash }, [...insert, ...entry], limitsOf(options))
+    const stored = await this.#add({ id, hash }, [...insert, ...entry], this.writeLimitsOf(options))
     if (stored !== undefined) return stored
     this.requireAdmin(namespace, options) // it may have been revoked meanwhile
     throw limitReached(namespace)
@@ -121,7 +126,7 @@ export abstract class KeyAdministration {
         ...revokeKey({ id, caller: idOf(principal) }),
         ...addAuditEntry({ principal, namespace, what: 'key revoked', about: id, key: id }),
       ],
-      limitsOf(options),
+      this.writeLimitsOf(options),
     )
     const key = this.ring.get(id)
     if (key?.revokedMs !== undefined) return withoutHash(key)
@@ -147,7 +152,7 @@ export abstract class KeyAdministration {
     const values = { old: id, ...key, namespace, max: KEYS_MAX, overlap, caller, mark }
     const about = `${id} by ${key.id}`
     const entry = addAuditEntry({ principal, namespace, what: 'key replaced', about, key: key.id })
-    const stored = await this.#add(key, [...rotateKey(values), ...entry], limitsOf(options))
+    const stored = await this.#add(key, [...rotateKey(values), ...entry], this.writeLimitsOf(options))
     if (stored !== undefined) return stored
     const validity = this.validity(id)
     if (!('ended' in validity)) throw limitReached(namespace)
@@ -172,7 +177,7 @@ export abstract class KeyAdministration {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     await this.write(
       addAuditEntry({ principal: principalIn(options), namespace, what, about }),
-      limitsOf(options),
+      this.writeLimitsOf(options),
     )
   }
 
@@ -185,8 +190,16 @@ export abstract class KeyAdministration {
     enforce(this.decide(principal, right, { kind: 'namespace', namespace }))
     const owner = ownerName(principal)
     if (owner === undefined) throw notAuthorized('only a user or an API key can own a namespace')
-    await this.write(claimNamespace({ namespace, owner }), limitsOf(options))
+    await this.write(claimNamespace({ namespace, owner }), this.writeLimitsOf(options))
     return this.ring.owner(namespace) ?? owner
+  }
+
+  /** For a write to `_system` on behalf of a caller. */
+  writeLimitsOf(options: CallOptions): SystemLimits {
+    const principal = principalIn(options)
+    const isTrusted =
+      principal.kind === 'key' ? !this.logins.isByLogin(principal, principal.namespace) : !isBound(principal)
+    return isTrusted ? limitsOf(options) : loginLimits(options, ownerName(principal) ?? '')
   }
 
   /** The principal of the call. Throws `NOT_AUTHORIZED` unless it may administer the namespace. */

@@ -9,6 +9,7 @@ import {
   WALLETS_SHARE,
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
+import type { LogSharer } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { LoginRights } from '../users/login-rights.ts'
@@ -97,6 +98,18 @@ export class Tenants {
       limits: isRestricted ? withCallerLimits : limits,
       shareLimits,
     }
+  }
+
+  /**
+   * Whose fair share of the log a request uses. Undefined for trusted callers: all but restricted callers, end users, and
+   * callers in a namespace that a wallet has claimed or whose writes have a time limit.
+   */
+  sharerOf(principal: Principal, namespace: string, restricted: boolean | RowCaller): LogSharer | undefined {
+    if ((principal.kind === 'node' && restricted === false) || !this.#isInForce()) return undefined
+    const { share, caller, isRestricted, limits } = this.of(principal, namespace, restricted)
+    const isEndUser = isRestricted || principal.kind === 'wallet' || principal.kind === 'person'
+    if (!isEndUser && share !== WALLETS_SHARE && limits.writeTimeMs === undefined) return undefined
+    return { share, caller, onRejected: () => this.usage.add(namespace, 'rejections') }
   }
 
   #resolve(namespace: string, isClaimed: boolean): Resolved {

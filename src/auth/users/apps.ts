@@ -23,7 +23,7 @@ const COLUMNS = 'app, namespace, app_name, public_key, created'
 
 export interface AppsComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
-  readonly identity: Pick<Identity, 'decide'>
+  readonly identity: Pick<Identity, 'decide' | 'writeLimitsOf'>
   readonly catchUp: CatchUp
 }
 
@@ -92,7 +92,8 @@ export class Apps implements AppService {
   }
 
   async #write(sql: string, named: Named, options: CallOptions): Promise<readonly App[]> {
-    return appsIn(await this.#components.system.write([APPS_SCHEMA, { sql, named }], limitsOf(options)))
+    const { system, identity } = this.#components
+    return appsIn(await system.write([APPS_SCHEMA, { sql, named }], identity.writeLimitsOf(options)))
   }
 }
 

@@ -41,7 +41,7 @@ import { EVERY_WALLET } from '../keys/key-ring.ts'
 import { LOGIN_ADDRESSES, LOGINS_AT_ONCE, LOGINS_REGAINED_MS } from '../limits.ts'
 import type { EndUsers } from '../oidc/end-users.ts'
 import { addAuditEntry, BY_LOGIN } from '../statements.ts'
-import type { SystemDatabase } from '../system-database.ts'
+import { loginLimits, type SystemDatabase } from '../system-database.ts'
 import { makeNonce, type NonceTimes, type ReadNonce, readNonce, timesOf } from '../wallets/nonces.ts'
 import { parseWallet, type Wallet } from '../wallets/wallet.ts'
 import { writeWalletKey } from '../wallets/wallet-keys.ts'
@@ -113,7 +113,7 @@ export class WalletLogin implements LoginService {
         owner: mayOwn ? `wallet:${wallet.address}` : null,
         shared: options.shared === true && !isProtected ? USUAL_RIGHTS.join(',') : null,
       }),
-      limitsOf(options),
+      loginLimits(options, options.address ?? ''),
     )
     if (!written.some((result) => hasValue(result, login))) throw nonceInvalid()
     return {
@@ -174,12 +174,12 @@ export class WalletLogin implements LoginService {
   async logout(refreshToken: string, options: CallOptions = {}): Promise<void> {
     const { identity, secrets } = this.#components
     if ((await secrets.existingRoot()) === undefined) return // nobody has logged in yet
-    await identity.write(logOut({ tokenHash: hashOf(refreshToken) }), limitsOf(options))
+    await identity.write(logOut({ tokenHash: hashOf(refreshToken) }), loginLimits(options, 'logout'))
   }
 
   async logoutAll(options: CallOptions = {}): Promise<void> {
     const { wallet, namespace } = walletIn(options)
-    await this.#components.identity.write(logOut({ wallet, namespace }), limitsOf(options))
+    await this.#components.identity.write(logOut({ wallet, namespace }), loginLimits(options, wallet))
   }
 
   async issueToken(options: CallOptions = {}): Promise<AccessToken> {
@@ -192,7 +192,7 @@ export class WalletLogin implements LoginService {
     const { identity } = this.#components
     const { wallet, namespace } = walletIn(options)
     const number = identity.walletKeyNumber(namespace, wallet)
-    await identity.write(replaceWalletKey({ wallet, namespace, number }), limitsOf(options))
+    await identity.write(replaceWalletKey({ wallet, namespace, number }), loginLimits(options, wallet))
   }
 
   async tokenKeys(): Promise<readonly TokenKey[]> {
@@ -239,7 +239,7 @@ export class WalletLogin implements LoginService {
         ...grantRights({ namespace, grantee, granted: granted + mark }),
         ...entry,
       ],
-      limitsOf(options),
+      identity.writeLimitsOf(options),
     )
     if (!written.some((result) => hasValue(result, grantee))) {
       throw new DebrosError(

@@ -9,7 +9,7 @@
  * time per request. Without a standing queue there is no limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Counters, DebrosError } from '../../base/index.ts'
+import { type Counters, DebrosError, type Sharer } from '../../base/index.ts'
 import { DEFAULT_SHEDDING } from '../defaults.ts'
 
 interface LoadShedderInit {
@@ -78,9 +78,11 @@ export class LoadShedder {
 
   /**
    * Does the work, or rejects with `RAFT_BUSY` after a short delay. Without the delay, callers who retry
-   * immediately would leave no time for the work.
+   * immediately would leave no time for the work. Work that has a `sharer` is bounded by its fair share instead, and
+   * is not counted: its waiting says nothing about the load, and must not get others rejected.
    */
-  async run<T>(work: () => Promise<T>): Promise<T> {
+  async run<T>(work: () => Promise<T>, sharer?: Sharer): Promise<T> {
+    if (sharer !== undefined) return await work()
     try {
       this.check()
     } catch (error) {

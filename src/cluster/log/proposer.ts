@@ -2,10 +2,12 @@
  * The path into the log, for everything that services write. A write has an id, so it can be retried after a lost response
  * and is still applied once. Reads at the leader take the same path.
  */
+import type { Sharer } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import type { PrincipalFields } from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
+import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
 import { Attempts, type Router } from './router.ts'
@@ -14,6 +16,7 @@ interface ProposerComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
 }
 
 /** The fields of every forwarded request. */
@@ -21,6 +24,7 @@ export interface WriteHead extends PrincipalFields {
   readonly requestId: Uint8Array
   readonly sinceIndex: number
   readonly timeoutMs: number
+  readonly sharer?: Sharer | undefined
 }
 
 /** See `RequestTag`. */
@@ -31,7 +35,9 @@ export interface WriteKind<Write, Result> {
   /** The call that takes it to the leader. */
   readonly method: string
   /** Puts it into the log of this node, which leads, and waits for the result. */
-  readonly propose: (write: Write, request: RequestName, limits: CallLimits) => Promise<Result>
+  readonly propose: (write: Write, request: RequestName, turn: Turn) => Promise<Result>
+  /** For callers with a fair share. Undefined: it needs no turn. */
+  readonly cost?: (write: Write) => Cost | undefined
   readonly encode: (write: Write, head: WriteHead) => Uint8Array
   /** Validates a forwarded request, and checks its caller again. */
   readonly receive: (bytes: Uint8Array) => Promise<{ readonly write: Write; readonly head: WriteHead }>
@@ -47,9 +53,13 @@ interface WriteCall {
   /** @default this is the first attempt */
   readonly since?: ReturnType<typeof sinceFirst> | undefined
   readonly caller?: () => PrincipalFields
+  /** @default the caller is trusted */
+  readonly sharer?: LogSharer | undefined
   /** @default `write` */
   readonly kind?: 'read' | 'write'
 }
+
+const NO_HEAD: WriteHead = { requestId: new Uint8Array(), sinceIndex: 0, timeoutMs: 0 }
 
 export class Proposer<Write, Result> {
   readonly #components: ProposerComponents
@@ -62,7 +72,14 @@ export class Proposer<Write, Result> {
   }
 
   /** Rejects as {@link Router.backOff} does. */
-  async write(write: Write, call: WriteCall, limits: CallLimits): Promise<Result> {
+  write(write: Write, call: WriteCall, limits: CallLimits): Promise<Result> {
+    const { sharer } = call
+    if (sharer === undefined || call.kind === 'read') return this.#write(write, call, limits, 0)
+    const bytes = this.#kind.encode(write, NO_HEAD).length
+    return this.#components.admission.hold(sharer, bytes, () => this.#write(write, call, limits, bytes))
+  }
+
+  async #write(write: Write, call: WriteCall, limits: CallLimits, bytes: number): Promise<Result> {
     const { consensus, router } = this.#components
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
@@ -71,12 +88,14 @@ export class Proposer<Write, Result> {
       const attempt = attempts.next()
       try {
         const leader = router.remoteLeader()
-        if (leader === undefined) return await kind.propose(write, { id, since: since(attempt) }, attempt)
+        if (leader === undefined)
+          return await this.#propose(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
         const { timeoutMs } = attempt
         const head = {
           requestId: requestIdToWire(id),
           sinceIndex: since(attempt),
           timeoutMs,
+          sharer: call.sharer,
           ...call.caller?.(),
         }
         return kind.decodeResult(
@@ -94,7 +113,24 @@ export class Proposer<Write, Result> {
     const kind = this.#kind
     const { write, head } = await kind.receive(bytes)
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }
-    const proposed = () => kind.propose(write, request, { timeoutMs: head.timeoutMs, signal })
-    return kind.encodeResult(await (kind.shedder?.(write).run(proposed) ?? proposed()), write)
+    const { timeoutMs, sharer } = head
+    const proposed = () => this.#propose(write, request, { timeoutMs, signal }, sharer, bytes.length)
+    return kind.encodeResult(await (kind.shedder?.(write).run(proposed, sharer) ?? proposed()), write)
+  }
+
+  #propose(
+    write: Write,
+    request: RequestName,
+    limits: CallLimits,
+    sharer: Sharer | undefined,
+    bytes: number,
+  ) {
+    const { admission } = this.#components
+    if (sharer === undefined) admission.noteTrusted()
+    const cost = sharer && this.#kind.cost?.(write)
+    if (sharer === undefined || cost === undefined) return this.#kind.propose(write, request, limits)
+    return admission.propose(sharer, { ...cost, bytes }, limits, (turn) =>
+      this.#kind.propose(write, request, turn),
+    )
   }
 }

@@ -7,8 +7,9 @@ import { DebrosError } from '../../base/index.ts'
 import { randomLatin1 } from '../../base/system/index.ts'
 import { REQUEST_ID_BYTES, type RequestOutcome } from '../../raft/dedup/index.ts'
 import { type Command, encodeCommand } from '../codec/command-codec.ts'
-import type { CallLimits, Consensus } from '../consensus.ts'
+import type { Consensus } from '../consensus.ts'
 import type { CommandResult } from '../state-machine/state-machine.ts'
+import type { Turn } from './admission.ts'
 
 const LENGTH_BYTES = 4
 
@@ -62,14 +63,18 @@ export function sinceFirst(commitIndex: () => number): (attempt: { mayHaveHappen
 export async function commit<T>(
   consensus: Pick<Consensus, 'propose'>,
   command: Command | Uint8Array,
-  limits: CallLimits,
+  limits: Turn,
+  countTime?: (applyMs: number) => void,
 ): Promise<{ readonly result: T; readonly index: number }> {
   const { result } = await consensus.propose(
     command instanceof Uint8Array ? command : encodeCommand(command),
     limits,
   )
+  const { outcome, applyMs } = result as { outcome: RequestOutcome<T>; applyMs?: number } // requests have outcomes
+  limits.onApplied?.(applyMs)
+  countTime?.(applyMs ?? 0)
   if ((result as CommandResult).kind === 'deleted') throw namespaceDeleted()
-  return settle((result as { readonly outcome: RequestOutcome<T> }).outcome) // requests have outcomes
+  return settle(outcome)
 }
 
 export function settle<T>(outcome: RequestOutcome<T>): { readonly result: T; readonly index: number } {

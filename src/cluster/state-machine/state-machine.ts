@@ -72,7 +72,11 @@ export interface NodeStateMachineInit {
 
 /** The result of `apply` for an entry. Undefined for entries without a command. */
 export type CommandResult =
-  | { readonly kind: 'sql'; readonly outcome: RequestOutcome<readonly SqlResult[]> }
+  | {
+      readonly kind: 'sql'
+      readonly outcome: RequestOutcome<readonly SqlResult[]>
+      readonly applyMs?: number | undefined
+    }
   | { readonly kind: 'kv'; readonly outcome: RequestOutcome<KvResult> }
   /** The entry had no effect, because of a tombstone. */
   | { readonly kind: 'deleted' }
@@ -319,6 +323,7 @@ export class NodeStateMachine implements StateMachine {
 
   async #applySql(steps: readonly Step[]): Promise<void> {
     if (steps.length === 0) return
+    const timesMs: number[] = []
     const outcomes = await this.#sql.apply(
       steps.map(({ entry, sql, kv }) => {
         assert(sql !== undefined, 'it is for the databases')
@@ -326,11 +331,12 @@ export class NodeStateMachine implements StateMachine {
         const wantResults = !isRead && (kv !== undefined || isSystem || this.#init.awaited(entry))
         return { ...item, wantResults }
       }),
+      timesMs,
     )
     for (const [i, step] of steps.entries()) {
       const outcome = outcomes[i]
       assert(outcome !== undefined, 'every SQL command has an outcome')
-      step.result = { kind: 'sql', outcome }
+      step.result = { kind: 'sql', outcome, applyMs: timesMs[i] }
     }
   }
 

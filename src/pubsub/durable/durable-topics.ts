@@ -12,6 +12,7 @@ import {
 import { enforce, type Identity, type Payer, type Quotas } from '../../auth/index.ts'
 import { DebrosError, FEEDS_LEVEL } from '../../base/index.ts'
 import {
+  type Admission,
   type CallerChecks,
   type CallLimits,
   type Consensus,
@@ -30,6 +31,7 @@ import {
   retryDuringRepair,
   streamsFromWire,
   streamsToWire,
+  WORK_MS,
   type WriteHead,
 } from '../../cluster/index.ts'
 import type {
@@ -73,8 +75,9 @@ export interface DurableTopicsComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
   readonly kv: Pick<KvMachine, 'streams' | 'appliedIndex'>
-  readonly identity: CallerChecks['identity']
+  readonly identity: CallerChecks['identity'] & Pick<Identity, 'sharerOf'>
   readonly shedders: LoadShedders
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -111,6 +114,7 @@ export class DurableTopics {
     this.#writer = new Proposer(components, {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
+      cost: ({ command }) => ({ workMs: command.operations.length * WORK_MS.kvOperation }),
       encode: ({ command, publishedMs = 0, payer }, head) =>
         StreamsWriteRequest.encode({ ...head, streams: streamsToWire(command), publishedMs, payer }),
       receive: (bytes) => this.#receive(bytes),
@@ -274,8 +278,9 @@ export class DurableTopics {
     const { shedders, featureLevel } = this.#components
     const limits = limitsOf(options)
     await featureLevel.require(FEEDS_LEVEL, limits, 'durable topics')
-    const call = { requestId: requestIdOf(command, options), caller: () => holderToWire(options) }
-    return await shedders.writes.run(() => this.#writer.write({ command, ...more }, call, limits))
+    const sharer = this.#components.identity.sharerOf({ ...options, namespace: command.namespace })
+    const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
+    return await shedders.writes.run(() => this.#writer.write({ command, ...more }, call, limits), sharer)
   }
 
   async #propose(

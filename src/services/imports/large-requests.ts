@@ -6,13 +6,15 @@
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
 import { payerFor } from '../../auth/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, FairScheduler } from '../../base/index.ts'
 import {
   type CallLimits,
   callAborted,
   callTimeout,
   freshRequestId,
+  type LogSharer,
   leaderNotFound,
+  overShare,
   type Prepared,
   REQUEST_BYTES_MAX,
   type sinceFirst,
@@ -30,11 +32,19 @@ const ENTRY_VALUES_MAX = 50_000
 const STAMP_BYTES = 64
 /** The bytes that a log entry has for each write of a device besides its statements. The device itself takes no more. */
 const DEVICE_WRITE_BYTES = 64
+const WAITING_MAX = 64
 
 export class LargeRequests {
   readonly #steps: LoadSteps
   /** Room for the request in an entry. */
   readonly #roomBytes: number
+  /** Few requests can be staged at a time (`SQL_LOADS_MAX`), and a share that waits for the log must not hold them all. */
+  readonly #turns = new FairScheduler({
+    capacity: 2,
+    shareCapacity: 1,
+    waitingMax: WAITING_MAX,
+    busy: overShare,
+  })
 
   constructor(steps: LoadSteps, { entryBytesMax }: { entryBytesMax: number }) {
     this.#steps = steps
@@ -65,15 +75,19 @@ export class LargeRequests {
     { request, requestId, principal }: Pick<Prepared, 'request' | 'requestId' | 'principal'>,
     { timeoutMs, signal }: CallLimits,
     since: ReturnType<typeof sinceFirst>,
+    sharer?: LogSharer,
   ): Promise<DatabaseResponse | undefined> {
-    const deadlineMs = performance.now() + timeoutMs
+    const startedMs = performance.now()
+    const deadlineMs = startedMs + timeoutMs
     const remaining = (): CallLimits => ({ timeoutMs: Math.max(1, deadlineMs - performance.now()), signal })
+    const end = sharer && (await this.#turns.take(sharer, remaining()))
+    using _turn = { [Symbol.dispose]: () => end?.(performance.now() - startedMs) }
     const pieces = await this.#piecesOf(request, requestId)
     const last = pieces.pop()
     if (last === undefined) return undefined
     const { mode, namespace } = request
     const load = { loadId: freshRequestId(), namespace }
-    const options: StepOptions = { principal, requestMode: mode, payer: payerFor(request.caller) }
+    const options: StepOptions = { principal, requestMode: mode, payer: payerFor(request.caller), sharer }
     let offset = 0
     try {
       for (const data of pieces) {

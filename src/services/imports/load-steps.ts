@@ -6,10 +6,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Principal } from '../../api/access/index.ts'
 import { type DatabaseResponse, MODES, modeFromWire } from '../../api/index.ts'
-import type { Payer, Quotas } from '../../auth/index.ts'
+import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
+  type Admission,
   type CallerChecks,
   type CallLimits,
   type Consensus,
@@ -18,6 +19,7 @@ import {
   commit,
   type FeatureLevel,
   freshRequestId,
+  type LogSharer,
   loadFromWire,
   loadToWire,
   NEEDED,
@@ -28,6 +30,7 @@ import {
   responseFromWire,
   responseToWire,
   sinceFirst,
+  WORK_MS,
   type WriteHead,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
@@ -47,6 +50,8 @@ export interface LoadStepsComponents extends CallerChecks {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
+  readonly identity: CallerChecks['identity'] & Pick<Identity, 'tenants'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly quotas: Quotas
 }
@@ -65,6 +70,7 @@ export interface StepOptions {
   readonly payer?: Payer
   /** See `sinceFirst`. @default this is the first attempt */
   readonly since?: Since
+  readonly sharer?: LogSharer | undefined
 }
 
 type Since = ReturnType<typeof sinceFirst>
@@ -80,6 +86,7 @@ export class LoadSteps {
     this.#proposer = new Proposer(components, {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
+      cost: ({ step }) => ({ workMs: step.step === 'commit' ? WORK_MS.full : 0 }),
       encode: ({ step, requestMode, payer }, head) =>
         WireRequest.encode({
           ...head,
@@ -118,10 +125,10 @@ export class LoadSteps {
   /** A step can be retried safely. If the log is too busy, it is sent again later. */
   async send(step: Step, options: StepOptions, limits: CallLimits): Promise<DatabaseResponse> {
     const { consensus, featureLevel } = this.#components
-    const { principal, requestMode, payer, requestId = freshRequestId() } = options
+    const { principal, requestMode, payer, sharer, requestId = freshRequestId() } = options
     const { since = sinceFirst(() => consensus.commitIndex) } = options
     await this.#untilKnown(options, limits)
-    const call = { requestId, since, caller: () => principalToWire(principal, featureLevel) }
+    const call = { requestId, since, sharer, caller: () => principalToWire(principal, featureLevel) }
     const pauses = new Pauses(limits)
     for (;;) {
       try {
@@ -149,14 +156,15 @@ export class LoadSteps {
     name: RequestName,
     limits: CallLimits,
   ): Promise<DatabaseResponse> {
-    const { consensus, featureLevel, quotas } = this.#components
+    const { consensus, featureLevel, identity, quotas } = this.#components
     await this.#untilKnown({ requestMode }, limits)
     const timeMs = Date.now()
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
     const request = step.step === 'commit' ? { ...name, timeMs } : undefined
+    const countTime = (ms: number) => identity.tenants.usage.add(step.namespace, 'writeTimeMs', ms)
     const { result, index } = await quotas.grow(step.namespace, request && payer, (databaseBytesMax) => {
       const command = { kind: 'load', request, load: { ...load, databaseBytesMax } } as const
-      return commit<readonly SqlResult[]>(consensus, command, limits)
+      return commit<readonly SqlResult[]>(consensus, command, limits, countTime)
     })
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }

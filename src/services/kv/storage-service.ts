@@ -28,6 +28,7 @@ import {
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import {
+  type Admission,
   type CallerChecks,
   type CallLimits,
   type Consensus,
@@ -47,6 +48,7 @@ import {
   retryDuringRepair,
   untilInherited,
   untilResumed,
+  WORK_MS,
   type WriteHead,
 } from '../../cluster/index.ts'
 import type { KeyFeeds } from '../../feeds/index.ts'
@@ -81,8 +83,9 @@ interface KvServiceComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
   readonly kv: KvMachine
-  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'admit'>
+  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'sharerOf' | 'admit'>
   readonly shedders: LoadShedders
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -104,6 +107,7 @@ export class KvService implements GuardedStorage {
     this.#proposer = new Proposer(components, {
       method: WRITE,
       propose: (...write) => this.#propose(...write),
+      cost: ({ operations }) => ({ workMs: operations.length * WORK_MS.kvOperation }),
       encode: (write, head) =>
         KvWriteRequest.encode({ ...head, kv: kvCommandToWire(write), payer: write.payer }),
       receive: (bytes) => this.#receive(bytes),
@@ -215,8 +219,9 @@ export class KvService implements GuardedStorage {
     const limits = limitsOf(options)
     const needed = requirementOf(operations)
     if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
-    const call = { requestId: requestIdOf(command, options), caller: () => holderToWire(options) }
-    const result = await shedders.writes.run(() => this.#proposer.write(write, call, limits))
+    const sharer = this.#components.identity.sharerOf(options)
+    const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
+    const result = await shedders.writes.run(() => this.#proposer.write(write, call, limits), sharer)
     return options.hidesEntries === true && result.kind === 'conflict'
       ? { ...result, actual: undefined }
       : result
@@ -266,7 +271,9 @@ export class KvService implements GuardedStorage {
 
   #read(read: Read, options: StorageReadOptions): Promise<KvPage> {
     const readOnce = (limits: CallLimits) => this.#readAtLevel(read, options, limits)
-    return this.#components.shedders.reads.run(() => retryDuringRepair(readOnce, limitsOf(options)))
+    const { admission, identity, shedders } = this.#components
+    const work = () => retryDuringRepair(readOnce, limitsOf(options))
+    return admission.read(identity.sharerOf(options), shedders.reads, work)
   }
 
   async #readAtLevel(read: Read, options: StorageReadOptions, limits: CallLimits): Promise<KvPage> {

@@ -40,8 +40,10 @@ import {
   ROW_SECURITY_LEVEL,
 } from '../../base/index.ts'
 import {
+  type Admission,
   type CallLimits,
   isUnderRepair,
+  type LogSharer,
   limitsOf,
   NEEDED,
   type NodeStateMachine,
@@ -88,6 +90,7 @@ interface SqlServiceComponents extends SqlLeaderComponents {
   readonly identity: Pick<Identity, 'checkForwarded' | 'decide' | 'logins' | 'tenants'>
   readonly router: Router
   readonly rpc: Rpc
+  readonly admission: Admission
   readonly kv: LeftOutComponents['kv']
   readonly stateMachine: NodeStateMachine
   readonly counters: Counters
@@ -174,8 +177,10 @@ export class SqlService implements GuardedDatabase {
     const principal = principalIn(options)
     this.#components.identity.logins.checkWrite(principal, request)
     const caller = () => principalToWire(principal, featureLevel)
-    return await shedders.writes.run(() =>
-      this.#proposer.write(write, { requestId, caller }, limitsOf(options)),
+    const sharer = this.#components.identity.tenants.sharerOf(principal, encoded.namespace, false)
+    return await shedders.writes.run(
+      () => this.#proposer.write(write, { requestId, caller, sharer }, limitsOf(options)),
+      sharer,
     )
   }
 
@@ -373,7 +378,8 @@ export class SqlService implements GuardedDatabase {
       if (!isUnderRepair(error)) throw error
       return retryDuringRepair(again, limitsOf(options))
     }
-    return await this.#components.shedders.reads.run(() =>
+    const { admission, shedders } = this.#components
+    return await admission.read(this.#sharerOf(prepared), shedders.reads, () =>
       this.#readAt(level, prepared, options).catch(retry),
     )
   }
@@ -400,9 +406,14 @@ export class SqlService implements GuardedDatabase {
 
   async #throughLog(prepared: Prepared, limits: CallLimits): Promise<DatabaseResponse> {
     const mayBeLarge = this.#checkWrite(prepared)
-    return await this.#components.shedders.writes.run(() =>
-      mayBeLarge ? this.#inPieces(prepared, limits) : this.#atLeader(prepared, true, limits),
+    return await this.#components.shedders.writes.run(
+      () => (mayBeLarge ? this.#inPieces(prepared, limits) : this.#atLeader(prepared, true, limits)),
+      this.#sharerOf(prepared),
     )
+  }
+
+  #sharerOf({ principal, request }: Pick<Prepared, 'principal' | 'request'>): LogSharer | undefined {
+    return this.#components.identity.tenants.sharerOf(principal, request.namespace, request.caller ?? false)
   }
 
   /** Returns whether the request may need several entries. Throws `NOT_AUTHORIZED` and `RAFT_ENTRY_TOO_LARGE`. */
@@ -419,7 +430,7 @@ export class SqlService implements GuardedDatabase {
     const { request } = prepared
     const { writeLimit } = this.#init
     const limited = { ...prepared, request: writeLimit.limited(request) }
-    const response = await this.#largeRequests.write(limited, limits, since)
+    const response = await this.#largeRequests.write(limited, limits, since, this.#sharerOf(prepared))
     if (response === undefined) return await this.#atLeader(prepared, true, limits, since)
     return { ...response, results: writeLimit.explained(request, response.results) }
   }
@@ -437,7 +448,8 @@ export class SqlService implements GuardedDatabase {
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
     const caller = () => principalToWire(principal, this.#components.featureLevel)
     const write = { ...prepared, request, logged }
-    return await this.#proposer.write(write, { requestId, since, caller, kind }, limits)
+    const sharer = this.#sharerOf({ principal, request })
+    return await this.#proposer.write(write, { requestId, since, caller, kind, sharer }, limits)
   }
 
   /** Members of older versions would not restrict the caller. */

@@ -7,13 +7,14 @@ import {
   sqlRequestFromWire,
   sqlRequestToWire,
 } from '../../api/index.ts'
-import { payerFor, type Quotas } from '../../auth/index.ts'
-import { checkNamespace, DebrosError } from '../../base/index.ts'
+import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
+import { checkNamespace, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
   type CallLimits,
   type Consensus,
+  type Cost,
   checkClient,
   commit,
   type FeatureLevel,
@@ -27,6 +28,8 @@ import {
   stepsIn,
   streamsFromWire,
   streamsToWire,
+  type Turn,
+  WORK_MS,
   type WriteHead,
   type WriteKind,
 } from '../../cluster/index.ts'
@@ -49,6 +52,7 @@ export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' 
 }
 
 export interface SqlLeaderComponents extends CallerChecks {
+  readonly identity: CallerChecks['identity'] & Pick<Identity, 'tenants'>
   readonly consensus: Consensus
   readonly featureLevel: FeatureLevel
   readonly sql: SqlMachine
@@ -77,7 +81,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
   async propose(
     proposal: LeaderRequest,
     { id, since }: RequestName,
-    limits: CallLimits,
+    limits: Turn,
   ): Promise<DatabaseResponse> {
     const { request, messages } = proposal
     if (!proposal.logged || request.mode === 'query') return await this.#read(proposal, since, limits)
@@ -89,8 +93,11 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
       request instanceof EncodedRequest
         ? { content: request.content, stepsMax: writeLimit.stepsMax }
         : writeLimit.limited(request)
-    const command = { ...asked, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
+    const trial = limits.isTrial === true && trialOf(asked.stepsMax)
+    const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const payer = payerFor(request.caller)
+    const { usage } = this.#components.identity.tenants
+    const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
       quotas.grow(request.namespace, payer, (databaseBytesMax) => {
         const entry = encodeSqlEntry({
@@ -99,7 +106,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
         })
         const both =
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
-        return commit<readonly SqlResult[]>(consensus, both ?? entry, limits)
+        return commit<readonly SqlResult[]>(consensus, both ?? entry, limits, countTime)
       })
     const { result, index } = await (messages === undefined ? write() : quotas.store(messages, payer, write))
     sql.activity.slow.note('write', request, timeOf(result))
@@ -141,6 +148,14 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     return { write: { request, logged, executionTimeoutMs, usesSession, messages }, head }
   }
 
+  /** A strong read only puts its position into the log. */
+  cost({ logged, request }: LeaderRequest): Cost | undefined {
+    if (!logged || request.mode === 'query') return undefined
+    const workMs = WORK_MS.full
+    if (this.#components.featureLevel.inForce < TENANT_LEVEL) return { workMs }
+    return { workMs, trialMs: WORK_MS.trial * (request.device?.writes.length ?? 1) }
+  }
+
   shedder({ logged }: LeaderRequest) {
     return this.#components.shedders[logged ? 'writes' : 'reads']
   }
@@ -149,6 +164,11 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     if (!logged || request.mode === 'query') checkForwardable(response.results)
     return responseToWire(response)
   }
+}
+
+/** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */
+function trialOf(stepsMax = 0) {
+  return { isTrial: true, countsWork: true, stepsMax: Math.min(stepsMax || Infinity, stepsIn(WORK_MS.trial)) }
 }
 
 /** If the request needs session state, waits until the cluster's feature level has it. */

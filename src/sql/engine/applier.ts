@@ -7,7 +7,7 @@ import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import type { SqlApplyItem, SqlLoad, SqlResult } from '../types.ts'
-import { DATABASE_FULL, type Database } from './database.ts'
+import { DATABASE_FULL, type Database, TRIAL_STOPPED } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
 import type { SqlState } from './replicated-state.ts'
@@ -34,13 +34,22 @@ export class SqlApplier {
     this.#sharing = sharing
   }
 
-  apply(items: readonly EngineItem[]): SqlOutcome[] {
+  /** See `SqlMachine.apply`. Items that share a transaction are of one namespace, and divide its time evenly. */
+  apply(items: readonly EngineItem[], timesMs?: number[]): SqlOutcome[] {
     const outcomes: SqlOutcome[] = []
-    while (outcomes.length < items.length) {
-      const taken = this.#sharing.take(items, outcomes.length)
-      const applied = 'together' in taken ? this.#applyTogether(taken.together) : this.#applyEach(taken.alone)
-      assert(applied.length > 0, 'each step applies an item')
+    let lapMs = performance.now()
+    const add = (applied: readonly SqlOutcome[]): void => {
+      const startedMs = lapMs
+      lapMs = performance.now()
       outcomes.push(...applied)
+      for (const _ of applied) timesMs?.push((lapMs - startedMs) / applied.length)
+    }
+    while (outcomes.length < items.length) {
+      const from = outcomes.length
+      const taken = this.#sharing.take(items, from)
+      if ('together' in taken) add(this.#applyTogether(taken.together))
+      else for (const item of taken.alone) add([this.#applyOnce(item)])
+      assert(outcomes.length > from, 'each step applies an item')
     }
     assert(outcomes.length === items.length, 'each item has one outcome')
     for (const database of this.#touched) database.trim()
@@ -170,6 +179,8 @@ export class SqlApplier {
     const keeper = new RowKeeper({ isWanted: wantResults, rememberBytesMax })
     const result = this.#orFail(index, () => run(keeper))
     if (result === undefined) return undefined
+    // Not remembered, so that the request can be proposed again under the same id.
+    if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
     if (request !== undefined) {
       this.#state.history.remember(request, index, keeper.canRemember ? result : undefined)
     }

@@ -92,11 +92,12 @@ export function* unpackItems(
   }
 }
 
-export function packOutcomes(outcomes: readonly SqlOutcome[]): PackedOutcomes {
+export function packOutcomes(outcomes: readonly SqlOutcome[], timesMs: readonly number[]): PackedOutcomes {
   const beside: SqlOutcome[] = []
   writer.begin()
   writer.count(outcomes.length)
   for (const outcome of outcomes) packOutcome(outcome, beside)
+  for (const ms of timesMs) writer.doubleLE(ms)
   return { bytes: writer.take(), beside }
 }
 
@@ -119,10 +120,10 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
   for (const result of outcome.result) if (result.kind !== 'error') writer.doubleLE(result.time)
 }
 
-export function unpackOutcomes({ bytes, beside }: PackedOutcomes): SqlOutcome[] {
+export function unpackOutcomes({ bytes, beside }: PackedOutcomes, timesMs?: number[]): SqlOutcome[] {
   const reader = new ByteReader(bytes)
   let taken = 0
-  return reader.list(() => {
+  const outcomes = reader.list((): SqlOutcome => {
     const kind = reader.byte()
     switch (kind) {
       case OUTCOME.forgotten:
@@ -146,4 +147,6 @@ export function unpackOutcomes({ bytes, beside }: PackedOutcomes): SqlOutcome[] 
       }
     }
   })
+  for (const _ of outcomes) timesMs?.push(reader.doubleLE())
+  return outcomes
 }

@@ -33,6 +33,9 @@ export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
   return result?.kind === 'error' && result.message.startsWith(DATABASE_FULL)
 }
 
+/** In place of the results of a trial that needs more than its budget. Compared by identity. */
+export const TRIAL_STOPPED: SqlResult[] = []
+
 /** The state of a running command. */
 interface Running {
   readonly keeper: RowKeeper
@@ -55,10 +58,14 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   apply(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     if (command.device !== undefined) {
-      return applyDeviceWrites(this.#forDevices, { ...command, device: command.device }, recorder)
+      return (
+        applyDeviceWrites(this.#forDevices, { ...command, device: command.device }, recorder) ?? TRIAL_STOPPED
+      )
     }
-    const { refusal, writesRules } = this.#traitsOf(command)
+    const { refusal, writesRules, reshapes, usesSession } = this.#traitsOf(command)
     if (refusal !== undefined) return [{ kind: 'error', message: refusal }]
+    // These read the whole schema again, which no budget bounds.
+    if (command.isTrial === true && (writesRules || reshapes || usesSession)) return TRIAL_STOPPED
     const { analyses } = this.components
     if (!writesRules || analyses.featureLevel < RESTRICTED_CALLERS_LEVEL)
       return this.#apply(command, keeper, recorder)
@@ -106,10 +113,13 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
     const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
-    if (problem !== undefined) {
+    const isStopped = command.isTrial === true && results.some(isTimeout)
+    if (problem !== undefined || isStopped) {
       this.#putBack(before, false)
       recorder?.rewind(mark)
-      results = [{ kind: 'error', message: `${problem}; nothing of the request was done` }]
+      results = isStopped
+        ? TRIAL_STOPPED
+        : [{ kind: 'error', message: `${problem}; nothing of the request was done` }]
     }
     this.file.settle()
     this.#traits = undefined // it may be large
@@ -340,6 +350,10 @@ function accessOf({ caller }: Pick<SqlCommand, 'caller'>): SessionAccess {
  */
 function mayHaveUndone(connection: Connection, results: readonly SqlResult[]): boolean {
   return hasError(results) && connection.hasVirtualTables()
+}
+
+function isTimeout(result: SqlResult): boolean {
+  return result.kind === 'error' && /^(?:execute|query) timeout/.test(result.message)
 }
 
 function hasError(results: readonly SqlResult[]): boolean {

@@ -113,10 +113,10 @@ export class SqlEngine implements SqlOperations {
    * an internal error. The state cannot be trusted then, so every later call throws it again. `readers`: the
    * versions that other threads are reading now.
    */
-  apply(items: readonly EngineItem[], readers?: ReaderVersions): SqlOutcome[] {
+  apply(items: readonly EngineItem[], readers?: ReaderVersions, timesMs?: number[]): SqlOutcome[] {
     const { databases } = this.#state.check()
     if (readers !== undefined) databases.readers = readers
-    return this.#applier.apply(items)
+    return this.#applier.apply(items, timesMs)
   }
 
   /** Throws `SQL_TIMEOUT` if the deadline is over, and `CALL_ABORTED` if nobody waits for it. */

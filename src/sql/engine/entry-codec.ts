@@ -49,6 +49,7 @@ const REQUEST = {
   countsWork: 0x48,
   valueBytesMax: 0x50,
   databaseBytesMax: 0x58,
+  isTrial: 0x78,
 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
 const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
@@ -114,6 +115,7 @@ export function encodeSqlEntry({
   putCount(REQUEST.countsWork, Number(command.countsWork ?? false))
   putOptional(REQUEST.valueBytesMax, command.valueBytesMax)
   putOptional(REQUEST.databaseBytesMax, command.databaseBytesMax)
+  putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
   writer.close(from)
   return writer.take()
 }
@@ -373,6 +375,9 @@ export class SqlEntryDecoder {
           break
         case REQUEST.countsWork:
           rare = { ...rare, countsWork: reader.count() !== 0 }
+          break
+        case REQUEST.isTrial:
+          rare = { ...rare, isTrial: reader.count() !== 0 }
           break
         case REQUEST.valueBytesMax:
           rare = { ...rare, valueBytesMax: reader.count() }

@@ -59,9 +59,13 @@ export function applyDeviceWrites(
   target: DeviceTarget,
   command: SqlCommand & { readonly device: DeviceBatch },
   recorder: ChangeRecorder | undefined,
-): SqlResult[] {
+): SqlResult[] | undefined {
   try {
-    return [resultOf(new DeviceWrites(target, command, recorder).apply())]
+    const answer = new DeviceWrites(target, command, recorder).apply()
+    // A trial that has not decided every write is stopped. Those that it has decided are skipped in the next attempt.
+    const isUndecided =
+      answer.problem === undefined && answer.last < (command.device.writes.at(-1)?.number ?? 0)
+    return command.isTrial === true && isUndecided ? undefined : [resultOf(answer)]
   } catch (error) {
     // Somebody has changed the table.
     if (error instanceof StatementError) return [{ kind: 'error', message: error.message }]
@@ -153,7 +157,7 @@ class DeviceWrites {
       })
     if (problem === undefined) return done
     const isSlow = problem.message === TIMEOUT
-    if (isSlow && stepsMax < allMax) return undefined
+    if (isSlow && (stepsMax < allMax || this.#command.isTrial === true)) return undefined
     const limit = isSlow
       ? `: a write may take ${allMax} of SQLite's instructions (database.write_timeout)`
       : ''
@@ -181,7 +185,7 @@ class DeviceWrites {
   }
 
   #run(command: SqlCommand): Omit<RefusalRecord, 'number'> | undefined {
-    const last = this.#target.apply(command, this.#recorder).at(-1)
+    const last = this.#target.apply({ ...command, isTrial: false }, this.#recorder).at(-1)
     return last?.kind === 'error' ? { code: 'SQL_FAILED', message: last.message } : undefined
   }
 

@@ -239,6 +239,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
 
   async apply(
     items: readonly (SqlApplyItem | SqlEntryItem)[],
+    timesMs?: number[],
   ): Promise<readonly RequestOutcome<readonly SqlResult[]>[]> {
     while (this.#restoring !== undefined) await settled(this.#restoring)
     const readers = this.#readers?.versions ?? { newest: 0, inUse: [] }
@@ -248,7 +249,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const transfer = buffer.byteLength >= TRANSFER_BYTES_MIN ? buffer : undefined
     this.#batch = items
     try {
-      return unpackOutcomes(await this.#engine.call('apply', { items: packed, readers }, undefined, transfer))
+      const applied = await this.#engine.call('apply', { items: packed, readers }, undefined, transfer)
+      return unpackOutcomes(applied, timesMs)
     } catch (error) {
       // Changes made before the failure may have been published.
       const isFatal = error instanceof DebrosError && FAILURES.includes(error.code)

@@ -48,10 +48,11 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
     apply({ items, readers }: ApplyArgs): PackedOutcomes {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []
+      const timesMs: number[] = []
       for (const group of unpackItems(items, entries)) {
-        for (const outcome of engine.apply(group, readers)) outcomes.push(outcome)
+        for (const outcome of engine.apply(group, readers, timesMs)) outcomes.push(outcome)
       }
-      return packOutcomes(outcomes)
+      return packOutcomes(outcomes, timesMs)
     },
     operate({
       name,

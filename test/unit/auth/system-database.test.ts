@@ -1,7 +1,9 @@
 /** The database of keys while members run different versions. */
+
 import { expect, test } from 'vitest'
 import { SystemDatabase, type SystemDatabaseComponents } from '../../../src/auth/system-database.ts'
 import { DebrosError } from '../../../src/base/index.ts'
+import { Admission } from '../../../src/cluster/index.ts'
 import { DatabaseRequest, SqlMode } from '../../../src/wire/index.ts'
 
 type Serve = (bytes: Uint8Array, options: { signal: AbortSignal }) => Promise<Uint8Array>
@@ -12,6 +14,7 @@ function mixed(): { database: SystemDatabase; serve: Serve } {
   const components = {
     consensus: { commitIndex: 1, propose: () => expect.unreachable('an old member would get the entry') },
     router: { remoteLeader: () => undefined, backOff: (_: unknown, error: unknown) => Promise.reject(error) },
+    admission: new Admission(),
     rpc: { handle: (_method: string, _who: string, handler: Serve) => (serve = handler) },
     featureLevel: {
       inForce: 0,

@@ -111,6 +111,7 @@ export class TestEngine {
       featureLevel: options.featureLevel ?? NEWEST_LEVEL,
       caller: options.caller,
       countsWork: options.countsWork,
+      isTrial: options.isTrial,
       valueBytesMax: options.valueBytesMax,
       databaseBytesMax: options.databaseBytesMax,
     }

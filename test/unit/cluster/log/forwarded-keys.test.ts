@@ -2,12 +2,14 @@
  * A member forwards requests to the leader, which may already know that the caller's key was revoked. It must not carry
  * them out then.
  */
+
 import { expect, test } from 'vitest'
 import type { KeyPrincipal } from '../../../../src/api/access/index.ts'
 import { kvCommandToWire } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { streamsToWire } from '../../../../src/cluster/codec/command-codec.ts'
 import { holderToWire } from '../../../../src/cluster/codec/principal-codec.ts'
+import { Admission } from '../../../../src/cluster/index.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
 import { KvService } from '../../../../src/services/kv/storage-service.ts'
 import { KvReadRequest, KvWriteRequest, StreamsWriteRequest } from '../../../../src/wire/index.ts'
@@ -28,6 +30,7 @@ function leader(isRevoked: boolean) {
   const shedder = { run: (work: () => unknown) => work() }
   const components = {
     consensus: { isLeader: true, inherited: true, readable: true, propose: reached },
+    admission: new Admission(),
     rpc: { handle: (method: string, _: string, handler: Handler) => handlers.set(method, handler) },
     quotas: NO_QUOTAS,
     kv: { get: reached, streams: {} },

@@ -1,9 +1,11 @@
 /** Large requests with a log that accepts every step, and requests from other nodes at a leader. */
+
 import { describe, expect, test } from 'vitest'
 import { NODE, type Permission } from '../../../../src/api/access/index.ts'
 import type { SqlRequest } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { readCommand } from '../../../../src/cluster/codec/command-codec.ts'
+import { Admission } from '../../../../src/cluster/index.ts'
 import { LargeRequests } from '../../../../src/services/imports/large-requests.ts'
 import { LoadSteps, type LoadStepsComponents } from '../../../../src/services/imports/load-steps.ts'
 import type { SqlLoad, SqlMode, SqlResult } from '../../../../src/sql/index.ts'
@@ -43,6 +45,8 @@ function bench({ inForce = 1, may = [], propose = () => [] }: BenchInit = {}, en
       remoteLeader: () => undefined,
       backOff: (_: unknown, error: unknown) => Promise.reject(error),
     },
+    admission: new Admission(),
+    identity: { tenants: { usage: { add: () => {} } } },
     rpc: {
       handle: (
         _method: string,

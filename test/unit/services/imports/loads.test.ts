@@ -1,7 +1,9 @@
 /** Loads with a log that accepts every step. */
+
 import { expect, onTestFinished, test } from 'vitest'
 import { Counters, NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { readCommand } from '../../../../src/cluster/codec/command-codec.ts'
+import { Admission } from '../../../../src/cluster/index.ts'
 import { LoadSteps, type LoadStepsComponents } from '../../../../src/services/imports/load-steps.ts'
 import { Loads, type LoadsComponents } from '../../../../src/services/imports/loads.ts'
 import { Scratches } from '../../../../src/services/imports/scratches.ts'
@@ -22,6 +24,8 @@ function loads(scratches: Scratches) {
       remoteLeader: () => undefined,
       backOff: (_: unknown, error: unknown) => Promise.reject(error),
     },
+    admission: new Admission(),
+    identity: { tenants: { usage: { add: () => {} } } },
     rpc: { handle: () => {} },
     featureLevel: { inForce: 1 },
     quotas: NO_QUOTAS,

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { StorageReadOptions } from '../../../../src/api/index.ts'
+import { Admission } from '../../../../src/cluster/index.ts'
 import type { KvEntry } from '../../../../src/kv/index.ts'
 import { embeddedStorage } from '../../../../src/services/embedded.ts'
 import { KvService } from '../../../../src/services/kv/storage-service.ts'
@@ -17,7 +18,7 @@ function waitingLeader() {
   const store = { changed: () => {} }
   const handlers = new Map<string, (request: Uint8Array, call: object) => Promise<Uint8Array>>()
   const components = {
-    identity: { admit: () => {} },
+    identity: { sharerOf: () => undefined, admit: () => {} },
     consensus: {
       ...{ isLeader: true, inherited: false, readable: false, resumed: true },
       readIndex: () => ready.promise,
@@ -27,6 +28,7 @@ function waitingLeader() {
       attempt: (run: (limits: object) => unknown) => run(LIMITS),
       route: ({ local }: { local: (limits: object) => unknown }) => local(LIMITS),
     },
+    admission: new Admission(),
     rpc: {
       handle: (
         method: string,

@@ -1,0 +1,43 @@
+import { type Bug, edit, unit } from './mutant.ts'
+
+/** Fair shares of the log. */
+export const SHARES: readonly Bug[] = [
+  {
+    id: 'R40',
+    title: 'a caller gets more than a fair share of the log, or loses a write to it',
+    mutants: [
+      {
+        what: 'a turn ends when its caller gives up, although the entry is still in the log',
+        edits: [
+          edit(
+            'src/cluster/log/admission.ts',
+            'const settled = ended.catch(() => {})',
+            "const settled = ended.catch(() => {})\nsignal?.addEventListener('abort', () => end(0))",
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'unit/cluster/log/admission',
+            'admission - a caller who gives up does not free the turn of an entry that is still in the log',
+          ),
+        ],
+      },
+      {
+        what: 'a stopped trial keeps the statements that it had completed',
+        edits: [
+          edit(
+            'src/sql/engine/database.ts',
+            'const isStopped = command.isTrial === true && results.some(isTimeout)',
+            'const isStopped = false\nif (command.isTrial && results.some(isTimeout)) results = TRIAL_STOPPED',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'unit/sql/trials',
+            'trials - one that is stopped leaves no trace, and the request is then applied once',
+          ),
+        ],
+      },
+    ],
+  },
+]
