@@ -21,6 +21,7 @@ import { reads } from './reads.ts'
 import { restart } from './restart.ts'
 import { rules } from './rules.ts'
 import { stalls } from './stalls.ts'
+import { tenants } from './tenants.ts'
 import { threads } from './threads.ts'
 import { wakeUps } from './wake-ups.ts'
 import { writes } from './writes.ts'
@@ -50,4 +51,5 @@ export const SCENARIOS: readonly Scenario[] = [
   growth,
   large,
   namespaces,
+  tenants,
 ]
