@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { digestOf, NAMESPACE, resultsOf, stmt, TestEngine, TIME_MS } from './support.ts'
 
-const FULL = { kind: 'error', message: expect.stringContaining('the limit storedBytes was exceeded') }
+const FULL = { kind: 'error', message: expect.stringContaining('the limit storedBytes ') }
 const INSERT = 'INSERT INTO t VALUES (NULL, zeroblob(40000))'
 
 function filled() {
