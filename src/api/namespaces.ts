@@ -90,6 +90,7 @@ export interface NamespaceUsage {
   readonly requests: number
   readonly writeTimeMs: number
   readonly readTimeMs: number
+  /** The size of the SQL writes, keys and durable messages that it has received as the leader. */
   readonly writtenBytes: number
   /** Requests that exceeded a limit or a fair share. */
   readonly rejections: number

@@ -63,6 +63,8 @@ test('quotas - every way to store is rejected in a full namespace, and changes n
   const before = (await node().namespaces.show('full')).storedBytes
   expect(before).toMatchObject({ keys: 300 * KIB + 65, topics: 300 * KIB + 128 })
 
+  expect((await leader().namespaces.show('full')).usage.writtenBytes).toBeGreaterThan(600 * KIB)
+
   const value = zeros(200 * KIB)
   const statements = [{ sql: insert(200 * KIB), positional: [], named: {} }]
   const encoded = { ...at, mode: 'execute' } as const
@@ -137,7 +139,7 @@ test.each([
   expect(await stored(name)).toBeLessThanOrEqual(MIB)
 })
 
-test('quotas - the space of a key cannot be spent by each of the batches that delete it', async () => {
+test('quotas - the space of a key cannot be spent by each of the batches that free it', async () => {
   const at = await create('moves')
   await node().storage.put(key('old'), zeros(100 * KIB), at)
   const storedBytes = await stored('moves')
@@ -145,7 +147,7 @@ test('quotas - the space of a key cannot be spent by each of the batches that de
   const move = (to: string) =>
     leader().storage.batch(
       [
-        { kind: 'delete', key: key('old') },
+        { kind: 'put', key: key('old'), value: zeros(0) },
         { kind: 'put', key: key(to), value: zeros(99 * KIB) },
       ],
       at,
@@ -192,6 +194,12 @@ test('quotas - the namespaces of wallets have one cap together', async () => {
   await database.transaction(rows, { namespace: 'not-claimed' })
   await storage.delete(key('k'), { namespace: 'w2' })
   await database.transaction(rows, { namespace: 'w3' })
+  await node().namespaces.delete('w1')
+  const put = () => storage.put(key('k'), zeros(400 * KIB), { namespace: 'w2' })
+  await vi.waitFor(put, 10_000)
+  await node().namespaces.delete('w2')
+  const { keys, sql } = (await node().namespaces.show('w3')).storedBytes
+  await expect.poll(() => stored('_wallets'), { timeout: 10_000 }).toBe(keys + sql)
 })
 
 test('quotas - a sync client learns that its write was rejected, and continues', async () => {
@@ -241,6 +249,8 @@ test('quotas - bytes per day count what each caller stores, also under the next 
   // Deleting is allowed, and gives nothing back.
   await node().database.transaction(['DELETE FROM t'], anna)
   await checkAnna()
+  const inPieces = Array(12).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
+  await expect(node().database.execute(inPieces, bob)).rejects.toMatchObject(TODAY)
   await node().database.transaction([insert(900 * KIB)], bob)
   await node().database.transaction([insert(2 * MIB)], at)
 

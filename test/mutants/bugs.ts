@@ -14,6 +14,7 @@ import { MACHINES } from './machines.ts'
 import { MEMBERSHIP } from './membership.ts'
 import type { Bug, BugId, Mutant } from './mutant.ts'
 import { PAGES } from './pages.ts'
+import { QUOTAS } from './quotas.ts'
 import { READ_BUGS } from './reads.ts'
 import { REPLICATION_BUGS } from './replication.ts'
 import { RULES } from './rules.ts'
@@ -52,6 +53,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...BUILDS,
   ...DEVICES,
   ...PAGES,
+  ...QUOTAS,
   ...COPIES,
   ...CHECKPOINTS,
 ]

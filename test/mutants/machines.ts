@@ -8,8 +8,7 @@ const SQL_DETERMINISM = 'unit/sql/determinism'
 const APPLIER = 'src/sql/engine/applier.ts'
 const SHARING_RULES = 'unit/sql/sharing'
 
-const KV_BATCH =
-  'await db.batch([...entries.operations, ...operations, putApplied(applied)], { sync: false })'
+const KV_BATCH = 'await this.sizes.write(db, [...entries.operations, ...operations, putApplied(applied)])'
 
 /** State machines: B41, B42, B47. */
 export const MACHINES: readonly Bug[] = [

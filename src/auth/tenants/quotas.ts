@@ -84,9 +84,10 @@ export class Quotas extends BackgroundJob {
   async store<T>(command: KvCommand | StreamCommand, payer: Payer, propose: () => Promise<T>): Promise<T> {
     const { namespace } = command
     const tenant = this.#tenantOf(namespace, payer)
+    let bytes = writtenBy(command)
+    this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
     if (tenant === undefined) return await propose()
     const roomNow = await this.#roomFor(tenant, payer)
-    let bytes = writtenBy(command)
     // Only a write that would not fit pays for looking up the values that it replaces.
     if (bytes > roomNow().bytes) bytes = await growthOf(command, this.#components.kv)
     const room = roomNow()
@@ -110,8 +111,9 @@ export class Quotas extends BackgroundJob {
   ): Promise<T> {
     const tenant = this.#tenantOf(namespace, payer)
     if (tenant === undefined) return await propose()
+    const { sql } = this.#components
     const { bytes, exceeded } = (await this.#roomFor(tenant, payer))()
-    const outcome = await propose(Math.min(this.#components.sql.usedBytes(namespace) + bytes, 2 ** 48))
+    const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
     if (isDatabaseFull(outcome.result)) throw exceeded()
     return outcome
   }

@@ -104,6 +104,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
           request: { id, since, timeMs },
           command: Object.assign(command, { databaseBytesMax }),
         })
+        usage.add(request.namespace, 'writtenBytes', entry.length)
         const both =
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
         return commit<readonly SqlResult[]>(consensus, both ?? entry, limits, countTime)
