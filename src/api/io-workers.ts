@@ -23,9 +23,9 @@ export interface LookupShare {
   readonly init: unknown
   /**
    * Resolves when the newest version is as fresh as reads at this level require, if they were requested before this call.
-   * Undefined: the main thread has to serve them, or knows why nobody can.
+   * With a `namespace`, that only holds for its database. Undefined: the main thread has to serve them, or knows why nobody can.
    */
-  version(level: LookupLevel): Promise<TakeVersion | undefined>
+  version(level: LookupLevel, namespace?: string): Promise<TakeVersion | undefined>
   /** Reads in another thread. The results are of the version, or of an earlier one. */
   read(
     namespace: string,

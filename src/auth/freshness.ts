@@ -1,10 +1,13 @@
 /** Keeps this node's view of keys, grants and revocations recent enough to authenticate callers. */
-import { DebrosError, hasErrorCode } from '../base/index.ts'
-import { type CallLimits, type Consensus, limitsOf, type Router } from '../cluster/index.ts'
-import type { Clock, Timer } from '../raft/index.ts'
+import { DebrosError, hasErrorCode, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { type CallLimits, type Consensus, limitsOf, type Router, sqlScope } from '../cluster/index.ts'
+import type { Clock, ReadScope, Timer } from '../raft/index.ts'
 import { KEY_SEARCH_MS, LEADERLESS_MS } from './limits.ts'
 
 const LOOK_MS = 1_000
+
+/** Authentication waits for the entries of `_system`, and not for any tenant's writes. */
+export const CREDENTIALS = sqlScope(SYSTEM_NAMESPACE)
 
 export interface RevocationFreshnessComponents {
   readonly consensus: Pick<Consensus, 'status'>
@@ -53,7 +56,7 @@ export class RevocationFreshness {
     this.#onEnded()
   }
 
-  /** Resolves once this node knows everything committed before the call. Rejects with {@link revocationsUnknown}. */
+  /** Resolves once this node knows all credentials committed before the call. Rejects with {@link revocationsUnknown}. */
   async renew(): Promise<void> {
     const askedMs = this.#components.clock.now()
     try {
@@ -89,15 +92,15 @@ export class CatchUp {
   }
 
   /** Resolves once everything committed before is applied here. */
-  async applied(limits: CallLimits): Promise<void> {
+  async applied(limits: CallLimits, scope?: ReadScope): Promise<void> {
     const { consensus, router } = this.#components
-    await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
+    await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 
-  /** The same for unauthenticated callers. However many wait, only one request to the leader is in flight. */
+  /** The same for credentials. However many unauthenticated callers wait, one request to the leader is in flight. */
   async appliedForAll(): Promise<void> {
     await this.#asking?.catch(() => {}) // it may have begun before the write
-    this.#asking ??= this.applied(limitsOf({ timeoutMs: KEY_SEARCH_MS })).finally(() => {
+    this.#asking ??= this.applied(limitsOf({ timeoutMs: KEY_SEARCH_MS }), CREDENTIALS).finally(() => {
       this.#asking = undefined
     })
     await this.#asking

@@ -44,7 +44,7 @@ import type { Clock } from '../raft/index.ts'
 import type { SqlMachine, SqlResult } from '../sql/index.ts'
 import { VISITOR, visitedNamespace } from '../sql/portable/index.ts'
 import { authInvalid, notAuthorized } from './errors.ts'
-import { type CatchUp, RevocationFreshness, revocationsUnknown } from './freshness.ts'
+import { type CatchUp, CREDENTIALS, RevocationFreshness, revocationsUnknown } from './freshness.ts'
 import { KeyAdministration } from './keys/key-administration.ts'
 import { EVERY_WALLET, principalOfKey, type StoredKey, walletKeyId, whyEnded } from './keys/key-ring.ts'
 import { KeyUses } from './keys/key-uses.ts'
@@ -303,7 +303,7 @@ export class Identity extends KeyAdministration implements IdentityService {
    * Resolves once this node has restored its state from before the restart. Until then, owners seem to have no rights.
    */
   async #resumed(): Promise<void> {
-    await untilResumed(this.#components.consensus, limitsOf({}))
+    await untilResumed(this.#components.consensus, limitsOf({}), CREDENTIALS)
     await this.#loading
   }
 

@@ -10,6 +10,7 @@ import type {
   NodeId,
   RaftDriver,
   RaftStatus,
+  ReadScope,
   SnapshotMeta,
 } from '../raft/index.ts'
 import { DEFAULT_TIMEOUT_MS } from './defaults.ts'
@@ -116,9 +117,12 @@ export class Consensus {
     return withinLimits(limits, 'unknown', (resolve) => this.#driver.changeMembership(changes, resolve))
   }
 
-  /** Resolves with the index once a read here sees everything committed before the call. */
-  readIndex(limits: CallLimits): Promise<number> {
-    return this.#inTurn(limits, 'not-applied', (resolve) => this.#driver.readIndex(resolve))
+  /**
+   * Resolves with the index once a read here sees everything committed before the call. With a `scope`, that only holds
+   * for reads of the scope, and the index may not be applied yet.
+   */
+  readIndex(limits: CallLimits, scope?: ReadScope): Promise<number> {
+    return this.#inTurn(limits, 'not-applied', (resolve) => this.#driver.readIndex(resolve, scope))
   }
 
   /** See {@link RaftDriver.resumed}. */
@@ -131,9 +135,9 @@ export class Consensus {
     return this.#driver.readable
   }
 
-  /** Resolves once {@link readable} is true. */
-  resume(limits: CallLimits): Promise<number> {
-    return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve))
+  /** Resolves once {@link readable} is true, or would be but for entries outside the scope. */
+  resume(limits: CallLimits, scope?: ReadScope): Promise<number> {
+    return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve, scope))
   }
 
   /** See {@link RaftDriver.inherited}. */

@@ -56,6 +56,7 @@ export { Integrity } from './state-machine/integrity.ts'
 export { findKvOrigin } from './state-machine/kv-origin.ts'
 export { LogTime } from './state-machine/log-time.ts'
 export { OutcomeExpiry } from './state-machine/outcome-expiry.ts'
+export { keysScope, scopesOf, sqlScope } from './state-machine/scopes.ts'
 export { Scrub } from './state-machine/scrub.ts'
 export { blocksOf, openKnownBlocks } from './state-machine/snapshot-blocks.ts'
 export {

@@ -15,6 +15,7 @@ import {
   NodeStateMachine,
   openKnownBlocks,
   type Router,
+  scopesOf,
   systemClock,
 } from '../cluster/index.ts'
 import type { Feeds } from '../feeds/index.ts'
@@ -153,6 +154,7 @@ export async function openRaft(
       onTombstoneChanged: (namespace) => listeners.identity?.tombstoneChanged(namespace),
       beforeApplied: () => listeners.identity?.ruled.settle(),
       onLogTime: () => listeners.logTime?.changed(),
+      onKeysApplied: () => driver.machineAdvanced(),
       onApplied: (index) => listeners.feeds?.applied(index),
       onRestored: () => {
         listeners.identity?.restored()
@@ -190,6 +192,7 @@ export async function openRaft(
       transport,
       stateMachine: archive === undefined ? stateMachine : archivedMachine(stateMachine, archive),
       appliedNote,
+      scopes: scopesOf(kv),
       prng: createPrng(crypto.getRandomValues(new Uint32Array(1))[0] as number),
       logger,
     },

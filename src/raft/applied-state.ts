@@ -7,6 +7,7 @@ import { Applier, ApplyDelay } from './applier.ts'
 import type { RaftCore } from './core/core.ts'
 import type { Entry, Ready, SnapshotMeta } from './core/types.ts'
 import { leadershipLost, noLeader, type PendingProposals, type ReadRequests } from './requests.ts'
+import { type ReadScope, ScopedReads } from './scoped-reads.ts'
 import type { SnapshotKeeper } from './snapshot-keeper.ts'
 import { StateLoss } from './state-loss.ts'
 import type { AppliedNote, Callback, RaftDriverComponents, RaftDriverInit, StateMachine } from './types.ts'
@@ -35,6 +36,7 @@ export class AppliedState {
   readonly #init: RaftDriverInit
   readonly #driver: DriverParts
   readonly #delay: ApplyDelay
+  readonly #scoped: ScopedReads | undefined
   /** Set by {@link begin}, before anything is applied. */
   #core!: RaftCore
   /** The state machine's applied index. Lower than the core's while a snapshot is being installed. */
@@ -46,7 +48,7 @@ export class AppliedState {
     this.#components = components
     this.#init = init
     this.#driver = driver
-    const { stateMachine, appliedNote: note } = components
+    const { stateMachine, appliedNote: note, scopes } = components
     const machine = note ? notedMachine(stateMachine, note, () => this.#resumeIndex) : stateMachine
     this.applier = new Applier(machine, {
       entriesMax: init.settings.applyEntriesMax,
@@ -57,6 +59,9 @@ export class AppliedState {
     })
     this.loss = new StateLoss(components, init.id)
     this.#delay = new ApplyDelay(components.clock, this.applier, init.settings)
+    const unapplied = (index: number) => this.applier.unapplied(index)
+    const appliedIndex = () => (this.resumed ? this.#index : undefined)
+    this.#scoped = scopes && new ScopedReads({ scopes, unapplied, appliedIndex })
   }
 
   /** `committed`: the commit index at startup. `lostBy`: why `snapshot` could not be restored. */
@@ -85,15 +90,16 @@ export class AppliedState {
   }
 
   /** Queues a linearizable read for the next pass. */
-  read(done: Callback<number>): void {
+  read(done: Callback<number>, scope?: ReadScope): void {
     this.#delay.read()
-    this.#driver.reads.add(done)
+    this.#driver.reads.add(done, scope && this.#scoped?.shortcut(scope))
   }
 
-  /** Calls back once {@link readable} is true. */
-  resume(done: Callback<number>): void {
+  /** Calls back once {@link readable} is true, or would be but for entries outside the scope. */
+  resume(done: Callback<number>, scope?: ReadScope): void {
     this.#delay.read()
-    this.#driver.reads.serve(Math.max(this.#resumeIndex, this.#delay.delayedIndex), this.#index, done)
+    const index = Math.max(this.#resumeIndex, this.#delay.delayedIndex)
+    this.#driver.reads.serve(index, this.#index, done, scope && this.#scoped?.shortcut(scope))
   }
 
   /** Takes the received snapshot, committed entries and confirmed reads from the core's output. */
@@ -106,6 +112,8 @@ export class AppliedState {
       proposals.abandon((proposal) => proposal.index <= index, leadershipLost())
     }
     this.applier.add(ready.committed)
+    // A follower can learn a read index before the entries up to it.
+    if (ready.committed.length > 0) reads.applied(this.#index)
     for (const { id, index } of ready.reads) reads.confirmed(id, index, this.#index)
     for (const id of ready.readsAborted) reads.aborted(id, noLeader())
   }

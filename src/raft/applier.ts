@@ -31,6 +31,7 @@ export class Applier {
   readonly #init: ApplierInit
   #queue: Entry[] = []
   #queueBytes = 0
+  #applying: readonly Entry[] = []
   /** Entries up to this index are applied as soon as possible. Later ones wait for {@link proceed}. */
   #dueIndex = 0
   #busy = false
@@ -71,6 +72,12 @@ export class Applier {
       this.#queueBytes += entryBytes(entry)
       this.#lastAdded = entry.index
     }
+  }
+
+  /** A committed entry that is queued or being applied. */
+  unapplied(index: number): Entry | undefined {
+    const among = (entries: readonly Entry[]) => entries[index - (entries[0]?.index ?? 0)]
+    return among(this.#applying) ?? among(this.#queue)
   }
 
   get lastAdded(): number {
@@ -166,10 +173,12 @@ export class Applier {
   }
 
   #apply(batch: Entry[]): void {
+    this.#applying = batch
     this.#run<readonly unknown[]>(
       (done) => this.#stateMachine.apply(batch, done),
       (results) => {
         assert(results.length === batch.length, 'the state machine answers every entry')
+        this.#applying = []
         this.#init.onApplied(batch, results)
       },
     )

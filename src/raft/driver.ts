@@ -32,6 +32,7 @@ import {
   stoppedError,
   transferFailed,
 } from './requests.ts'
+import type { ReadScope } from './scoped-reads.ts'
 import { coreSettings } from './settings.ts'
 import { SnapshotKeeper } from './snapshot-keeper.ts'
 import { SnapshotSends } from './snapshot-sends.ts'
@@ -330,12 +331,18 @@ export class RaftDriver {
   /**
    * Confirms with a quorum that no newer leader has committed anything, and waits until all that was
    * committed is applied here; a read after that is linearizable. Works on followers too.
+   * With a `scope`, only reads of that scope are, and the index may not be applied yet.
    * Errors: `RAFT_NO_LEADER` (retryable), `RAFT_STOPPED`.
    */
-  readIndex(done: Callback<number>): void {
+  readIndex(done: Callback<number>, scope?: ReadScope): void {
     if (this.#rejectIfStopped(done)) return
-    this.#state.read(done)
+    this.#state.read(done, scope)
     this.#wake()
+  }
+
+  /** Call this when `Scopes.appliedIndex` has advanced in the middle of a batch. */
+  machineAdvanced(): void {
+    this.#guard(() => this.#reads.applied(this.#state.index))
   }
 
   /**
@@ -352,9 +359,9 @@ export class RaftDriver {
   }
 
   /** Calls back once {@link readable} is true. After a restart, that needs no other node. Errors: `RAFT_STOPPED`. */
-  resume(done: Callback<number>): void {
+  resume(done: Callback<number>, scope?: ReadScope): void {
     if (this.#rejectIfStopped(done)) return
-    this.#state.resume(done)
+    this.#state.resume(done, scope)
   }
 
   /** Whether this node leads, and has applied everything that earlier leaders had committed. */

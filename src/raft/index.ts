@@ -47,6 +47,7 @@ export type {
   SnapshotTransfer,
 } from './log/snapshots.ts'
 export type { Applied } from './requests.ts'
+export type { ReadScope, Scopes, WriteScope } from './scoped-reads.ts'
 export { type RaftSettings, resolveRaftSettings } from './settings.ts'
 export type {
   Callback,

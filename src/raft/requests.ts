@@ -2,19 +2,25 @@
 import { DebrosError, TransitMap } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
 import type { Entry, NodeId } from './core/types.ts'
+import type { Shortcut } from './scoped-reads.ts'
 import type { RaftSettings } from './settings.ts'
 import type { Callback, Clock } from './types.ts'
 
+interface Read {
+  readonly done: Callback<number>
+  readonly shortcut: Shortcut | undefined
+}
+
 /**
  * Reads in progress: collected until the next pass, passed to the core as one, and served once the state
- * machine has reached the index that a quorum confirmed.
+ * machine has reached the index that a quorum confirmed, or earlier by a shortcut.
  */
 export class ReadRequests {
-  #gathered: Callback<number>[] = []
+  #gathered: Read[] = []
   /** Sent to the core, by the id used there. */
-  readonly #asked = new Map<number, Callback<number>[]>()
+  readonly #asked = new Map<number, Read[]>()
   /** Confirmed, and waiting for the state machine. */
-  #confirmed: { readonly index: number; readonly done: Callback<number> }[] = []
+  #confirmed: (Read & { readonly index: number })[] = []
   #id: number
 
   /** `firstId` is random, so that a response to this node's previous process is not taken for a current one. */
@@ -22,8 +28,8 @@ export class ReadRequests {
     this.#id = firstId
   }
 
-  add(done: Callback<number>): void {
-    this.#gathered.push(done)
+  add(done: Callback<number>, shortcut?: Shortcut): void {
+    this.#gathered.push({ done, shortcut })
   }
 
   /** Passes all collected reads to the core under one id. */
@@ -36,35 +42,38 @@ export class ReadRequests {
 
   /** Call this when the core has confirmed `index`. The state machine stands at `machineIndex`. */
   confirmed(id: number, index: number, machineIndex: number): void {
-    for (const done of this.#take(id)) this.serve(index, machineIndex, done)
+    for (const { done, shortcut } of this.#take(id)) this.serve(index, machineIndex, done, shortcut)
   }
 
   /** Serves a read once the state machine, now at `machineIndex`, has reached `index`. */
-  serve(index: number, machineIndex: number, done: Callback<number>): void {
-    if (index <= machineIndex) done(undefined, index)
-    else this.#confirmed.push({ index, done })
+  serve(index: number, machineIndex: number, done: Callback<number>, shortcut?: Shortcut): void {
+    if (index <= machineIndex || shortcut?.(index)) done(undefined, index)
+    else this.#confirmed.push({ index, done, shortcut })
   }
 
   aborted(id: number, error: Error): void {
-    for (const done of this.#take(id)) done(error, 0)
+    for (const { done } of this.#take(id)) done(error, 0)
   }
 
+  /** Call this whenever a waiting read may have become servable. */
   applied(machineIndex: number): void {
-    if (!this.#confirmed.some((read) => read.index <= machineIndex)) return
-    const served = this.#confirmed.filter((read) => read.index <= machineIndex)
-    this.#confirmed = this.#confirmed.filter((read) => read.index > machineIndex)
+    if (this.#confirmed.length === 0) return
+    const isDue = ({ index, shortcut }: Read & { index: number }) =>
+      index <= machineIndex || shortcut?.(index)
+    const served = new Set(this.#confirmed.filter(isDue))
+    this.#confirmed = this.#confirmed.filter((read) => !served.has(read))
     for (const read of served) read.done(undefined, read.index)
   }
 
   fail(error: Error): void {
-    const all = [this.#gathered, ...this.#asked.values(), this.#confirmed.map((read) => read.done)].flat()
+    const all = [this.#gathered, ...this.#asked.values(), this.#confirmed].flat()
     this.#gathered = []
     this.#asked.clear()
     this.#confirmed = []
-    for (const done of all) done(error, 0)
+    for (const { done } of all) done(error, 0)
   }
 
-  #take(id: number): Callback<number>[] {
+  #take(id: number): Read[] {
     const waiting = this.#asked.get(id) ?? []
     this.#asked.delete(id)
     return waiting

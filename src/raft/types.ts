@@ -17,6 +17,7 @@ import type {
   Role,
   SnapshotMeta,
 } from './core/types.ts'
+import type { Scopes } from './scoped-reads.ts'
 import type { RaftSettings } from './settings.ts'
 
 export type Callback<T = void> = (error: Error | undefined, value: T) => void
@@ -162,6 +163,8 @@ export interface RaftDriverComponents {
   readonly stateMachine: StateMachine
   /** @default nothing is recorded, and every process starts from the snapshot */
   readonly appliedNote?: AppliedNote
+  /** @default every read waits for all entries */
+  readonly scopes?: Scopes
   readonly prng: Prng
   readonly logger: Logger
 }

@@ -45,8 +45,8 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             'src/raft/requests.ts',
-            'if (index <= machineIndex) done',
-            'if (index <= machineIndex + 1) done',
+            'if (index <= machineIndex || shortcut',
+            'if (index <= machineIndex + 1 || shortcut',
           ),
         ],
         caughtBy: [
@@ -61,10 +61,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             LOCAL_READS,
-            `    await this.#untilRead(options, limits)
+            `    await this.#untilRead(reading.request.namespace, options, limits)
     return await this.#read(reading, options.signal)`,
             `    const answer = await this.#read(reading, options.signal)
-    await this.#untilRead(options, limits)
+    await this.#untilRead(reading.request.namespace, options, limits)
     return answer`,
           ),
         ],
@@ -97,7 +97,7 @@ export const CONSENSUS: readonly Bug[] = [
           edit(
             LOCAL_READS,
             `    if (level === 'none') {
-      await this.resumed(options)`,
+      await this.resumed(namespace, options)`,
             "    if (level === 'none') {",
           ),
         ],
@@ -149,10 +149,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             STORAGE,
-            `        await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
+            `        await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
         return await this.#readLocally(namespace, read)`,
             `        return await this.#readLocally(namespace, read).finally(() =>
-          router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read'),
+          router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read'),
         )`,
           ),
         ],
@@ -198,10 +198,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             LOCAL_READS,
-            `    await this.resumed(options)
+            `    await this.resumed(reading.request.namespace, options)
     this.#checkFreshness(options)`,
             `    this.#checkFreshness(options)
-    await this.resumed(options)`,
+    await this.resumed(reading.request.namespace, options)`,
           ),
         ],
         caughtBy: [

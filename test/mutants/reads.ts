@@ -12,6 +12,15 @@ const DEPOSED_LEADER = unit(
   'deposed leader - answers nothing that has to be current',
 )
 
+const SCOPED = 'src/raft/scoped-reads.ts'
+const SCOPES = 'src/cluster/state-machine/scopes.ts'
+const SCOPED_TESTS = 'unit/raft/scoped-reads'
+const TENANTS = unit(
+  'sim/tenants',
+  'simulation - reads that only wait for their own namespace are linearizable',
+)
+const delays = (entry: string) => unit(SCOPED_TESTS, `${entry} delays the reads that it affects`)
+
 /** Reads: B43 to B45. */
 export const READ_BUGS: readonly Bug[] = [
   {
@@ -28,8 +37,8 @@ export const READ_BUGS: readonly Bug[] = [
         edits: [
           edit(
             'src/raft/requests.ts',
-            'if (index <= machineIndex) done(undefined, index)',
-            'if (index > 0 || machineIndex > 0) done(undefined, index)',
+            'if (index <= machineIndex || shortcut?.(index)) done(undefined, index)',
+            'if (index > 0 || machineIndex > 0 || shortcut) done(undefined, index)',
           ),
         ],
         caughtBy: [
@@ -64,6 +73,69 @@ export const READ_BUGS: readonly Bug[] = [
           ),
         ],
         caughtBy: [READS_AT_FOLLOWERS],
+      },
+      {
+        what: 'a read does not wait for the entries of its own namespace',
+        edits: [edit(SCOPED, 'last(keyOf(machine, namespace))', 'last(keyOf(namespace))')],
+        caughtBy: [delays('a SQL write'), TENANTS],
+      },
+      {
+        what: 'a read does not wait for the entries of _system',
+        edits: [
+          edit(SCOPES, "namespace === SYSTEM_NAMESPACE ? 'all'", "namespace === SYSTEM_NAMESPACE ? 'none'"),
+        ],
+        caughtBy: [delays('a write to _system'), TENANTS],
+      },
+      {
+        what: 'a read does not wait for a branch that replaces its database',
+        edits: [
+          edit(
+            SCOPES,
+            "command.load.step === 'commit' ?",
+            "command.load.step === 'commit' && command.load.content !== 'branch' ?",
+          ),
+        ],
+        caughtBy: [delays('a branch'), TENANTS],
+      },
+      {
+        what: 'a read does not wait for a SQL write that has messages',
+        edits: [
+          edit(SCOPES, 'return commandScope(command.entry)', 'return keysScope(command.messages.namespace)'),
+        ],
+        caughtBy: [delays('a SQL write with messages'), TENANTS],
+      },
+      {
+        what: 'a read of keys does not wait for their expiry',
+        edits: [edit(SCOPES, "return { machine: 'kv' }", "return 'none'")],
+        caughtBy: [delays('expiry')],
+      },
+      {
+        what: 'a SQL read is served when the key-value store has applied its index',
+        edits: [edit(SCOPES, "machine === 'kv' ? kv.appliedIndex", "machine !== '' ? kv.appliedIndex")],
+        caughtBy: [
+          unit(SCOPED_TESTS, 'keys can be read as soon as the store has applied its part of a batch'),
+          TENANTS,
+        ],
+      },
+      {
+        what: 'entries that have not reached a follower yet are taken for those of other namespaces',
+        edits: [
+          edit(SCOPED, 'this.#examinedIndex + 1) return false', 'this.#examinedIndex + 1) return true'),
+        ],
+        caughtBy: [unit(SCOPED_TESTS, 'a read waits for entries that have not arrived yet')],
+      },
+      {
+        what: 'a read skips entries while the state is lost or being replaced',
+        edits: [
+          edit(
+            'src/raft/applied-state.ts',
+            '(this.resumed ? this.#index : undefined)',
+            'Math.max(0, this.#index)',
+          ),
+        ],
+        caughtBy: [
+          unit(SCOPED_TESTS, 'nothing is read until a snapshot that replaces examined entries is restored'),
+        ],
       },
     ],
   },
@@ -129,9 +201,9 @@ export const READ_BUGS: readonly Bug[] = [
         edits: [
           edit(
             'src/services/kv/storage-service.ts',
-            "await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')",
+            "await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')",
             `if (!consensus.isLeader)
-          await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')`,
+          await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')`,
           ),
         ],
         caughtBy: [DEPOSED_LEADER],
@@ -141,9 +213,9 @@ export const READ_BUGS: readonly Bug[] = [
         edits: [
           edit(
             'src/services/sql/local-reads.ts',
-            "await router.attempt((remaining) => consensus.readIndex(remaining), { ...limits, timeoutMs }, 'read')",
+            "await router.attempt((left) => consensus.readIndex(left, scope), { ...limits, timeoutMs }, 'read')",
             `if (!consensus.isLeader)
-      await router.attempt((remaining) => consensus.readIndex(remaining), { ...limits, timeoutMs }, 'read')`,
+      await router.attempt((left) => consensus.readIndex(left, scope), { ...limits, timeoutMs }, 'read')`,
           ),
         ],
         caughtBy: [DEPOSED_LEADER],

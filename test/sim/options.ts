@@ -16,10 +16,10 @@ everything that clients saw at the end. One seed decides everything that happens
   --nodes A-B       cluster sizes, drawn by seed (default 3-5)
   --faults LIST     all (default), none, or names separated by commas:
 ${wrapped(FAULT_NAMES)}
-  --machines KIND   what the nodes replicate: drawn (default), fingerprint, kv, or sql. Drawn by seed, half
-                    of the worlds keep a fingerprint of the log alone, 9 of 20 the key-value machine, and
-                    1 of 20 that and SQL: an instance of SQLite for every start of a node costs ten times
-                    the rest. The fingerprint is checked in all of them
+  --machines KIND   what the nodes replicate: drawn (default), fingerprint, kv, sql, or tenants. Drawn by
+                    seed, 19 of 40 worlds keep a fingerprint of the log alone, 18 the key-value machine, 2
+                    that and SQL, and 1 both with several namespaces and slow applies: an instance of SQLite
+                    for every start of a node costs ten times the rest. The fingerprint is checked in all
   --duration MS     virtual milliseconds of faults per seed (default 15000)
   --clients N       clients per world (default 4)
   --operations N    operations that the clients of a world begin at most (default: no limit)
@@ -54,7 +54,7 @@ export interface SimOptions {
 /** Invalid options. The message says why. */
 export class OptionError extends Error {}
 
-const MACHINES: readonly MachineKind[] = ['fingerprint', 'kv', 'sql']
+const MACHINES: readonly MachineKind[] = ['fingerprint', 'kv', 'sql', 'tenants']
 
 export function parseOptions(args: readonly string[]): SimOptions {
   const { values } = parseArgs({

@@ -9,6 +9,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
+import type { ReadScope } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
 import { notLeader } from './router.ts'
 
@@ -18,8 +19,12 @@ type Standing = Pick<Consensus, 'isLeader' | 'readIndex' | 'resume' | 'resumed' 
  * Rejects with `NODE_CATCHING_UP` if that takes longer than the caller waits, or as {@link
  * Consensus.readIndex} does.
  */
-export async function untilResumed(consensus: Standing, limits: CallLimits): Promise<void> {
-  if (!consensus.readable) await caughtUp(consensus, limits, consensus.resume(limits))
+export async function untilResumed(
+  consensus: Standing,
+  limits: CallLimits,
+  scope?: ReadScope,
+): Promise<void> {
+  if (!consensus.readable) await caughtUp(consensus, limits, consensus.resume(limits, scope))
 }
 
 /** Rejects with `RAFT_NOT_LEADER`, or as {@link untilResumed} does. */

@@ -62,6 +62,8 @@ export interface NodeStateMachineInit {
   readonly beforeApplied?: () => Promise<void> | undefined
   /** Log time has advanced, or keys have been set to expire. */
   readonly onLogTime?: () => void
+  /** The key-value store has applied its part of a batch, and the databases may still be applying theirs. */
+  readonly onKeysApplied?: () => void
   /** Everything up to this index can be read. */
   readonly onApplied?: (index: number) => void
   /** The namespace was deleted or reopened. Called before the results for `_system`. */
@@ -286,7 +288,9 @@ export class NodeStateMachine implements StateMachine {
     if (advancesKv && items.at(-1)?.index !== last) items.push({ index: last, command: undefined })
     // After a restart, the store may have applied all of it already. It then skips it, whatever the outcome in the
     // databases.
-    const [outcomes] = await Promise.all([items.length > 0 ? this.#kv.apply(items) : [], applyingSql])
+    const applyingKv = items.length > 0 ? this.#kv.apply(items) : undefined
+    if (inDatabases.length > 0) applyingKv?.then(this.#init.onKeysApplied, () => {}) // awaited below
+    const [outcomes = []] = await Promise.all([applyingKv, applyingSql])
     if (items.some(({ stamp }) => stamp !== undefined)) this.#init.onLogTime?.()
     for (const [i, step] of inStore.entries()) {
       const outcome = outcomes[i]

@@ -37,6 +37,7 @@ import {
   commit,
   type FeatureLevel,
   holderToWire,
+  keysScope,
   type LoadShedders,
   type LogTime,
   limitsOf,
@@ -279,12 +280,13 @@ export class KvService implements GuardedStorage {
   async #readAtLevel(read: Read, options: StorageReadOptions, limits: CallLimits): Promise<KvPage> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const { consensus, router } = this.#components
+    const scope = keysScope(namespace)
     switch (options.level ?? 'linearizable') {
       case 'none':
-        await untilResumed(consensus, limits)
+        await untilResumed(consensus, limits, scope)
         return await this.#readLocally(namespace, read)
       case 'linearizable':
-        await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
+        await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
         return await this.#readLocally(namespace, read)
       case 'weak':
         return await router.route(

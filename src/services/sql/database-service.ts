@@ -238,7 +238,7 @@ export class SqlService implements GuardedDatabase {
     // Asking the database takes a round trip to another thread.
     if (statements.some(({ sql }) => beginsAsWrite(sql))) return false
     // While a table does not exist here yet, a read of it would look like a write and need a leader.
-    if (this.#reads.effectiveLevel(options.level) === 'none') await this.#reads.resumed(options)
+    if (this.#reads.effectiveLevel(options.level) === 'none') await this.#reads.resumed(namespace, options)
     return !(await this.#components.sql.classify(namespace, statements)).includes(false)
   }
 

@@ -22,6 +22,7 @@ import {
   type NodeStateMachine,
   type Prepared,
   type Router,
+  sqlScope,
   untilInherited,
   untilResumed,
 } from '../../cluster/index.ts'
@@ -67,13 +68,13 @@ export class LocalReads {
   }
 
   /** Waits until this node has applied again what it had applied before it stopped. */
-  resumed(options: ReadOptions): Promise<void> {
-    return untilResumed(this.#components.consensus, limitsOf(options))
+  resumed(namespace: string, options: ReadOptions): Promise<void> {
+    return untilResumed(this.#components.consensus, limitsOf(options), sqlScope(namespace))
   }
 
   /** Level `none`. */
   async readStale(reading: Reading, options: ReadOptions): Promise<LocalResult> {
-    await this.resumed(options)
+    await this.resumed(reading.request.namespace, options)
     this.#checkFreshness(options)
     return await this.#read(reading, options.signal)
   }
@@ -84,16 +85,17 @@ export class LocalReads {
     return await this.#read(reading, limits.signal)
   }
 
-  /** Works on any node: it gets a read index, and waits until it has applied the log that far. */
+  /** Works on any node: it gets a read index, and waits for the namespace's entries up to it. */
   async linearizable(reading: Reading, options: ReadOptions, limits: CallLimits): Promise<LocalResult> {
-    await this.#untilRead(options, limits)
+    await this.#untilRead(reading.request.namespace, options, limits)
     return await this.#read(reading, options.signal)
   }
 
-  async #untilRead(options: ReadOptions, limits: CallLimits): Promise<void> {
+  async #untilRead(namespace: string, options: ReadOptions, limits: CallLimits): Promise<void> {
     const { consensus, router } = this.#components
     const timeoutMs = Math.min(limits.timeoutMs, options.linearizableTimeoutMs ?? limits.timeoutMs)
-    await router.attempt((remaining) => consensus.readIndex(remaining), { ...limits, timeoutMs }, 'read')
+    const scope = sqlScope(namespace)
+    await router.attempt((left) => consensus.readIndex(left, scope), { ...limits, timeoutMs }, 'read')
   }
 
   /**
@@ -105,7 +107,7 @@ export class LocalReads {
     level: Exclude<ReadLevel, 'auto' | 'strong'>,
     options: ReadOptions,
   ): AsyncGenerator<SqlRows> {
-    await this.#untilFresh(level, options)
+    await this.#untilFresh(request.namespace, level, options)
     const { caller, namespace, statements, transaction, qualifyColumns } = request
     const [statement] = statements
     if (statement === undefined) return
@@ -126,15 +128,19 @@ export class LocalReads {
     }
   }
 
-  async #untilFresh(level: Exclude<ReadLevel, 'auto' | 'strong'>, options: ReadOptions): Promise<void> {
+  async #untilFresh(
+    namespace: string,
+    level: Exclude<ReadLevel, 'auto' | 'strong'>,
+    options: ReadOptions,
+  ): Promise<void> {
     if (level === 'none') {
-      await this.resumed(options)
+      await this.resumed(namespace, options)
       this.#checkFreshness(options)
       return
     }
     const { consensus } = this.#components
     const isFresh = level === 'weak' && consensus.isLeader && consensus.inherited
-    if (!isFresh) await this.#untilRead(options, limitsOf(options))
+    if (!isFresh) await this.#untilRead(namespace, options, limitsOf(options))
   }
 
   /**
@@ -226,9 +232,9 @@ export class Lookups implements LookupService {
     const share = sql.share()
     return {
       init: share.init,
-      version: async (level) => {
+      version: async (level, namespace) => {
         try {
-          await this.#untilFresh(level)
+          await this.#untilFresh(level, namespace)
           return await share.next()
         } catch {
           return undefined // each read is then tried by itself, and reports the reason
@@ -245,13 +251,14 @@ export class Lookups implements LookupService {
     }
   }
 
-  /** Resolves once reads can see this node's databases. Rejects if that takes too long. */
-  async #untilFresh(level: LookupLevel): Promise<void> {
+  /** Resolves once reads can see the namespace's database, or all if there is none. Rejects if that takes too long. */
+  async #untilFresh(level: LookupLevel, namespace: string | undefined): Promise<void> {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: TOGETHER_MS }
-    if (level === 'none') await untilResumed(consensus, limits)
+    const scope = namespace === undefined ? undefined : sqlScope(namespace)
+    if (level === 'none') await untilResumed(consensus, limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
     // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
-    else await router.attempt((remaining) => consensus.readIndex(remaining), limits, 'read')
+    else await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 }

@@ -261,7 +261,7 @@ export class Clients {
     this.#call<unknown>(
       node,
       (process, reply) =>
-        process.driver.readIndex((error) => {
+        process.driver.readIndex((error, index) => {
           if (error !== undefined) {
             reply({ kind: 'not-applied' })
             return
@@ -269,7 +269,9 @@ export class Clients {
           const seen = process.machine.state.index
           note(() => `read at ${process.id} sees ${seen}`, 8, seen)
           happened(node === leader() ? 'read at the leader' : 'read at a follower')
-          if (seen < mustSee) {
+          if (seen < index) happened(`${operation.scope?.machine} read before its index is applied`)
+          // Whether a read with a scope has waited long enough shows in the history.
+          if ((operation.scope === undefined ? seen : index) < mustSee) {
             throw new Violation(
               'linearizable read',
               `${process.id} reads at ${seen}; ${mustSee} was acknowledged before`,
@@ -289,7 +291,7 @@ export class Clients {
             },
           )
           events.watch(answered.then((outcome) => process.schedule(0, () => reply(outcome))))
-        }),
+        }, operation.scope),
       answer,
     )
   }

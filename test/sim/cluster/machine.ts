@@ -43,6 +43,7 @@ export interface SimMachineComponents {
   readonly awaited: (entry: Entry) => boolean
   /** Called when the next key may expire at another time than before. */
   readonly onLogTime: () => void
+  readonly onKeysApplied: () => void
   /** Undefined in worlds that only have the fingerprint. */
   readonly real: RealMachines | undefined
   /** For tests of the checks: some acknowledged writes are never made. */
@@ -65,7 +66,7 @@ export class SimMachine implements StateMachine {
   constructor(id: string, components: SimMachineComponents) {
     this.#id = id
     this.#components = components
-    const { real, snapshots, awaited, onLogTime } = components
+    const { real, snapshots, awaited, onLogTime, onKeysApplied } = components
     this.#inner =
       real &&
       new NodeStateMachine(
@@ -73,7 +74,13 @@ export class SimMachine implements StateMachine {
           ...real,
           openSnapshot: async (snapshot) => withoutHeader(await snapshots.openForRestore(snapshot)),
         },
-        { awaited, onLogTime, onRestored: onLogTime, onApplied: (index) => real.feeds.applied(index) },
+        {
+          awaited,
+          onLogTime,
+          onKeysApplied,
+          onRestored: onLogTime,
+          onApplied: (index) => real.feeds.applied(index),
+        },
       )
   }
 

@@ -40,18 +40,21 @@ export interface PlanInit {
  */
 const KV_WORLDS = 9
 const SQL_WORLDS = 1
+/** Every other seed that draws this number has tenants. */
+const TENANT_WORLD = 19
 
 export function drawPlan(init: PlanInit): WorldPlan {
   const prng = createPrng(init.seed)
   const settings = drawSettings(prng.fork())
-  const kinds = drawMachines(prng.between(0, 20))
+  const kinds = drawMachines(prng.between(0, 20), init.seed)
   const machines = init.machines === 'drawn' ? kinds : init.machines
   return {
     settings,
     machines,
     foundTogether: prng.chance(0.5),
     spares: prng.chance(0.4) ? prng.between(1, 3) : 0,
-    snapshotChunkBytes: machines === 'sql' ? prng.between(512, 8_192) : prng.between(64, 1_024),
+    snapshotChunkBytes:
+      machines === 'sql' || machines === 'tenants' ? prng.between(512, 8_192) : prng.between(64, 1_024),
     faults: drawFaults(prng.fork(), init),
   }
 }
@@ -80,7 +83,8 @@ function drawSettings(prng: Prng): RaftSettings {
   })
 }
 
-function drawMachines(number: number): MachineKind {
+function drawMachines(number: number, seed: number): MachineKind {
+  if (number === TENANT_WORLD && seed % 2 === 1) return 'tenants'
   if (number < SQL_WORLDS) return 'sql'
   return number < SQL_WORLDS + KV_WORLDS ? 'kv' : 'fingerprint'
 }

@@ -1,6 +1,6 @@
 /** One process of a simulated node, from start to death: the real driver over simulated ports. */
 import { assert, createPrng, type Logger, type Prng, silentLogger, toError } from '../../../src/base/index.ts'
-import { encodeCommand } from '../../../src/cluster/index.ts'
+import { encodeCommand, scopesOf } from '../../../src/cluster/index.ts'
 import { Stamps } from '../../../src/cluster/state-machine/log-time.ts'
 import { buffered, createKvMachine, type KvStamp } from '../../../src/kv/index.ts'
 import {
@@ -27,8 +27,8 @@ import type { SimNode } from './node.ts'
 import { SimSnapshots } from './snapshot-store.ts'
 import { createNoSqlMachine, createSimSqlMachine, type SimSqlMachine } from './sql-machine.ts'
 
-/** The real machines besides the fingerprint: none, the key-value machine, or that and SQL. */
-export type MachineKind = 'fingerprint' | 'kv' | 'sql'
+/** The real machines besides the fingerprint: none, the key-value machine, or that and SQL, which is slow with `tenants`. */
+export type MachineKind = 'fingerprint' | 'kv' | 'sql' | 'tenants'
 
 export interface ProcessInit {
   readonly settings: RaftSettings
@@ -67,6 +67,10 @@ const SEGMENTS = { segmentBytes: 16 * 1024, segmentBytesMax: 128 * 1024 }
 
 /** Pages take longer to write than log entries, so that entries are applied during every step of a checkpoint. */
 const PAGES_DELAY_MAX_US = 60_000
+
+/** With tenants, this share of the SQL machine's batches is slow, on each node independently. */
+const SLOW_APPLIES = 0.3
+const SLOW_APPLY_MAX_US = 300_000
 
 export class SimProcess {
   readonly node: SimNode
@@ -116,6 +120,9 @@ export class SimProcess {
       snapshots: this.snapshots,
       awaited: (entry) => this.driver.awaits(entry),
       onLogTime: () => this.planExpiry(),
+      onKeysApplied: () => {
+        if (init.machines === 'tenants') this.schedule(0, () => this.driver.machineAdvanced())
+      },
       real: this.real,
       forgets: init.forgets,
     })
@@ -132,6 +139,7 @@ export class SimProcess {
             node.applied = position
           },
         },
+        scopes: real && scopesOf(real.kv),
         prng: createPrng(prng.nextUint32()),
         logger: silentLogger,
       },
@@ -308,7 +316,7 @@ export class SimProcess {
       },
       { location: 'the simulated database' },
     )
-    this.#sql = this.#init.machines === 'sql' ? this.#sqlMachine(now, writeError) : createNoSqlMachine()
+    this.#sql = this.#init.machines === 'kv' ? createNoSqlMachine() : this.#sqlMachine(now, writeError)
     this.#sql.onFailed = (error) => this.schedule(0, () => this.driver.stateDamaged(error))
     return { kv, sql: this.#sql, feeds: new SimFeeds({ kv, sql: this.#sql }), now }
   }
@@ -323,6 +331,12 @@ export class SimProcess {
       this.schedule(prng.between(0, sql.tend() ? 10_000 : 100_000), tend)
     }
     tend()
+    if (this.#init.machines !== 'tenants') return sql
+    const { apply } = sql
+    sql.apply = async (items) => {
+      if (prng.chance(SLOW_APPLIES)) await this.sleep(prng.between(0, SLOW_APPLY_MAX_US))
+      return await apply(items)
+    }
     return sql
   }
 

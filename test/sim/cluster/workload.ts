@@ -1,5 +1,6 @@
 /** What clients do: choose operations, and check everything they observed. */
 import type { Prng } from '../../../src/base/index.ts'
+import type { ReadScope } from '../../../src/raft/index.ts'
 import { type CheckResult, describeResult } from '../../../src/testing/checkers/history.ts'
 import type { RealMachines } from './machine.ts'
 import type { WriteBody, WriteResult } from './requests.ts'
@@ -17,6 +18,8 @@ export interface WriteOperation {
 /** A read in progress. `read` may be called several times, and one of the two endings once. */
 export interface ReadOperation<T = unknown> {
   readonly type: 'read'
+  /** @default it waits for all entries */
+  readonly scope?: ReadScope
   read(machines: RealMachines): Promise<T>
   ok(value: T): void
   fail(): void

@@ -34,6 +34,7 @@ import { KvWorkload } from './workload-kv.ts'
 import { LeaseWorkload } from './workload-lease.ts'
 import { LogWorkload } from './workload-log.ts'
 import { SqlWorkload } from './workload-sql.ts'
+import { TenantWorkload } from './workload-tenants.ts'
 
 export interface WorldInit {
   readonly seed: number
@@ -193,7 +194,7 @@ export class World implements FaultSite {
     const add = (followed: Followed, mayReset: boolean): void => {
       workloads.push(new FeedWorkload({ followed, happened, mayReset, stir: () => events.stir() }))
     }
-    if (machines !== 'fingerprint' && seed % FEED_SEEDS === 0) {
+    if ((machines === 'kv' || hasSql) && seed % FEED_SEEDS === 0) {
       const isForgetful = seed % (2 * FEED_SEEDS) === 0
       add(followedKeys({ isForgetful }), isForgetful)
       add(followedTopic({ isForgetful }, { hasSql }), isForgetful)
@@ -490,5 +491,7 @@ function workloadsFor(machines: MachineKind, now: () => number): Workload[] {
       return [new KvWorkload(now)]
     case 'sql':
       return [new KvWorkload(now), new SqlWorkload(now)]
+    case 'tenants':
+      return [new TenantWorkload(now)]
   }
 }

@@ -12,6 +12,7 @@ import {
   RaftDriver,
   type RaftSettings,
   resolveRaftSettings,
+  type Scopes,
   type SnapshotMeta,
   type StateMachine,
   type StateSnapshot,
@@ -38,6 +39,8 @@ export interface BenchInit {
   readonly left?: LogPosition
   /** The seed of its random numbers. @default 1 */
   readonly seed?: number
+  /** @default every read waits for all entries */
+  readonly scopes?: Scopes
 }
 
 export function memberNamed(id: string): Member {
@@ -97,6 +100,7 @@ export class Bench {
     storedBytes,
     left,
     seed = 1,
+    scopes,
   }: BenchInit = {}) {
     const clock: Clock = {
       now: () => this.nowMs,
@@ -134,6 +138,7 @@ export class Bench {
         clock,
         logStore,
         stateMachine,
+        scopes,
         appliedNote: { left, write: (position) => this.#note(position) },
         snapshots: {
           save: (snapshot, _, done) => this.saves.push({ snapshot, done }),

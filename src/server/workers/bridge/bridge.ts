@@ -126,7 +126,9 @@ function lookupsOf(service: LookupService) {
     init: () => share.init,
     isStale: () => share.isStale,
     /** Without a version, the main thread has to answer the reads itself. */
-    version: async (level: LookupLevel) => ({ version: (await share.version(level))?.() }),
+    version: async ({ level, namespace }: { level: LookupLevel; namespace?: string }) => ({
+      version: (await share.version(level, namespace))?.(),
+    }),
     read: async ({ namespace, statements }: { namespace: string; statements: readonly SqlStatement[] }) => {
       const { results, version } = await share.read(namespace, statements)
       return { results, version: version() }

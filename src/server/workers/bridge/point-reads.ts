@@ -1,7 +1,7 @@
 /**
  * In an I/O worker: runs point reads locally, once the main thread has served the same query quickly. It only asks which
- * version of the databases is fresh enough for the read's level. Reads that arrive while such a request is pending share
- * the next one.
+ * version of the databases is fresh enough for the read's level and namespace. Reads that arrive while such a request is
+ * pending share the next one.
  */
 
 import type { LookupLevel } from '../../../api/index.ts'
@@ -15,7 +15,7 @@ import {
 import type { ReadCost } from '../../../sql/portable/index.ts'
 import type { Bridge } from './bridge.ts'
 
-/** Pending version requests per read level. */
+/** Pending version requests per read level and namespace. */
 const QUESTIONS_MAX = 2
 /** How long reads go to the main thread after it could not name a version. */
 const ELSEWHERE_MS = 100
@@ -24,7 +24,9 @@ const TEND_MS = 5_000
 
 type Share = Remote<ReturnType<Bridge['lookups']>>
 
-interface Level {
+/** The reads of one level and namespace. */
+interface Group {
+  readonly wanted: { readonly level: LookupLevel; readonly namespace?: string }
   /** Reads that wait for the next version request. */
   waiting: Waiting[]
   questions: number
@@ -37,7 +39,8 @@ type Waiting = (isThere: boolean) => void
 export class BridgedPointReads {
   readonly #bridge: Remote<Bridge>
   readonly #counters: Counters
-  readonly #levels = new Map<LookupLevel, Level>()
+  /** Idle groups are dropped periodically. */
+  readonly #groups = new Map<string, Group>()
   #opened: { readonly share: Share; readonly reads: WorkerPointReads } | undefined
   #isOpening = false
   #tending: NodeJS.Timeout | undefined
@@ -51,11 +54,10 @@ export class BridgedPointReads {
   lookUp(level: LookupLevel, read: PointRead): Promise<readonly SqlResult[] | undefined> | undefined {
     const reads = this.#opened?.reads
     if (reads?.knows(read) !== true) return undefined
-    const asked = this.#levels.get(level) ?? { waiting: [], questions: 0, elsewhereUntilMs: 0 }
-    this.#levels.set(level, asked)
+    const asked = this.#groupOf(level, read.namespace)
     if (performance.now() < asked.elsewhereUntilMs) return undefined
     // All reads of one turn of the event loop share a request.
-    if (asked.waiting.length === 0) setImmediate(() => this.#askFor(level, asked))
+    if (asked.waiting.length === 0) setImmediate(() => this.#askFor(asked))
     return new Promise((resolve) => {
       asked.waiting.push((isThere) => {
         const results = isThere ? reads.answer(read) : undefined
@@ -63,6 +65,16 @@ export class BridgedPointReads {
         resolve(results)
       })
     })
+  }
+
+  #groupOf(level: LookupLevel, namespace: string): Group {
+    const key = `${level} ${namespace}`
+    let group = this.#groups.get(key)
+    if (group === undefined) {
+      group = { wanted: { level, namespace }, waiting: [], questions: 0, elsewhereUntilMs: 0 }
+      this.#groups.set(key, group)
+    }
+    return group
   }
 
   /** Call this when the main thread has answered a query with rows. */
@@ -94,30 +106,31 @@ export class BridgedPointReads {
       init,
     )
     this.#opened = { share, reads }
-    const update = (): Promise<void> => this.#withVersion('none', () => {})
+    const update = (): Promise<void> => this.#withVersion({ level: 'none' }, () => {})
     const tend = async (): Promise<void> => {
+      for (const [key, { questions }] of this.#groups) if (questions === 0) this.#groups.delete(key)
       if (await share.call('isStale', undefined)) await update()
     }
     this.#tending = setInterval(() => void tend(), TEND_MS).unref()
     await update() // it has to know a version before it can examine queries
   }
 
-  #askFor(level: LookupLevel, asked: Level): void {
+  #askFor(asked: Group): void {
     if (asked.questions >= QUESTIONS_MAX || asked.waiting.length === 0) return
     const { waiting } = asked
     asked.waiting = []
     asked.questions++
-    void this.#withVersion(level, (isThere) => {
+    void this.#withVersion(asked.wanted, (isThere) => {
       assert(asked.questions > 0, 'each version request is settled once')
       asked.questions--
       if (!isThere) asked.elsewhereUntilMs = performance.now() + ELSEWHERE_MS
       for (const settle of waiting) settle(isThere)
-      this.#askFor(level, asked)
+      this.#askFor(asked)
     })
   }
 
-  async #withVersion(level: LookupLevel, read: Waiting): Promise<void> {
-    const { version } = (await this.#opened?.share.call('version', level)) ?? {}
+  async #withVersion(wanted: Group['wanted'], read: Waiting): Promise<void> {
+    const { version } = (await this.#opened?.share.call('version', wanted)) ?? {}
     this.#move(version)
     read(version !== undefined)
   }

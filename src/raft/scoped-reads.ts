@@ -1,0 +1,96 @@
+/**
+ * Lets a read skip the wait for entries that cannot change its result, such as another tenant's slow write.
+ *
+ * The read still gets its read index. If no unapplied entry up to that index writes to the read's scope, the scope
+ * already has the state that it will have at the index, so reading it now is linearizable. Only committed entries are
+ * examined, which are never truncated. Whenever some of them are not at hand, the read waits as one without a scope does.
+ *
+ * Entries are examined only while a read waits, and each one once.
+ */
+import type { Entry } from './core/types.ts'
+
+/** The part of the state that a read sees. */
+export interface ReadScope {
+  readonly machine: string
+  readonly namespace: string
+}
+
+/** The reads whose results an entry can change. Without a namespace: all reads of that machine. */
+export type WriteScope = { readonly machine: string; readonly namespace?: string } | 'all' | 'none'
+
+export interface Scopes {
+  /** Never throws. */
+  of(entry: Entry): WriteScope
+  /** How far a machine can be read, if it finishes its part of a batch before the others. Otherwise 0. */
+  appliedIndex(machine: string): number
+}
+
+/** Whether a read with this read index may be served although the index has not been applied. */
+export type Shortcut = (readIndex: number) => boolean
+
+interface ScopedReadsComponents {
+  readonly scopes: Scopes
+  /** A committed entry that is queued or being applied. */
+  readonly unapplied: (index: number) => Entry | undefined
+  /** Undefined while the state is being replayed, replaced, or is lost. */
+  readonly appliedIndex: () => number | undefined
+}
+
+/** Examining a longer backlog in one step would block the thread that runs Raft. */
+const EXAMINED_MAX = 10_000
+const ALL = ''
+
+export class ScopedReads {
+  readonly #components: ScopedReadsComponents
+  /** The last examined entry of each scope, in log order. Applied ones are dropped, so the backlog bounds its size. */
+  readonly #last = new Map<string, number>()
+  #examinedIndex = 0
+
+  constructor(components: ScopedReadsComponents) {
+    this.#components = components
+  }
+
+  /** For one read. */
+  shortcut({ machine, namespace }: ReadScope): Shortcut {
+    const { scopes, appliedIndex } = this.#components
+    // Determined once, so that later writes to the scope cannot starve the read.
+    let needs: { readonly all: number; readonly own: number } | undefined
+    return (readIndex) => {
+      const applied = appliedIndex()
+      if (applied === undefined) return false
+      if (needs === undefined) {
+        if (!this.#examine(applied, readIndex)) return false
+        // An earlier call may have examined entries beyond this read's index.
+        const last = (key: string): number => Math.min(readIndex, this.#last.get(key) ?? 0)
+        needs = { all: last(ALL), own: Math.max(last(keyOf(machine)), last(keyOf(machine, namespace))) }
+      }
+      return needs.all <= applied && needs.own <= Math.max(applied, scopes.appliedIndex(machine))
+    }
+  }
+
+  /** Returns whether all entries up to `through` have been examined or applied. */
+  #examine(applied: number, through: number): boolean {
+    const { scopes, unapplied } = this.#components
+    for (const [key, index] of this.#last) {
+      if (index > applied) break
+      this.#last.delete(key)
+    }
+    this.#examinedIndex = Math.max(this.#examinedIndex, applied)
+    if (through - this.#examinedIndex > EXAMINED_MAX) return false
+    while (this.#examinedIndex < through) {
+      const entry = unapplied(this.#examinedIndex + 1)
+      if (entry?.index !== this.#examinedIndex + 1) return false
+      this.#examinedIndex = entry.index
+      const scope = scopes.of(entry)
+      if (scope === 'none') continue
+      const key = scope === 'all' ? ALL : keyOf(scope.machine, scope.namespace)
+      this.#last.delete(key) // moves it to the end
+      this.#last.set(key, entry.index)
+    }
+    return true
+  }
+}
+
+function keyOf(machine: string, namespace = ''): string {
+  return `${machine}/${namespace}`
+}

@@ -1,0 +1,77 @@
+/** Reads while another namespace's write occupies the SQL thread of every node. */
+import { Worker } from 'node:worker_threads'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+
+const LINEARIZABLE = { level: 'linearizable' } as const
+const KEY = Buffer.from('key')
+
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await startCluster()
+  const { database, storage } = cluster.nodes[0]!.node
+  for (const namespace of ['a', 'b']) {
+    await database.execute(['CREATE TABLE t (v)', "INSERT INTO t VALUES ('old')"], { namespace })
+    await storage.put(KEY, Buffer.from('old'), { namespace })
+  }
+})
+afterAll(() => cluster.close())
+
+/** Starts a write in namespace a. Until `release`, the SQL threads receive no calls, as if it took that long. */
+async function slowWrite(value: string) {
+  await cluster.converged()
+  const leader = cluster.nodes[await cluster.leader()]!.node
+  const held: (() => void)[] = []
+  const threads = new Set<Worker>()
+  const { postMessage } = Worker.prototype
+  const spy = vi.spyOn(Worker.prototype, 'postMessage').mockImplementation(function (this: Worker, ...args) {
+    if (this.threadName?.trim() !== 'sql') return postMessage.apply(this, args)
+    threads.add(this)
+    held.push(() => postMessage.apply(this, args))
+  })
+  const release = (): void => {
+    spy.mockRestore()
+    for (const post of held.splice(0)) post()
+  }
+  onTestFinished(release)
+  const written = leader.database.execute([`UPDATE t SET v = '${value}'`], { namespace: 'a' })
+  await expect.poll(() => threads.size).toBe(cluster.nodes.length)
+  return { written, release }
+}
+
+test('scoped reads - only SQL reads of the same namespace wait for a slow write', async () => {
+  const { written, release } = await slowWrite('new')
+  const ofA = cluster.nodes.map(({ node }) =>
+    node.database.query(['SELECT v FROM t'], { ...LINEARIZABLE, namespace: 'a' }),
+  )
+  for (const { node } of cluster.nodes) {
+    for (const level of ['linearizable', 'weak', 'none'] as const) {
+      const { results } = await node.database.query(['SELECT v FROM t'], { level, namespace: 'b' })
+      expect(results).toMatchObject([{ values: [['old']] }])
+      for (const namespace of ['a', 'b']) {
+        expect(await node.storage.get(KEY, { level, namespace })).toBeDefined()
+        expect((await node.storage.list({ level, namespace })).entries).toHaveLength(1)
+      }
+    }
+    // I/O workers ask for a version instead.
+    const share = node.lookups.share()
+    onTestFinished(() => share.close())
+    await expect.poll(() => share.version('linearizable', 'b')).toBeDefined()
+  }
+  expect(await cluster.nodes[0]!.node.lookups.share().version('linearizable', 'a')).toBeUndefined()
+  release()
+  await written
+  for (const { results } of await Promise.all(ofA)) expect(results).toMatchObject([{ values: [['new']] }])
+})
+
+test('scoped reads - authentication does not wait for a slow write', async () => {
+  const { text } = await cluster.client({ namespace: 'b' }).keys().issue({})
+  const { written, release } = await slowWrite('newer')
+  for (const { node } of cluster.nodes) {
+    const principal = await node.identity.authenticate({ kind: 'key', text }, '127.0.0.1')
+    expect(principal).toMatchObject({ kind: 'key', namespace: 'b' })
+  }
+  release()
+  await written
+})
