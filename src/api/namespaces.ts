@@ -1,5 +1,5 @@
 /** Namespaces as an operator sees them: their limits, their usage, and their deletion. */
-import { formatDuration } from '../base/index.ts'
+import { DebrosError, formatDuration, parseDuration } from '../base/index.ts'
 import type { CallOptions } from './options.ts'
 
 /**
@@ -62,14 +62,33 @@ export const LIMITS: Readonly<Record<LimitName, LimitDescription>> = {
 
 export const LIMIT_NAMES = Object.keys(LIMITS) as readonly LimitName[]
 
+/** In ascending order. */
+const SIZE_UNITS = [...'KMGT'].flatMap((prefix, i) => [
+  { suffix: `${prefix}B`, size: 1000 ** (i + 1) },
+  { suffix: `${prefix}iB`, size: 1024 ** (i + 1) },
+])
+const EXAMPLES = { ms: '100ms or 2s', bytes: '1GB or 16MiB', perSecond: '500' } as const
+
+/** The inverse of {@link formatLimit}. Throws `REQUEST_INVALID`. */
+export function parseLimit(name: LimitName, typed: string): number | null {
+  const text = typed.trim().toLowerCase()
+  if (text === 'none') return null
+  const { flag, unit } = LIMITS[name]
+  const [, digits, given] = /^(\d+(?:\.\d+)?) ?([kmgt]i?b|b?)$/.exec(text) ?? []
+  const { size = 1 } = SIZE_UNITS.find(({ suffix }) => suffix.toLowerCase() === given) ?? {}
+  const bytes = Math.round(Number(digits) * size)
+  const amount = { ms: parseDuration(text), bytes, perSecond: Number(text) }[unit]
+  if (amount !== undefined && Number.isSafeInteger(amount) && amount > 0) return amount
+  throw new DebrosError('REQUEST_INVALID', `${flag} takes a value such as ${EXAMPLES[unit]}, or none`)
+}
+
 /** The exact amount as the command line takes it: `100ms`, `16MiB`, `1000`, or `none`. */
 export function formatLimit(name: LimitName, amount: number | null): string {
   if (amount === null) return 'none'
   const { unit } = LIMITS[name]
   if (unit !== 'bytes') return unit === 'ms' ? formatDuration(amount) : String(amount)
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  const power = units.findLastIndex((_, i) => amount % 1024 ** i === 0)
-  return `${amount / 1024 ** power}${units[power]}`
+  const { suffix = 'B', size = 1 } = SIZE_UNITS.findLast((one) => amount % one.size === 0) ?? {}
+  return `${amount / size}${suffix}`
 }
 
 /** The options of `debros namespace limit` that make these changes. */
@@ -85,7 +104,7 @@ export interface StoredBytes {
   readonly topics: number
 }
 
-/** The work of one node for a namespace, since the node started. */
+/** The work for a namespace since a node started. In a `NamespaceInfo`, it is the sum over the members that respond. */
 export interface NamespaceUsage {
   readonly requests: number
   readonly writeTimeMs: number

@@ -49,6 +49,7 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   connect: async (context) => (await import('./cluster/command-network.ts')).addConnectCommand(context),
   disconnect: async (context) => (await import('./cluster/command-network.ts')).addDisconnectCommand(context),
   'peer-id': async (context) => (await import('./cluster/command-network.ts')).addPeerIdCommand(context),
+  namespace: async (context) => (await import('./access/command-namespace.ts')).addNamespaceCommand(context),
   key: async (context) => (await import('./access/command-key.ts')).addKeyCommand(context),
   grant: async (context) => (await import('./access/command-grant.ts')).addGrantCommand(context),
   rules: async (context) => (await import('./access/command-rules.ts')).addRulesCommand(context),

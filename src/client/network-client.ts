@@ -5,6 +5,7 @@ import type {
   DatabaseService,
   Login,
   LoginService,
+  NamespaceService,
   NetworkInfo,
   NodeServices,
   PubSubService,
@@ -37,6 +38,7 @@ import {
 import { type NetworkDatabase, RemoteDatabase, StreamDatabase } from './services/network-database.ts'
 import { RemoteNetwork } from './services/network-info.ts'
 import { type NetworkLocks, releaseAll, StreamLocks, type Ticket } from './services/network-locks.ts'
+import { RemoteNamespaces } from './services/network-namespaces.ts'
 import { type NetworkPubSub, RemotePubSub } from './services/network-pubsub.ts'
 import { type NetworkStorage, RemoteStorage, StreamStorage } from './services/network-storage.ts'
 import { copyError, RemoteCopies } from './services/remote-sync.ts'
@@ -70,6 +72,8 @@ export interface NetworkClient extends AsyncDisposable {
   logins(): LoginService
   /** Apps registered in the namespace. */
   apps(): AppService
+  /** Usage, limits and deletion of the namespaces that the caller administers. */
+  namespaces(): NamespaceService
   /**
    * Logs in with a wallet. From then on, the client acts for the wallet, and other clients can do so with the returned
    * tokens. Rejects as `LoginService.verify` does.
@@ -333,6 +337,10 @@ class StreamClient implements NetworkClient {
 
   apps(): AppService {
     return new RemoteApps(this.#context)
+  }
+
+  namespaces(): NamespaceService {
+    return new RemoteNamespaces(this.#context)
   }
 
   async logIn({ address, sign }: ClientWallet, options: NetworkCallOptions = {}): Promise<Login> {

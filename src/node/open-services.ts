@@ -41,6 +41,7 @@ import { Discovery, PeerBook } from '../p2p/index.ts'
 import { DurableTopics, PubSub, Topics, TransactionMessages } from '../pubsub/index.ts'
 import {
   Activity,
+  clusterUsage,
   EmbeddedDatabase,
   embeddedEncodedWrites,
   embeddedQueue,
@@ -132,7 +133,7 @@ function createLogParts(
   const logTime = new LogTime({ consensus, kv, logger })
   const writing = { consensus, router, rpc, admission: new Admission(), featureLevel, logTime }
   return {
-    core: { ...writing, stateMachine, sql, kv, authorizer, counters, logger: nodeLogger },
+    core: { ...writing, selfId, stateMachine, sql, kv, authorizer, counters, logger: nodeLogger },
     integrity: new Integrity(
       {
         consensus,
@@ -176,7 +177,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
     },
   })
   const quotas = new Quotas({ ...core, identity })
-  const namespaces = new Namespaces({ ...shared, identity, quotas })
+  const usage = clusterUsage(core.rpc, core.consensus, identity, core.selfId)
+  const namespaces = new Namespaces({ ...shared, identity, quotas, usage })
   const apps = new Apps({ system, identity, catchUp })
   return { identity, endUsers, login, namespaces, namespaceChanges, quotas, apps, system }
 }

@@ -1,3 +1,4 @@
+export { clusterUsage } from './cluster-usage.ts'
 export {
   EmbeddedDatabase,
   embeddedEncodedWrites,

@@ -24,11 +24,13 @@ import {
 } from '../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
+import type { ClusterUsage } from './cluster-usage.ts'
 
 export interface NamespacesComponents {
   readonly quotas: Pick<Quotas, 'storedBytes'>
   readonly identity: Identity
   readonly namespaceChanges: NamespaceChanges
+  readonly usage: ClusterUsage
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
@@ -49,10 +51,11 @@ export class Namespaces {
     const principal = principalIn(options)
     await this.#catchUp(options)
     const stored = await this.#components.quotas.storedBytes()
-    return [...this.#names(stored)]
+    const names = [...this.#names(stored)]
       .filter((namespace) => identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed)
       .sort()
-      .map((name) => this.#describe(name, [name], stored))
+    const usage = await this.#components.usage(names)
+    return names.map((name) => this.#describe(name, [name], stored, usage))
   }
 
   async show(name: string, options: CallOptions = {}): Promise<NamespaceInfo> {
@@ -63,9 +66,9 @@ export class Namespaces {
     const names = this.#names(stored)
     if (name === WALLETS_SHARE) {
       const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
-      return this.#describe(name, claimed, stored)
+      return this.#describe(name, claimed, stored, await this.#components.usage(claimed))
     }
-    if (names.has(name)) return this.#describe(name, [name], stored)
+    if (names.has(name)) return this.#describe(name, [name], stored, await this.#components.usage([name]))
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
   }
 
@@ -152,6 +155,7 @@ export class Namespaces {
     name: string,
     members: readonly string[],
     stored: ReadonlyMap<string, StoredBytes>,
+    usage: Awaited<ReturnType<ClusterUsage>>,
   ): NamespaceInfo {
     const { identity } = this.#components
     const { tenants } = identity
@@ -164,7 +168,7 @@ export class Namespaces {
       isClaimedByLogin: identity.logins.claimIn(name) !== undefined,
       limits: tenants.limitsOf(name),
       storedBytes: members.map((one) => stored.get(one) ?? NO_BYTES).reduce(sum, NO_BYTES),
-      usage: members.map((one) => tenants.usage.of(one)).reduce(sum, tenants.usage.of(WALLETS_SHARE)),
+      usage: members.flatMap((one) => usage.get(one) ?? []).reduce(sum, tenants.usage.of(WALLETS_SHARE)),
     }
   }
 }

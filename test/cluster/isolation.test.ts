@@ -240,6 +240,7 @@ describe('isolation - frames by hand', () => {
   const statements = [{ sql: `SELECT * FROM ${TABLE}`, sameSql: false, positional: [], named: [] }]
   const sql = { mode: 0, transaction: false, stepsMax: 0, qualifyColumns: false, statements }
   const requests = (namespace: string) => ({
+    namespaces: Buffer.from(JSON.stringify(['show', namespace])),
     'kv/write': KvRequest.encode({ namespace, ...kv }),
     'kv/read': ClientKvRead.encode({ read: { namespace, ...read }, level: ClientReadLevel.NONE }),
     'sql/run': ClientSqlRequest.encode({ sql: { namespace, ...sql }, level: ClientReadLevel.NONE }),

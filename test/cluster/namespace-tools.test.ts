@@ -1,10 +1,12 @@
 /** What operators use for namespaces: the shell, `debros namespace`, the client library, status and metrics. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { run } from '../../src/cli/program.ts'
 import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { debrosWith } from '../unit/cli/fake-io.ts'
+import { debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
 const SOON = { timeout: 30_000 }
@@ -91,6 +93,65 @@ test('HTTP API - the namespace in the path is validated, and queued writes and r
   expect(await column('queued', TABLES)).toEqual(['later'])
 })
 
+test('namespace limit - takes amounts as people type them, and prints them so', async () => {
+  const set = await debros(
+    'namespace limit shop --storage 1GB --value-size 1.5mib --write-time 1m30s --caller-rate none',
+  )
+  expect(set.out).toMatch(/^--write-time +1m30s\n--read-time +none\n--value-size +1536KiB\n--storage +1GB$/m)
+  const { limits } = JSON.parse((await debros('namespace show shop --json')).out)
+  expect(limits).toMatchObject({ storedBytes: 1e9, valueBytes: 1.5 * 2 ** 20, writeTimeMs: 90_000 })
+  expect(limits.callerRequestsPerSecond).toBeUndefined()
+  for (const wrong of [
+    '--storage 1GiG',
+    '--storage 0',
+    '--write-time 100',
+    '--write-time -1s',
+    '--rate 1.5',
+    '--rate=',
+  ])
+    expect(await debros(`namespace limit shop ${wrong}`), wrong).toMatchObject({
+      code: 2,
+      error: expect.stringContaining('such as'),
+    })
+  // Neither may arrive as null, which removes the limit.
+  const namespaces = cluster.client().namespaces()
+  for (const storedBytes of [Number.NaN, Number.POSITIVE_INFINITY])
+    await expect(namespaces.limit('shop', { storedBytes })).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+  expect((await namespaces.show('shop')).limits).toEqual(limits)
+  expect((await debros('namespace show _wallets')).code).toBe(0)
+})
+
+test('namespace list - adds up the nodes, and shows a key only its own namespace', async () => {
+  leader.identity.tenants.usage.add('shop', 'rejections', 3)
+  follower.identity.tenants.usage.add('shop', 'rejections', 4)
+  expect((await debros('namespace list')).out).toMatch(/^shop +12\.0 KiB .* 7 +-$/m)
+  expect((await debros(`status --api ${leader.apiUrl}`)).out).toMatch(/^shop .* 3$/m)
+  const metrics = await (await fetch(`${follower.apiUrl}/metrics`)).text()
+  expect(metrics).toContain('debros_namespace_rejections_total{namespace="shop"} 4\n')
+  const { text: apiKey } = await leader.identity.issue({ rights: ['admin'] }, { namespace: 'copy' })
+  const namespaces = cluster.client({ apiKey, namespace: 'copy' }).namespaces()
+  expect((await namespaces.list()).map(({ name }) => name)).toEqual(['copy'])
+  for (const call of [namespaces.show, namespaces.delete, (name: string) => namespaces.limit(name, {})])
+    await expect(call('shop')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
+})
+
+test('namespace delete - needs the name, or --yes', async () => {
+  const typing = (name: string) => {
+    const input = Object.assign(Readable.from([`${name}\n`]), { isTTY: true })
+    const streams = { input, output: new PassThrough(), error: new PassThrough() }
+    return run(['namespace', 'delete', 'copy', '--peers', follower.multiaddrs[0]], { ...fakeIo(), streams })
+  }
+  expect(await debros('namespace delete copy', 'copy\n')).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('--yes'),
+  })
+  expect(await typing('y')).toBe(1)
+  expect(await column('copy', TABLES)).toEqual(['orders', 'people'])
+  expect(await typing('copy')).toBe(0)
+  expect((await debros('namespace delete queued --yes')).code).toBe(0)
+  expect((await debros('namespace list')).out.match(/^\w+(?= \(deleted\))/gm)).toEqual(['copy', 'queued'])
+})
+
 test('calls of the client library are counted for the console', async () => {
   const before = follower.counters.get('clients', 'calls')
   await debros('storage put color red')
@@ -109,13 +170,16 @@ test('status, metrics and the console name the entry that keeps the SQL thread b
     expect(executionTimeoutMs, 'a response waits for the SQL thread').toBeLessThan(20_000)
     const options = { namespace: 'busy', executionTimeoutMs, caller: { id: 'mallory' } }
     const write = leader.database.query(sql, [], options).catch(() => {})
-    await vi.waitUntil(() => leader.activity.applying()?.sql === sql, SOON)
+    const { index } = await vi.waitUntil(
+      () => leader.activity.applying()?.ranForMs > 100 && leader.activity.applying(),
+      SOON,
+    )
     const [{ out }, status, metrics, activity] = await Promise.all([
       debros(`status --api ${leader.apiUrl} --timeout 60s`),
       ...['status', 'metrics'].map((path) => ask(path)),
       ...['activity', 'session', 'health'].map((call) => ask(`console/api/${call}`, 'POST')),
     ])
-    const wasBusy = leader.activity.applying()?.sql === sql
+    const wasBusy = leader.activity.applying()?.index === index
     await write
     if (!wasBusy) continue
     expect(out).toMatch(/^Applying: entry \d+ for \S+: namespace busy, caller mallory$/m)

@@ -50,6 +50,7 @@ const OPEN = new Set([
     'GET /v1/network/peers',
   ],
   ...['GET /v1/pubsub/topics', 'session', 'topics', 'pubsub/topics', 'pubsub/update', 'ping', 'whoami'],
+  'namespaces', // only lists those that the caller administers
 ])
 /** About logins, for which no right is needed, and about peers, which users manage. */
 const OTHERS = new Set([
@@ -97,7 +98,7 @@ const CALL_BODY = {
     data: 'x',
     format: 'sql',
   },
-  ...{ id: 'x', name: 'x', wallet: '*', rights: ['read'] },
+  ...{ id: 'x', name: 'x', wallet: '*', rights: ['read'], changes: {} },
 }
 
 let node: DebrosNode
@@ -176,6 +177,7 @@ test.each([...CALLS.keys()])('row callers - the console: %s', async (name) => {
 
 /** Requests that are not refused for being empty. */
 const REQUESTS: Readonly<Record<string, () => Uint8Array>> = {
+  namespaces: () => Buffer.from('["list"]'),
   'sql/run': () => sqlRequest(SqlMode.REQUEST),
   'sql/rows': () => sqlRequest(SqlMode.QUERY),
   'sql/from-device': () => {

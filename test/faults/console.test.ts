@@ -355,6 +355,31 @@ test('console - a backup is checked before it replaces anything, and the console
   await page.getByText('Restored backup.db').waitFor()
 })
 
+test('console - namespaces: limits are edited, and a deletion needs the name', async () => {
+  await fetch(`${cluster.nodes[0]?.url}/namespaces/shop/db/execute`, {
+    method: 'POST',
+    body: '["CREATE TABLE t (v)"]',
+  })
+  const page = await open('namespaces')
+  const row = page.getByRole('row').filter({ hasText: 'shop' })
+  const storage = page.getByRole('textbox', { name: 'size of the database' })
+  await row.getByRole('button', { name: 'Manage' }).click()
+  await storage.fill(MARKUP)
+  await storage.press('Enter')
+  await page.getByRole('alert').filter({ hasText: 'such as 1GB' }).waitFor()
+  expect(await obstacles(page)).toEqual([])
+  await storage.fill('1 gb')
+  await storage.press('Enter')
+  await page.getByText('The limits were saved').waitFor()
+  await page.reload()
+  await row.getByRole('button', { name: 'Manage' }).click()
+  expect(await storage.inputValue()).toBe('1GB')
+  expect(await page.getByRole('button', { name: 'Delete namespace' }).isDisabled()).toBe(true)
+  await page.getByRole('textbox', { name: 'type its name' }).fill('shop')
+  await page.getByRole('button', { name: 'Delete namespace' }).click()
+  await page.getByRole('cell', { name: 'shop (deleted)' }).waitFor()
+})
+
 test('console - keys are issued, used and revoked, and it shows by whom', async () => {
   const page = await open('access')
   await page.getByRole('button', { name: 'Issue key' }).click()

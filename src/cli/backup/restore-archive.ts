@@ -1,13 +1,13 @@
 /** `debros restore --at`, `--before` and `--from`: point-in-time recovery. */
 import { createReadStream, createWriteStream } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline/promises'
 import { pipeline } from 'node:stream/promises'
 import { type BackupSummary, NEWEST_MS, openBackup, summarize } from '../../backup/format/index.ts'
 import type { Replay } from '../../backup/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, suggest } from '../../base/index.ts'
 import { readBuildInfo } from '../build-info.ts'
-import { type Io, processStreams } from '../io.ts'
+import { confirm } from '../confirm.ts'
+import type { Io } from '../io.ts'
 import { formatBytes } from '../shell/progress.ts'
 import {
   type ArchiveSource,
@@ -109,7 +109,7 @@ async function restoreNamespace(
     await confirm(
       io,
       `After ${when}, the namespace ${namespace} had ${content}. This replaces everything that it has now. Continue?`,
-      call.signal,
+      { signal: call.signal },
     )
   const beforeIndex = await restoreFile(replayed.file, { replace: replace || as === undefined })
   const target = as ?? namespace
@@ -135,19 +135,4 @@ function describe({ replay, point }: Replayed): string {
 function describeContent({ namespaces }: BackupSummary): string {
   const [{ sqlBytes, keys, topics } = { sqlBytes: 0, keys: 0, topics: 0 }] = namespaces
   return `${formatBytes(sqlBytes)} of SQL, ${keys} keys, ${topics} durable topics`
-}
-
-/** Throws `NOT_CONFIRMED` unless the user agrees. Scripts pass `--yes` instead. */
-async function confirm(io: Io, question: string, signal: AbortSignal): Promise<void> {
-  const { input, error } = io.streams ?? processStreams()
-  if (input.isTTY !== true)
-    throw new DebrosError('NOT_CONFIRMED', 'nothing was changed: use --yes to skip the confirmation')
-  const terminal = createInterface({ input, output: error })
-  try {
-    const answer = await terminal.question(`${question} [y/N] `, { signal })
-    if (/^y(es)?$/i.test(answer.trim())) return
-  } finally {
-    terminal.close()
-  }
-  throw new DebrosError('NOT_CONFIRMED', 'nothing was changed')
 }

@@ -116,21 +116,22 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
     const members = report.nodes.map(memberOf)
     lines.push('', formatMembers(members, io), '', describeQuorum(members, io))
   }
-  const busiest = asArray(at('store.usage'))
-    .map(asObject)
-    .filter((one) => one.namespace !== '_other')
-  if (busiest.length > 0) lines.push('', formatUsage(busiest.slice(0, BUSIEST_MAX)))
+  const busiest = asArray(at('store.usage')).slice(0, -1).slice(0, BUSIEST_MAX) // the last one is `_other`
+  if (busiest.length > 0) lines.push('', formatTable(USAGE_COLUMNS, busiest.map(asObject).map(usageRow)))
   return lines.join('\n')
 }
 
 const BUSIEST_MAX = 5
+const USAGE_COLUMNS = ['BUSIEST ON THIS NODE', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITTEN', 'REJECTED']
 
-function formatUsage(usage: readonly Readonly<Record<string, unknown>>[]): string {
-  const rows = usage.map(({ namespace, requests, write_time, read_time, written_bytes, rejections }) =>
-    [namespace, requests, write_time, read_time, formatBytes(Number(written_bytes)), rejections].map(text),
-  )
-  const table = formatTable(['NAMESPACE', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITTEN', 'REJECTED'], rows)
-  return `Busiest on this node since it started ("debros namespace list" adds up all nodes):\n${table}`
+function usageRow({
+  namespace,
+  requests,
+  rejections,
+  ...usage
+}: Readonly<Record<string, unknown>>): string[] {
+  const times = [usage.write_seconds, usage.read_seconds].map((seconds) => `${Number(seconds).toFixed(3)}s`)
+  return [namespace, requests, ...times, formatBytes(Number(usage.written_bytes)), rejections].map(text)
 }
 
 function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<string, unknown>>): string {

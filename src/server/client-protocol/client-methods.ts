@@ -1,5 +1,6 @@
 /** The methods that clients can call. Those that use no authorizing service check the caller's rights first. */
 
+import { z } from 'zod'
 import {
   deviceWritesOf,
   kvEntryToWire,
@@ -8,7 +9,7 @@ import {
   sqlRequestFromWire,
   sqlResultToWire,
 } from '../../api/index.ts'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, decodeText, errorMessage } from '../../base/index.ts'
 import type { SqlRows } from '../../sql/index.ts'
 import { rowsBytes } from '../../sql/portable/index.ts'
 import {
@@ -54,6 +55,13 @@ const NO_FINDINGS = {
   missingLimits: [],
 }
 
+/** A method of `NamespaceService`, and its arguments. The service validates the limits. */
+const NAMESPACE_CALL = z.tuple([
+  z.enum(['list', 'show', 'limit', 'delete']),
+  z.string().optional(),
+  z.looseObject({}).optional(),
+])
+
 const CLUSTER_METHODS: ClientMethods = {
   'cluster/members': async ({ services }, _bytes, call) => {
     call.check('read', { kind: 'namespace', namespace: call.namespace })
@@ -95,7 +103,16 @@ const CLUSTER_METHODS: ClientMethods = {
     })
     return ClientCheckups.encode({ checkups })
   },
-  // The service authorizes these two.
+  // The services authorize these three.
+  namespaces: async ({ services: { namespaces } }, bytes, call) => {
+    const decode = () => NAMESPACE_CALL.parse(JSON.parse(decodeText(bytes)))
+    const [method, name = '', changes = {}] = decodeFrame('call for namespaces', decode)
+    const options = optionsOf(call)
+    const respond = (result: unknown): Uint8Array => Buffer.from(JSON.stringify({ result }))
+    if (method === 'list') return respond(await namespaces.list(options))
+    if (method === 'limit') return respond(await namespaces.limit(name, changes, options))
+    return respond(await namespaces[method](name, options))
+  },
   'cluster/connect': async ({ services }, bytes, call) => {
     const { address } = decodeFrame('address of a node', () => ClientPeerAddress.decode(bytes))
     try {

@@ -11,6 +11,8 @@ import { diagnose } from './diagnose.ts'
 
 const ID = z.object({ id: z.int() })
 
+const NAMESPACE = z.object({ name: z.string(), changes: z.record(z.string(), z.number().nullable()) })
+
 const BACKUP = z.object({ format: z.enum(['binary', 'sql']) })
 
 export const OPERATION_CALLS: ConsoleRoutes = {
@@ -33,6 +35,15 @@ export const OPERATION_CALLS: ConsoleRoutes = {
   'end-connection': call(ID, async ({ host, body, caller }) => {
     check(caller, 'end')
     if (!host.closeConnection(body.id)) throw over('connection')
+    return {}
+  }),
+  // The service authorizes these, and validates the limits.
+  namespaces: call(undefined, ({ node, options }) => node.namespaces.list(options)),
+  'namespace-limit': call(NAMESPACE, ({ node, body: { name, changes }, options }) =>
+    node.namespaces.limit(name, changes, options),
+  ),
+  'namespace-delete': call(NAMESPACE, async ({ node, body, options }) => {
+    await node.namespaces.delete(body.name, options)
     return {}
   }),
   backup: rawCall(BACKUP, backUp),

@@ -10,6 +10,7 @@ import { Changes } from './changes.tsx'
 import { CallFailed, Connection } from './connection.ts'
 import { Keys } from './keys.tsx'
 import { Login } from './login.tsx'
+import { Namespaces } from './namespaces.tsx'
 import { Overview } from './overview.tsx'
 import { Locked } from './parts.tsx'
 import { Rules } from './rules.tsx'
@@ -36,6 +37,7 @@ const VIEWS: readonly ViewInit[] = [
   { path: 'topics', name: 'Topics', View: Topics, needs: ['subscribe', 'subscribe to topics'] },
   { path: 'changes', name: 'Changes', View: Changes, needs: READS },
   { path: 'activity', name: 'Activity', View: Activity, needs: ['end', 'view cluster activity'] },
+  { path: 'namespaces', name: 'Namespaces', View: Namespaces, needs: ['admin', 'administer namespaces'] },
   { path: 'backup', name: 'Backup', View: Backups },
   { path: 'access', name: 'Access', View: Access, needs: ['admin', 'administer this namespace'] },
   { path: 'rules', name: 'Row-level security', View: Rules, needs: READS },

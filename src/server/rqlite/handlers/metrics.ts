@@ -1,9 +1,10 @@
 /** GET /metrics: the node's metrics for Prometheus, collected on each request. */
 import { Counter, Gauge, Registry } from 'prom-client'
-import type { ArchiveService, NamespaceUsage, NodeStatus } from '../../../api/index.ts'
+import type { ArchiveService, NodeStatus } from '../../../api/index.ts'
 import { DEFAULT_NAMESPACE, errorMessage } from '../../../base/index.ts'
 import { errorReply, type HttpReply } from '../../http/index.ts'
 import { type RequestContext, within } from '../context.ts'
+import { describeUsage } from './status.ts'
 
 /** A gauge that is read from the node's status. */
 interface Metric {
@@ -114,24 +115,12 @@ async function render(status: NodeStatus | undefined, archive: ArchiveService | 
   return await registry.metrics()
 }
 
-const USAGE: readonly (readonly [name: string, help: string, read: (usage: NamespaceUsage) => number])[] = [
-  ['requests', 'Requests', ({ requests }) => requests],
-  ['write_seconds', 'Execution time of SQL writes', ({ writeTimeMs }) => writeTimeMs / 1_000],
-  ['read_seconds', 'Execution time of SQL reads', ({ readTimeMs }) => readTimeMs / 1_000],
-  ['written_bytes', 'Bytes written', ({ writtenBytes }) => writtenBytes],
-  ['rejections', 'Requests that exceeded a limit or a fair share', ({ rejections }) => rejections],
-]
-
 function addUsage(registry: Registry, { usage = [] }: NodeStatus): void {
-  for (const [name, what, read] of USAGE) {
-    const help = `${what}, for the busiest namespaces and _other`
-    const counter = new Counter({
-      name: `debros_namespace_${name}_total`,
-      help,
-      labelNames: ['namespace'],
-      registers: [registry],
-    })
-    for (const one of usage) counter.inc({ namespace: one.namespace }, read(one))
+  const common = { labelNames: ['namespace'], registers: [registry] }
+  for (const what of Object.keys(usage[0] ? describeUsage(usage[0]) : {})) {
+    const help = `This node's ${what.replace('_', ' ')} for its busiest namespaces, and the rest as _other`
+    const counter = new Counter({ ...common, name: `debros_namespace_${what}_total`, help })
+    for (const one of usage) counter.inc({ namespace: one.namespace }, describeUsage(one)[what])
   }
 }
 

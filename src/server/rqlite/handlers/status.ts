@@ -8,6 +8,7 @@ import type {
   ChangeCaptureStatus,
   ClusterService,
   LeaderAddress,
+  NamespaceUsage,
   NodeStatus,
   WriteQueueStatus,
 } from '../../../api/index.ts'
@@ -164,7 +165,8 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
     fsm_index: raft.appliedIndex,
     fsm_term: raft.appliedTerm,
     db_applied_index: status.dbAppliedIndex,
-    ...describeWork(status),
+    applying: status.applying && describeApplying(status.applying),
+    usage: status.usage?.map((one) => ({ namespace: one.namespace, ...describeUsage(one) })),
     raft: describeRaft(status),
     integrity: describeIntegrity(status),
     cdc: {
@@ -193,21 +195,20 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
 }
 
 /** Without the entry's SQL, which the permission `status` does not cover. */
-function describeWork({ applying, usage = [] }: NodeStatus): object {
-  return {
-    applying: applying && {
-      index: applying.index,
-      namespace: applying.namespace,
-      caller: applying.caller,
-      elapsed: formatDuration(Math.round(applying.ranForMs)),
-    },
-    usage: usage.map(({ writeTimeMs, readTimeMs, writtenBytes, ...counts }) => ({
-      ...counts,
-      write_time: formatDuration(Math.round(writeTimeMs)),
-      read_time: formatDuration(Math.round(readTimeMs)),
-      written_bytes: writtenBytes,
-    })),
-  }
+function describeApplying({
+  index,
+  namespace,
+  caller,
+  ranForMs,
+}: NonNullable<NodeStatus['applying']>): object {
+  return { index, namespace, caller, elapsed: formatDuration(Math.round(ranForMs)) }
+}
+
+/** The metrics have the same names. */
+export function describeUsage(usage: NamespaceUsage): Readonly<Record<string, number>> {
+  const { requests, rejections, writtenBytes, writeTimeMs, readTimeMs } = usage
+  const times = { write_seconds: writeTimeMs / 1_000, read_seconds: readTimeMs / 1_000 }
+  return { requests, ...times, written_bytes: writtenBytes, rejections }
 }
 
 /** Both strings are empty while there is no leader. */

@@ -1,0 +1,101 @@
+/** `debros namespace`: usage, limits and deletion of namespaces. */
+import { Option } from 'commander'
+import { formatLimit, LIMIT_NAMES, LIMITS, type LimitName, parseLimit } from '../../api/index.ts'
+import { formatDuration } from '../../base/index.ts'
+import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
+import type { CommandContext } from '../commands.ts'
+import { confirm } from '../confirm.ts'
+import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { prettyJson } from '../io.ts'
+import { visible } from '../shell/display.ts'
+import { formatBytes } from '../shell/progress.ts'
+import { formatTable } from '../table.ts'
+
+type Call = CommandCall<Readonly<Record<string, unknown>>>
+
+const HELP = `
+Usage is the sum over the nodes that respond, since each started. The name _wallets stands for all namespaces that
+wallets have claimed. Limits that you do not name stay unchanged, and "none" removes one.
+
+Examples:
+  $ debros namespace list
+  $ debros namespace limit shop --storage 1GB --write-time 100ms --caller-daily-writes none
+  $ debros namespace limit _wallets --storage 20GiB
+  $ debros namespace delete shop-test
+  $ debros namespace erase shop --timeout 10m      after you have deleted a user's rows
+`
+
+const DELETES = 'Deletes the database, keys, topics, API keys and grants, and leaves a tombstone.'
+const ERASES = 'Removes deleted data for good. Drops the earlier restore points of ALL namespaces.'
+const PLACEHOLDERS = { ms: 'duration', bytes: 'size', perSecond: 'number' } as const
+const COLUMNS = ['NAME', 'STORED', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITTEN', 'REJECTED', 'OWNER']
+
+export function addNamespaceCommand(context: CommandContext): void {
+  const parent = context.program.command('namespace').summary('list, limit and delete namespaces')
+  parent.description('Administers namespaces: the tenants of a cluster.').addHelpText('afterAll', HELP)
+  const add = (usage: string, description: string, act: (call: Call, name: string) => Promise<void>) =>
+    onCluster(parent.command(usage).description(description), context, act)
+  add('list', 'Lists the namespaces that you administer, with their usage.', list)
+  add('show <name>', 'Shows the usage and limits of a namespace.', show)
+  const limiting = add('limit <name>', 'Changes limits, and prints those in force.', limit)
+  for (const name of LIMIT_NAMES) limiting.addOption(limitOption(name))
+  add('delete <name>', DELETES, remove).option('--yes', 'skip the confirmation')
+  add('erase <name>', ERASES, erase).option('--yes', 'skip the confirmation')
+}
+
+function limitOption(name: LimitName): Option {
+  const { flag, unit, description } = LIMITS[name]
+  return new Option(`--${flag} <${PLACEHOLDERS[unit]}>`, description).helpGroup('Limits:')
+}
+
+async function list({ client, json, io }: Call): Promise<void> {
+  const all = await client.namespaces().list()
+  io.out(json ? prettyJson(all) : formatTable(COLUMNS, all.map(rowOf)))
+}
+
+async function show({ client, json, io }: Call, name: string): Promise<void> {
+  const info = await client.namespaces().show(name)
+  io.out(json ? prettyJson(info) : `${formatTable(COLUMNS, [rowOf(info)])}\n\n${formatLimits(info.limits)}`)
+}
+
+async function limit({ client, options, json, io }: Call, name: string): Promise<void> {
+  const changes = LIMIT_NAMES.flatMap((one) => {
+    const text = options[limitOption(one).attributeName()]
+    return typeof text === 'string' ? [[one, parseLimit(one, text)] as const] : []
+  })
+  const limits = await client.namespaces().limit(name, Object.fromEntries(changes))
+  io.out(json ? prettyJson(limits) : formatLimits(limits))
+}
+
+async function remove({ client, options, json, io }: Call, name: string): Promise<void> {
+  if (options.yes !== true) await confirm(io, DELETES, { name })
+  await client.namespaces().delete(name)
+  const done = `Deleted ${name}. Restore points keep its data until "debros namespace erase ${name}".`
+  io.out(json ? prettyJson({ deleted: name }) : done)
+}
+
+async function erase({ client, options, json, io }: Call, name: string): Promise<void> {
+  if (options.yes !== true) await confirm(io, ERASES, { name })
+  const erased = await client.namespaces().erase(name)
+  if (json) return io.out(prettyJson(erased))
+  io.out(`Erased what was deleted in ${name}, and dropped the earlier restore points.`)
+  const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
+  if (rows.length > 0) io.out(`\n${formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)}`)
+}
+
+function rowOf({ name, owner = '-', deletedMs, storedBytes, usage }: NamespaceInfo): string[] {
+  return [
+    deletedMs === undefined ? name : `${name} (deleted)`,
+    formatBytes(storedBytes.sql + storedBytes.keys + storedBytes.topics),
+    String(usage.requests),
+    ...[usage.writeTimeMs, usage.readTimeMs].map((ms) => formatDuration(Math.round(ms))),
+    formatBytes(usage.writtenBytes),
+    String(usage.rejections),
+    visible(owner),
+  ]
+}
+
+function formatLimits(limits: NamespaceLimits): string {
+  const rows = LIMIT_NAMES.map((name) => [`--${LIMITS[name].flag}`, formatLimit(name, limits[name] ?? null)])
+  return formatTable(['LIMIT', 'VALUE'], rows)
+}

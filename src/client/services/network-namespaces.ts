@@ -1,0 +1,30 @@
+/** Administration of namespaces. The calls are rare, so they are JSON: the name of a method, and its arguments. */
+import type { NamespaceService } from '../../api/index.ts'
+import { DebrosError, decodeText, hasErrorCode } from '../../base/index.ts'
+import { type NetworkCallOptions, RemoteService } from './service-call.ts'
+
+export class RemoteNamespaces extends RemoteService implements NamespaceService {
+  list: NamespaceService['list'] = (options) => this.#call('ask', ['list'], options)
+  show: NamespaceService['show'] = (name, options) => this.#call('ask', ['show', name], options)
+  limit: NamespaceService['limit'] = (name, changes, options) =>
+    this.#call('change', ['limit', name, changes], options)
+  delete: NamespaceService['delete'] = (name, options) => this.#call('change', ['delete', name], options)
+  erase: NamespaceService['erase'] = (name, options) => this.#call('change', ['erase', name], options)
+
+  async #call<Result>(
+    kind: 'ask' | 'change',
+    call: unknown[],
+    options?: NetworkCallOptions,
+  ): Promise<Result> {
+    // JSON would turn NaN and Infinity into null, which removes a limit. The node rejects a string.
+    const exact = (_key: string, value: unknown): unknown =>
+      typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
+    const request = new TextEncoder().encode(JSON.stringify(call, exact))
+    try {
+      return JSON.parse(decodeText(await this[kind]('namespaces', request, options))).result
+    } catch (cause) {
+      if (!hasErrorCode(cause, 'RPC_METHOD_UNKNOWN')) throw cause
+      throw new DebrosError('RPC_METHOD_UNKNOWN', 'upgrade the node to administer namespaces', { cause })
+    }
+  }
+}
