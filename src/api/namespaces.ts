@@ -147,6 +147,6 @@ export interface NamespaceService {
   limit(name: string, changes: LimitChanges, options?: CallOptions): Promise<NamespaceLimits>
   /** Deletes the namespace with its data, API keys and grants, and leaves a tombstone. Idempotent. */
   delete(name: string, options?: CallOptions): Promise<void>
-  /** Irreversibly removes what was already deleted in the namespace from pages, log and archive. */
+  /** Irreversibly removes what was already deleted in the namespace from pages, log and archive. Only for operators. */
   erase(name: string, options?: CallOptions): Promise<Erased>
 }

@@ -48,7 +48,7 @@ export interface NodeServices {
   readonly identity: IdentityService
   readonly login: LoginService
   readonly apps: Guarded<AppService>
-  readonly namespaces: Guarded<Pick<NamespaceService, 'list' | 'show' | 'limit' | 'delete'>>
+  readonly namespaces: Guarded<NamespaceService>
   readonly pubsub: GuardedPubSub<NodePubSub>
   readonly peers: PeerService
   readonly activity: ActivityService
@@ -70,7 +70,7 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly storage: StorageService
   readonly copies: CopyService
   readonly apps: AppService
-  readonly namespaces: Pick<NamespaceService, 'list' | 'show' | 'limit' | 'delete'>
+  readonly namespaces: NamespaceService
   readonly pubsub: NodePubSub
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other nodes reach it. */

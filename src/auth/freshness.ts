@@ -91,10 +91,10 @@ export class CatchUp {
     this.#components = components
   }
 
-  /** Resolves once everything committed before is applied here. */
-  async applied(limits: CallLimits, scope?: ReadScope): Promise<void> {
+  /** Resolves with the commit index once everything committed before is applied here. */
+  async applied(limits: CallLimits, scope?: ReadScope): Promise<number> {
     const { consensus, router } = this.#components
-    await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
+    return await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 
   /** The same for credentials. However many unauthenticated callers wait, one request to the leader is in flight. */

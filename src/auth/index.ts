@@ -2,6 +2,7 @@ export { AccessCopy, type AccessRow, isAccessTable } from './access-copy.ts'
 export { enforce } from './errors.ts'
 export { CatchUp } from './freshness.ts'
 export { Identity } from './identity.ts'
+export { NamespaceChanges } from './namespace-changes.ts'
 export { EndUsers } from './oidc/end-users.ts'
 export {
   type LoginProvider,
@@ -12,7 +13,6 @@ export {
 export { fetchThrough } from './oidc/provider-keys.ts'
 export { addAuditEntry } from './statements.ts'
 export { readSystem, SystemDatabase } from './system-database.ts'
-export { NamespaceChanges } from './tenants/namespace-changes.ts'
 export { type Payer, payerFor, Quotas } from './tenants/quotas.ts'
 export { changeLimits, exempt } from './tenants/stored-limits.ts'
 export { WALLETS_DEFAULTS } from './tenants/tenants.ts'

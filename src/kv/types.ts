@@ -151,6 +151,8 @@ export interface KvMachine {
    * that state remains, for example because the disk is full. In memory, nothing outlives the process.
    */
   checkpoint(): Promise<number>
+  /** Rewrites the database's files without deleted keys and old values, while later calls run. Not its checkpoints. */
+  rewrite?(signal: AbortSignal): Promise<void>
   /** Reads the whole database slowly, while later calls run. */
   digest(): Promise<KvDigest>
 }

@@ -66,6 +66,8 @@ export interface Raft {
   readonly sql: SqlMachine
   readonly kv: KvMachine
   readonly listeners: RaftListeners
+  /** See `SegmentFiles.retire`. */
+  readonly retireLog: () => () => boolean
   /** Undefined if it is off, or everything is in memory. */
   readonly archive: Archive | undefined
   /** Whether entries before feature level 5 enforce foreign keys. */
@@ -124,7 +126,8 @@ export async function openRaft(
   const foreignKeys = await olderForeignKeys(dataDir, init)
   const archive = openArchive(dataDir, { ...init, foreignKeys }, { id: clusterId, ancestors })
   if (archive !== undefined) cleanup.add('archive', () => archive.stop())
-  const logStore = readAhead(dataDir.log.openLog(appliedNote.left?.index), (stored) => {
+  const log = dataDir.log.openLog(appliedNote.left?.index)
+  const logStore = readAhead(log, (stored) => {
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left)
   })
   await sql.start()
@@ -237,6 +240,7 @@ export async function openRaft(
     sql,
     kv,
     listeners,
+    retireLog: () => log.retire(),
     archive,
     olderForeignKeys: foreignKeys,
   }

@@ -53,6 +53,7 @@ import {
   SqlService,
   WriteLimit,
 } from '../services/index.ts'
+import { Erasure } from './erasure.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import type { Cleanup } from './lifecycle.ts'
 import type { Network } from './open-network.ts'
@@ -177,10 +178,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
     },
   })
   const quotas = new Quotas({ ...core, identity })
-  const usage = clusterUsage(core.rpc, core.consensus, identity, core.selfId)
-  const namespaces = new Namespaces({ ...shared, identity, quotas, usage })
   const apps = new Apps({ system, identity, catchUp })
-  return { identity, endUsers, login, namespaces, namespaceChanges, quotas, apps, system }
+  return { identity, endUsers, login, catchUp, namespaceChanges, quotas, apps, system }
 }
 
 /** Databases, keys, topics and change feeds. */
@@ -339,7 +338,13 @@ function createCluster(
     { ...core, logger, reach, checkLeaving: (id, limits) => changes.checkLeaving(id, limits) },
     { clusterId, ancestors, olderForeignKeys: raft.olderForeignKeys },
   )
-  return { outbound, archiveCopy, cluster, maintenance, reaper, reach, joinResponder }
+  const erasure = new Erasure(
+    { ...parts, raft, rpc: core.rpc, dataDir, database, archiveCopy, outbound },
+    selfId,
+  )
+  const usage = clusterUsage(core.rpc, consensus, identity, selfId)
+  const namespaces = new Namespaces({ ...core, ...parts, usage, erase: (...call) => erasure.erase(...call) })
+  return { namespaces, outbound, archiveCopy, cluster, maintenance, reaper, reach, joinResponder }
 }
 
 /** Peer discovery, and this node's activity. */

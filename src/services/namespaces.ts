@@ -1,7 +1,8 @@
 /** Lists and deletes namespaces, and changes their limits (see NamespaceService). */
-import { type Authorizer, type Principal, permits } from '../api/access/index.ts'
+import { type Authorizer, checkPermission, type Principal, permits } from '../api/access/index.ts'
 import {
   type CallOptions,
+  type Erased,
   LIMIT_NAMES,
   LIMITS,
   type LimitChanges,
@@ -31,6 +32,7 @@ export interface NamespacesComponents {
   readonly identity: Identity
   readonly namespaceChanges: NamespaceChanges
   readonly usage: ClusterUsage
+  readonly erase: (name: string, options: CallOptions) => Promise<Erased>
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
@@ -107,6 +109,13 @@ export class Namespaces {
     await this.show(name, options)
     const { namespaceChanges, identity } = this.#components
     await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
+  }
+
+  async erase(name: string, options: CallOptions = {}): Promise<Erased> {
+    checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
+    await this.show(checkNamespace(name), options)
+    await this.#components.featureLevel.require(TENANT_LEVEL, limitsOf(options), 'erasing')
+    return await this.#components.erase(name, options)
   }
 
   /**

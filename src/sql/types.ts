@@ -312,13 +312,17 @@ export interface SqlOperations {
   followRows(namespace: string, index: number, timeMs: number): void
   /** Returns the first remembered changes after the log entry at `after`, about as much as the limits allow. */
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
+  /** The present version of the pages, for `wipePages`. */
+  pagesVersion(): number
+  /** Overwrites the unused slots of the page file. Resolves with false while versions before this one are in use. */
+  wipePages(version: number): Promise<boolean>
   /** The databases' part of a `NamespaceChange`, except for its statements. */
   changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void
 }
 
 export type Promised<Methods> = {
   [Name in keyof Methods]: Methods[Name] extends (...args: infer Args) => infer Result
-    ? (...args: Args) => Promise<Result>
+    ? (...args: Args) => Promise<Awaited<Result>>
     : never
 }
 

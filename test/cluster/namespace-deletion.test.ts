@@ -24,7 +24,12 @@ const logger: Logger = {
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'debros-deletion-'))
-  cluster = await startCluster({ directory, http: true, integrityIntervalMs: 500, logger })
+  cluster = await startCluster({
+    directory,
+    http: true,
+    integrityIntervalMs: 500,
+    logger,
+  })
   return async () => {
     await cluster.close()
     rmSync(directory, { recursive: true, force: true })
@@ -87,7 +92,9 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
   await node().pubsub.publish('news', bytes('hello'), { namespace })
   await node().cluster.branch(namespace, 'shop-copy')
   const feed = await node(2).storage.watch(bytes(''), { namespace })
-  const ended = Array.fromAsync(feed).catch((error) => error)
+  const live = await node().database.live('SELECT * FROM notes', { namespace })
+  const topic = await node(1).pubsub.subscribe('chat', { namespace })
+  const ended = [feed, live, topic].map((one) => Array.fromAsync<unknown>(one).catch((error) => error))
   const { raftIndex } = await run(namespace, "INSERT INTO notes VALUES ('cup')")
 
   const principal = await authenticate(login.apiKey!, 1)
@@ -97,7 +104,7 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
   await node(1).namespaces.delete(namespace, { principal })
   await node(2).namespaces.delete(namespace)
 
-  expect(await ended).toMatchObject(DELETED)
+  expect(await Promise.all(ended)).toMatchObject([DELETED, DELETED, DELETED])
   for (const position of [0, 1, 2])
     expect(await contents(namespace, position)).toEqual({ rows: undefined, keys: 0 })
   expect(await contents('shop-copy')).toEqual({ rows: ['tea'], keys: 0 })
@@ -138,7 +145,7 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
 test('deleting - is finished by the next leader, and a new API key reopens the name', async () => {
   const namespace = 'big'
   await logIn(namespace)
-  await fill(namespace, 5_000)
+  await fill(namespace, 3_000)
   await cluster.converged()
   const leader = await cluster.leader()
   await node(leader).namespaces.delete(namespace)

@@ -6,6 +6,7 @@ import { CLIENTS } from './clients.ts'
 import { CONSENSUS } from './consensus.ts'
 import { COPIES } from './copies.ts'
 import { DATA } from './data.ts'
+import { DELETION } from './deletion.ts'
 import { DEVICES } from './devices.ts'
 import { ELECTIONS } from './elections.ts'
 import { FOLLOWING } from './following.ts'
@@ -56,6 +57,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...QUOTAS,
   ...COPIES,
   ...CHECKPOINTS,
+  ...DELETION,
 ]
 
 function numberOf(id: BugId): number {

@@ -26,6 +26,7 @@ import { type CallLimits, limitsOf, principalIn } from '../../cluster/index.ts'
 import { enforce, notAuthorized } from '../errors.ts'
 import type { CatchUp } from '../freshness.ts'
 import { AUDIT_ENTRIES_SHOWN, KEY_OVERLAP_MIN_MS, KEY_OVERLAP_MS, KEYS_MAX } from '../limits.ts'
+import type { NamespaceChanges } from '../namespace-changes.ts'
 import {
   addAuditEntry,
   auditEntriesIn,
@@ -42,7 +43,6 @@ import {
   type SystemLimits,
   type SystemStatement,
 } from '../system-database.ts'
-import type { NamespaceChanges } from '../tenants/namespace-changes.ts'
 import type { LoginRights } from '../users/login-rights.ts'
 import type { Validity } from '../watches.ts'
 import { KeyRing, type StoredKey, withoutHash } from './key-ring.ts'

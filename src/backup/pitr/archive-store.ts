@@ -17,6 +17,7 @@ import { ArchiveLog, entriesIn } from './archive-log.ts'
 import {
   type ArchiveFiles,
   baseSnapshotFor,
+  erasable,
   lastIndexIn,
   logsBetween,
   outdated,
@@ -158,6 +159,16 @@ export class ArchiveStore {
   /** Deletes expired files, and the oldest ones while the archive is too large. */
   async prune(limits: Retention): Promise<void> {
     await this.#remove(outdated(this.files, limits))
+  }
+
+  /** Deletes all that is from up to this index. If a base snapshot must be taken first, returns its lowest index. */
+  async erase(index: number): Promise<number | undefined> {
+    await this.#log.close()
+    const { files, base, isReady } = erasable(this.files, index)
+    if (!isReady) return base
+    await this.#remove(files)
+    await syncDirectory(this.#init.directory)
+    return undefined
   }
 
   /** Enforces the limits even if no restore point is left afterwards. */

@@ -122,6 +122,16 @@ export class Archive {
     await this.#basing
   }
 
+  /** Drops all restore points before this index, which must be applied. */
+  async erase(index: number): Promise<void> {
+    const base = await this.#caughtUp((store) => store.erase(index))
+    if (base === undefined) return
+    await this.#basing
+    await this.renew(base)
+    if ((await this.#inTurn((store) => store.erase(index))) === undefined) return
+    throw new Error(`there is no new base snapshot: ${this.#noBase ?? 'erase again later'}`)
+  }
+
   #write(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

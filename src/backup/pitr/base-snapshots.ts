@@ -117,6 +117,17 @@ export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): 
   return dropped
 }
 
+/**
+ * The files with data from up to this index. `base`: deleting them keeps the newest restore points if there is a base
+ * snapshot at this index or later, and then `isReady`.
+ */
+export function erasable({ bases, logs }: ArchiveFiles, index: number) {
+  const oldLogs = logs.filter(({ from }) => from <= index)
+  const base = Math.max(index, oldLogs.at(-1)?.to ?? 0)
+  const files: ArchiveFile[] = [...bases.filter((one) => one.index < index), ...oldLogs]
+  return { files, base, isReady: (bases.at(-1)?.index ?? 0) >= base }
+}
+
 /** How many bytes of entries follow the last snapshot. Infinite if there is none, or if it does not lead to the end. */
 export function bytesSinceSnapshot(files: ArchiveFiles): {
   readonly bytes: number

@@ -112,6 +112,10 @@ export class Catalog {
     return this.#list === undefined ? [] : [this.#list.name]
   }
 
+  get hasUndeletable(): boolean {
+    return this.#refused.length > 0
+  }
+
   /** Makes the next `read` download everything. */
   forget(): void {
     this.#version = undefined

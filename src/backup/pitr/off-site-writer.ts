@@ -11,7 +11,7 @@ import { scryptSync } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ArchiveCopyStatus, Checkup } from '../../api/index.ts'
 import { assert, errorMessage, type Logger } from '../../base/index.ts'
-import { repeat } from '../../base/system/index.ts'
+import { pause, repeat } from '../../base/system/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { asAsync, encrypted, type Lock, SCRYPT_WORK_FACTOR } from '../format/index.ts'
 import { PROBE } from '../stores/bucket.ts'
@@ -19,7 +19,7 @@ import { type ObjectStore, WriteConflict } from '../stores/object-store.ts'
 import type { Archive } from './archive.ts'
 import { type ArchiveFile, type ArchiveLogFile, archiveFileName, emptyLog, extend } from './archive-file.ts'
 import { encodeEntries, regrouped } from './archive-log.ts'
-import { baseSnapshotsOf, bytesSinceSnapshot, lastIndexIn, outdated } from './base-snapshots.ts'
+import { baseSnapshotsOf, bytesSinceSnapshot, erasable, lastIndexIn, outdated } from './base-snapshots.ts'
 import { Catalog, filesOf, type OffSiteLog, objectsOf, type Timeline, uniqueName } from './catalog.ts'
 import {
   type ArchiveAbout,
@@ -116,6 +116,8 @@ export class OffSiteWriter {
   #tryingSinceMs: number | undefined
   #rivalUntilMs = 0
   #mayDelete: boolean | undefined
+  /** The index of the erasure in progress. */
+  #erasing: number | undefined
   #problem: string | undefined
   #key: { readonly text: string; readonly id: string } | undefined
 
@@ -159,6 +161,23 @@ export class OffSiteWriter {
       problem: this.#problem ?? (this.#now() < this.#rivalUntilMs ? rival : undefined),
       ...(this.#mayDelete === false && { cannotDelete: true }),
     }
+  }
+
+  get url(): string {
+    return this.#components.store.url
+  }
+
+  /** Drops all restore points before this index, and the cluster's earlier timelines. One call at a time. */
+  async erase(index: number, signal: AbortSignal): Promise<void> {
+    this.#erasing = index
+    while (this.#erasing !== undefined) {
+      if (this.#components.isLeader() && (await pause(LOOK_MS / 30, signal))) continue
+      this.#erasing = undefined
+      throw new Error(this.#problem ?? 'the leader has not erased it; erase again')
+    }
+    if (this.#catalog.hasUndeletable) throw new Error('the credentials may not delete the old files')
+    if (!this.#catalog.timelines.every((one) => this.#isOurs(one)))
+      throw new Error('it has timelines of other clusters')
   }
 
   /** Uploads new entries if this node leads. One call at a time. Never rejects. */
@@ -233,7 +252,7 @@ export class OffSiteWriter {
       if (work.wantedBase !== undefined && problem !== undefined)
         throw new Error(`it needs a base snapshot, which this node cannot take: ${problem}`)
     }
-    if (isRoutine) await this.#merge(work)
+    if (isRoutine) await (this.#erasing === undefined ? this.#merge(work) : this.#expire())
     return state === 'complete'
   }
 
@@ -467,15 +486,23 @@ export class OffSiteWriter {
     const { signal } = this.#lifetime
     const work = this.#work
     const sinceMs = this.#now() - keepMs
+    const erasing = this.#erasing
+    const erased = work && erasing !== undefined ? erasable(work.timeline, erasing) : undefined
+    if (work && erased?.isReady === false) {
+      work.wantedBase = Math.max(work.wantedBase ?? 0, erased.base)
+      delete work.growing
+    }
     const pruned = (timeline: Timeline): Timeline => {
       const old = new Set(outdated(timeline, { sinceMs, bytesMax: Infinity }))
+      if (erased?.isReady && erasing) for (const file of erasable(timeline, erasing).files) old.add(file)
       const isKept = (file: ArchiveFile): boolean => !old.has(file)
       return { ...timeline, bases: timeline.bases.filter(isKept), logs: timeline.logs.filter(isKept) }
     }
     const { timelines } = this.#catalog
     const kept = timelines.flatMap((timeline) => {
       if (!this.#isOurs(timeline)) return timeline
-      const hasExpired = timeline.id !== work?.timeline.id && (timeline.untilMs ?? Infinity) < sinceMs
+      const hasExpired =
+        timeline.id !== work?.timeline.id && (erased?.isReady || (timeline.untilMs ?? Infinity) < sinceMs)
       return keepMs === 0 || hasExpired ? [] : pruned(timeline)
     })
     if (filesOf(kept).length < filesOf(timelines).length) {
@@ -485,6 +512,7 @@ export class OffSiteWriter {
     const retryNow = this.#audits % 1_000 === 999
     const known =
       (await this.#catalog.emptyTrash(signal, { retryNow })) ?? (retryNow ? undefined : this.#mayDelete)
+    if (this.#erasing === erasing && (erased?.isReady || keepMs === 0)) this.#erasing = undefined
     // The probe tells immediately, and not only when the first file expires.
     this.#mayDelete = known ?? (await this.#components.store.remove(PROBE, signal))
   }

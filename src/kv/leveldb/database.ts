@@ -48,6 +48,10 @@ export interface KvDatabase {
   }
   /** Checks all files, and throws {@link Damage}. @default there is nothing to check */
   checkFiles?(): Promise<void>
+  /** See `KvMachine.rewrite`. Built from `reopen`, which needs the database idle, and `compact`. */
+  rewrite?(signal: AbortSignal): Promise<void>
+  reopen?(): Promise<void>
+  compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */
   destroy?(): Promise<void>
   /** @default nothing of the database is certain to outlive the system */

@@ -44,6 +44,7 @@ export function levelDatabase(path: string, { bootId = readBootId } = {}): () =>
 /** Missing from the types of `level`, because it does not exist in browsers. */
 interface LevelOfNode extends Level<Uint8Array, Uint8Array> {
   getProperty(name: 'leveldb.sstables'): string
+  compactRange(first: Uint8Array, last: Uint8Array): Promise<void>
 }
 
 class LevelFiles implements KvDatabase {
@@ -123,6 +124,19 @@ class LevelFiles implements KvDatabase {
     if (this.#damage !== undefined) return // the next start checks the tables first
     if (this.#isChecked) await rm(join(this.#path, OPEN_MARK), { force: true })
     else await writeFile(join(this.#path, OPEN_MARK), '')
+  }
+
+  /** Replaces the manifest and LevelDB's own log, which both quote keys. */
+  async reopen(): Promise<void> {
+    const level = this.#trusted
+    await this.#copied
+    await level.close()
+    for (const name of ['LOG', 'LOG.old']) await rm(join(this.#path, name), { force: true })
+    if (this.#level === level) await level.open()
+  }
+
+  compact(first: Uint8Array, last: Uint8Array): Promise<void> {
+    return this.#trusted.compactRange(first, last)
   }
 
   destroy(): Promise<void> {

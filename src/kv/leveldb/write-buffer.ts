@@ -6,6 +6,7 @@
  * - A Bloom filter knows which keys may exist, so a new key needs no lookup.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/index.ts'
 import { ALL_NAMESPACES, isInRange, type KeyRange, keyText } from '../keys.ts'
 import {
@@ -24,6 +25,10 @@ const BUFFERED_BYTES_MAX = 256 * 1024
 /** While the database is being copied, writers go on until there is this much. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
 
+/** Before and after all keys. */
+const BOUNDS = [Uint8Array.of(0), Uint8Array.of(0xff)] as const
+const IDLE_POLL_MS = 5
+
 /** The last operation on each key, by the key as text. */
 type WriteBuffer = Map<string, KvDatabaseOperation>
 
@@ -39,13 +44,17 @@ export function buffered(database: () => KvDatabase): () => KvDatabase {
 class BufferedSnapshot implements KvDatabaseSnapshot {
   readonly taken: Promise<KvDatabaseSnapshot>
 
-  constructor(taken: Promise<KvDatabaseSnapshot>) {
+  readonly #users: Set<object>
+
+  constructor(taken: Promise<KvDatabaseSnapshot>, users: Set<object>) {
+    this.#users = users.add(this)
     this.taken = taken
     taken.catch(() => {}) // its readers get the error
   }
 
   async close(): Promise<void> {
     await (await this.taken).close()
+    this.#users.delete(this)
   }
 }
 
@@ -61,6 +70,9 @@ class BufferedDatabase implements KvDatabase {
   #copying = 0
   /** The error of a failed write, after which no write is attempted. */
   #failure: unknown
+  /** The open snapshots and iterators, which would not survive reopening. */
+  readonly #users = new Set<object>()
+  #reopening: Promise<unknown> | undefined
 
   readonly #keys = new KeyFilter()
   /** Whether the filter has seen every key of all namespaces. */
@@ -88,6 +100,25 @@ class BufferedDatabase implements KvDatabase {
 
   async checkFiles(): Promise<void> {
     await this.#db.checkFiles?.()
+  }
+
+  /**
+   * A compaction skips files that no file of the level above overlaps. After reopening, the bounds are in a file of the
+   * top level, which overlaps all. The first pass merges all levels, and the second rewrites the last one completely.
+   */
+  async rewrite(signal: AbortSignal): Promise<void> {
+    for (const type of ['put', 'put', 'del'] as const) {
+      await this.batch(
+        BOUNDS.map((key) => ({ type, key, value: key })),
+        { sync: false },
+      )
+      while (this.#users.size > 0) await sleep(IDLE_POLL_MS, undefined, { signal })
+      this.#reopening = this.#flush().then(() => this.#db.reopen?.())
+      this.#settled = this.#reopening
+      await this.#reopening
+      this.#reopening = undefined
+      if (type === 'put') await this.#db.compact?.(...BOUNDS)
+    }
   }
 
   get checkpoints(): KvCheckpoints | undefined {
@@ -181,6 +212,7 @@ class BufferedDatabase implements KvDatabase {
       unknown.push(key)
       return undefined
     })
+    if (this.#reopening !== undefined) await this.#reopening
     const stored = unknown.length > 0 ? (await read(unknown)).values() : undefined
     return known.map((each) => (each === undefined ? (stored?.next().value as T) : each.value))
   }
@@ -203,7 +235,7 @@ class BufferedDatabase implements KvDatabase {
   snapshot(): KvDatabaseSnapshot {
     const taken = this.#flush().then(() => this.#db.snapshot())
     this.#settled = taken
-    return new BufferedSnapshot(taken)
+    return new BufferedSnapshot(taken, this.#users)
   }
 
   iterator(options: KvDatabaseIteratorOptions): ReturnType<KvDatabase['iterator']> {
@@ -211,6 +243,8 @@ class BufferedDatabase implements KvDatabase {
     const isOfAll = gt === undefined && gte === ALL_NAMESPACES.gte && lt === ALL_NAMESPACES.lt
     const learns = isOfAll && limit === undefined && !this.#knowsKeys
     let opened: Promise<ReturnType<KvDatabase['iterator']>> | undefined
+    const user = {}
+    this.#users.add(user)
     return {
       nextv: async (size) => {
         opened ??= this.#iterate(options)
@@ -220,6 +254,7 @@ class BufferedDatabase implements KvDatabase {
       },
       close: async () => {
         await (await opened)?.close()
+        this.#users.delete(user)
       },
     }
   }

@@ -247,6 +247,10 @@ class LevelKvMachine implements KvMachine {
     return appliedIndex
   }
 
+  async rewrite(signal: AbortSignal): Promise<void> {
+    await this.#database.running().rewrite?.(signal)
+  }
+
   async digest(): Promise<KvDigest> {
     const view = this.#state.view(this.#database.settled())
     const index = this.#state.appliedIndex

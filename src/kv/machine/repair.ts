@@ -154,6 +154,10 @@ export class RepairingKvMachine implements KvMachine {
     return await this.#read(() => this.#machine.sizes(maySave))
   }
 
+  async rewrite(signal: AbortSignal): Promise<void> {
+    await this.#read(async () => await this.#machine.rewrite?.(signal))
+  }
+
   async digest(): Promise<KvDigest> {
     return await this.#read(() => this.#machine.digest())
   }

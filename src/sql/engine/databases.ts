@@ -65,6 +65,10 @@ export class Databases {
     this.#wasReplaced = true
   }
 
+  get store(): PageStore {
+    return this.#store
+  }
+
   /** The versions that other threads are reading now. */
   set readers(readers: ReaderVersions) {
     this.#store.versions.readers = readers

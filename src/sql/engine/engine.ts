@@ -195,6 +195,14 @@ export class SqlEngine implements SqlOperations {
     history.redact()
   }
 
+  pagesVersion(): number {
+    return this.#state.check().databases.store.versions.close()
+  }
+
+  wipePages(version: number): Promise<boolean> {
+    return this.#state.check().databases.store.wipe(version)
+  }
+
   trimChanges(through: number): void {
     this.#state.check().captures.changes.trim(through)
   }

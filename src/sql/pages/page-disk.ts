@@ -59,6 +59,7 @@ export interface PageDisk {
   noteDamage?(slot: number): void
   /** Publishes the number of slots freed or written since the last checkpoint. */
   noteStale?(slots: number): void
+  sync?(): Promise<void>
   /** For temporary files of SQLite. @default they are in memory */
   temporary?(): PageDisk
 }

@@ -248,6 +248,31 @@ export class PageStore {
     return page
   }
 
+  /** Zeroes the slots on disk that hold no current page. Other work runs between slabs. See `SqlOperations.wipePages`. */
+  async wipe(version: number): Promise<boolean> {
+    const disk = this.#disk
+    if (disk === undefined) return true
+    if (this.versions.holder(0, version) !== undefined || this.versions.isReachable(0, version)) return false
+    do this.reclaim()
+    while (this.#retired.hasBacklog)
+    const bytes = Buffer.alloc(SLAB_BYTES)
+    const zeros = new Uint8Array(SLOT_BYTES)
+    for (let slab = 0; slab < this.#used.length; slab++) {
+      do await disk.sync?.()
+      while (this.#writer?.isBusy(slab))
+      disk.read(bytes, slab * SLAB_BYTES)
+      for (let at = 0; at < SLAB_BYTES; at += SLOT_BYTES) {
+        const slot = slab * SLAB_SLOTS + at / SLOT_BYTES
+        const isCurrent = (this.#born[slot] ?? 0) !== 0 && this.#writer?.isWritten(slot)
+        if (!isCurrent && bytes.compare(zeros, 0, SLOT_BYTES, at, at + SLOT_BYTES) !== 0)
+          disk.write(zeros, slot * SLOT_BYTES)
+      }
+    }
+    while (disk.truncate(this.#used.length * SLAB_BYTES)) await disk.sync?.()
+    await disk.sync?.()
+    return true
+  }
+
   /** Compaction {@link move}s the pages from this slot on. */
   get endSlot(): number {
     return this.#end * SLAB_SLOTS

@@ -36,6 +36,8 @@ export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'
   forgetRequests: 'writes',
   followRows: 'writes',
   rowHistory: 'reads',
+  pagesVersion: 'reads',
+  wipePages: 'reads',
   changeNamespace: 'writes',
 }
 

@@ -33,6 +33,7 @@ export class SegmentFiles {
   #work: Promise<void> | undefined
   /** The last background work failed. It starts again after a write has got the file it needed. */
   #failed = false
+  #retiredThrough = 0
 
   constructor(files: LogFiles, init: SegmentFilesInit) {
     this.#files = files
@@ -41,6 +42,19 @@ export class SegmentFiles {
 
   get segments(): readonly Segment[] {
     return this.#segments
+  }
+
+  /**
+   * For erasing data: the present files get no more writes, and are deleted instead of reused once the log has dropped
+   * their entries. The returned function says whether all are gone.
+   */
+  retire(): () => boolean {
+    this.#retiredThrough = this.#nextNumber - 1
+    return () => !this.#segments.some((segment) => this.isRetired(segment))
+  }
+
+  isRetired({ number }: Pick<Segment, 'number'>): boolean {
+    return number <= this.#retiredThrough
   }
 
   /** Takes over existing files. If `torn`, those after `last` may contain part of a write. */
@@ -58,7 +72,11 @@ export class SegmentFiles {
     await this.#work
     let next = this.#next
     this.#next = undefined
-    if (next !== undefined && next.segment.size < bytes) {
+    // The file after the retired ones may be a reused one, with old entries.
+    if (
+      next !== undefined &&
+      (next.segment.size < bytes || this.isRetired({ number: next.segment.number - 1 }))
+    ) {
       await next.file.close()
       next = undefined
     }
@@ -73,7 +91,7 @@ export class SegmentFiles {
     const last = this.#segments.at(-1)
     if (last === undefined || this.#work !== undefined || this.#failed) return
     const isNextDue = this.#next === undefined && 2 * position > last.size
-    if (!isNextDue && this.#dropped(first).length <= SPARE_SEGMENTS) return
+    if (!isNextDue && this.#surplus(first).length === 0) return
     this.#work = this.#maintain(first, isNextDue ? position / writes : undefined)
       .catch(() => {
         this.#failed = true
@@ -91,10 +109,16 @@ export class SegmentFiles {
 
   /** `writeBytes` is the usual size of a write if the next file is to be created. */
   async #maintain(first: number, writeBytes: number | undefined): Promise<void> {
-    const dropped = this.#dropped(first).slice(0, -SPARE_SEGMENTS)
+    const dropped = this.#surplus(first)
     await this.#remove(dropped)
     this.#segments.splice(0, dropped.length)
     if (writeBytes !== undefined) this.#next = await this.#reuse(first, writeBytes)
+  }
+
+  #surplus(first: number): Segment[] {
+    return this.#dropped(first).filter(
+      (one, i, all) => i < all.length - SPARE_SEGMENTS || this.isRetired(one),
+    )
   }
 
   /** Files without any of the log's entries, oldest first. Never includes the last file. */

@@ -91,6 +91,11 @@ export class SegmentLog implements LogStore {
     this.#append(next, [], this.#begin(done))
   }
 
+  /** See {@link SegmentFiles.retire}. */
+  retire(): () => boolean {
+    return this.#segments.retire()
+  }
+
   /** Creates the log as a copy of another one, instead of loading it, and closes it. */
   async adopt({ hardState, snapshot, entries }: StoredLog): Promise<void> {
     assert(!this.#loaded, 'only a new log takes over another')
@@ -170,7 +175,8 @@ export class SegmentLog implements LogStore {
   #append(next: Outline, entries: readonly Entry[], done: Callback): void {
     const current = this.#current
     const content = this.#encode(next, entries, current === undefined)
-    if (current !== undefined && current.position + frameBytes(sizeOf(content)) <= current.file.size) {
+    const isOpen = current !== undefined && !this.#segments.isRetired(current.segment)
+    if (isOpen && current.position + frameBytes(sizeOf(content)) <= current.file.size) {
       this.#put(current, content, next, entries, done)
       return
     }

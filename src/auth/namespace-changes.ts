@@ -1,19 +1,14 @@
 /** Deletes and reopens namespaces. One log entry carries the change and its statements for `_system`. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Principal } from '../../api/access/index.ts'
-import { hasErrorCode, TENANT_LEVEL } from '../../base/index.ts'
-import {
-  type CallLimits,
-  callTimeout,
-  type FeatureLevel,
-  type NodeStateMachine,
-} from '../../cluster/index.ts'
-import { type KvMachine, PURGING } from '../../kv/index.ts'
-import { NamespaceAction, type NamespaceChange } from '../../wire/index.ts'
-import { type AccessRow, ALL_SCHEMAS, insertionOf } from '../access-copy.ts'
-import { addAuditEntry, KEY_COLUMNS, LOGIN_CLAIM, NOW } from '../statements.ts'
-import type { SystemDatabase, SystemStatement } from '../system-database.ts'
-import { LIMITS_SCHEMA } from './stored-limits.ts'
+import type { Principal } from '../api/access/index.ts'
+import { hasErrorCode, TENANT_LEVEL } from '../base/index.ts'
+import { type CallLimits, callTimeout, type FeatureLevel, type NodeStateMachine } from '../cluster/index.ts'
+import { type KvMachine, PURGING } from '../kv/index.ts'
+import { NamespaceAction, type NamespaceChange } from '../wire/index.ts'
+import { type AccessRow, ALL_SCHEMAS, insertionOf } from './access-copy.ts'
+import { addAuditEntry, KEY_COLUMNS, LOGIN_CLAIM, NOW } from './statements.ts'
+import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
 
 const PURGE_POLL_MS = 20
 const EMPTIED = ['owners', 'grants', 'refresh_tokens', 'apps', 'limits']
@@ -47,7 +42,7 @@ interface NamespaceChangesComponents {
   readonly system: Pick<SystemDatabase, 'write'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly stateMachine: Pick<NodeStateMachine, 'tombstones'>
-  readonly kv: Pick<KvMachine, 'exists'>
+  readonly kv: Pick<KvMachine, 'exists' | 'appliedIndex'>
 }
 
 export class NamespaceChanges {
@@ -95,7 +90,8 @@ export class NamespaceChanges {
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
     await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
     const deadlineMs = performance.now() + limits.timeoutMs
-    while (await kv.exists(PURGING, Buffer.from(change.namespace))) {
+    // The tombstone is visible before the store has the purge marker.
+    while (kv.appliedIndex < seen || (await kv.exists(PURGING, Buffer.from(change.namespace)))) {
       if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'not-applied')
       await sleep(PURGE_POLL_MS)
     }
