@@ -1,0 +1,230 @@
+/** The limits of namespaces: who sees and changes them, where they travel, and request rates on every route. */
+import { beforeAll, expect, test, vi } from 'vitest'
+import { NEWEST_LEVEL } from '../../src/base/index.ts'
+import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
+import { diagnose } from '../../src/server/console/index.ts'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { ethereumWallet } from '../wallets.ts'
+import { startGateway } from './gateway.ts'
+
+/** The feature level that new clusters get, and that `finalize` leads to. */
+const level = vi.hoisted(() => ({ newest: undefined as number | undefined }))
+vi.mock('../../src/cluster/state-machine/feature-level.ts', async (original) => {
+  const { FeatureLevel } = await original<typeof import('../../src/cluster/state-machine/feature-level.ts')>()
+  return {
+    FeatureLevel: class extends FeatureLevel {
+      constructor(...[components, init]: ConstructorParameters<typeof FeatureLevel>) {
+        super(components, { ...init, ...(level.newest && { newest: level.newest }) })
+      }
+    },
+  }
+})
+
+let cluster: TestCluster
+const node = (position = 0) => cluster.nodes[position]!.node
+
+beforeAll(async () => {
+  cluster = await startCluster({ nodes: 2 })
+  return () => cluster.close()
+})
+
+const RULED = ['CREATE TABLE notes (x)', "INSERT INTO debros_rules VALUES ('notes', 'read', 'true')"]
+const BYTES = Uint8Array.of(1)
+const DENIED = { code: 'NOT_AUTHORIZED' }
+const bearer = (text: string) => ({ Authorization: `Bearer ${text}` })
+
+async function callerWith(text: string, namespace: string, at = node(1)) {
+  return { text, namespace, principal: await at.identity.authenticate({ kind: 'key', text }, '127.0.0.1') }
+}
+
+async function keyOf(namespace: string, rights, options = {}) {
+  return await callerWith((await node().identity.issue({ rights }, { ...options, namespace })).text, namespace)
+}
+
+async function claim(namespace: string, at: DebrosNode) {
+  const gateway = await startGateway(() => at, { requireAuth: true })
+  const { address: wallet, sign } = ethereumWallet()
+  const { nonce } = (await gateway.ask('POST', '/v1/auth/challenge', { body: { wallet, namespace } })).json
+  const body = { wallet, namespace, nonce, signature: sign(nonce) }
+  return await callerWith((await gateway.ask('POST', '/v1/auth/verify', { body })).json.api_key, namespace, at)
+}
+
+test('limits - are replicated, can be removed, and are in the audit log', async () => {
+  await node(1).namespaces.limit('shop', { storedBytes: 2 ** 20, callerReadTimeMs: null, readTimeMs: 5 })
+  const limits = await node().namespaces.limit('shop', { readTimeMs: null })
+  expect(limits).toEqual({
+    storedBytes: 2 ** 20,
+    callerWriteTimeMs: 100,
+    callerValueBytes: 16 * 2 ** 20,
+    callerWrittenBytesPerDay: 2 ** 30,
+    callerRequestsPerSecond: 1_000,
+  })
+  expect(await node(1).namespaces.show('shop')).toMatchObject({ name: 'shop', isClaimedByLogin: false, limits })
+  expect((await node().identity.auditLog({ namespace: 'shop' })).map(({ about }) => about)).toEqual([
+    '--read-time none',
+    '--read-time 5ms --storage 1MiB --caller-read-time none',
+  ])
+  await expect(node().namespaces.show('misspelt')).rejects.toMatchObject({ code: 'NAMESPACE_NOT_FOUND' })
+})
+
+test.each([
+  ['shop', { storage: 1 }],
+  ['shop', { storedBytes: 0 }],
+  ['shop', { storedBytes: -1 }],
+  ['shop', { storedBytes: 0.5 }],
+  ['shop', { storedBytes: Number.NaN }],
+  ['shop', { storedBytes: '1' }],
+  ['shop', null],
+  ['_wallets', { writeTimeMs: 1 }],
+])('limits - of %s cannot be %o', async (name, changes) => {
+  await expect(node().namespaces.limit(name, changes as never)).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+})
+
+test('limits - an administrator changes only those for callers, in its own namespace', async () => {
+  const { namespaces } = node(1)
+  const admin = await keyOf('team', ['admin'])
+  expect(await namespaces.limit('team', { callerWriteTimeMs: 900 }, admin)).toMatchObject({ callerWriteTimeMs: 900 })
+  expect((await namespaces.list(admin)).map(({ name }) => name)).toEqual(['team'])
+  await expect(namespaces.limit('team', { storedBytes: null }, admin)).rejects.toMatchObject(DENIED)
+  await expect(namespaces.limit('shop', { callerWriteTimeMs: 1 }, admin)).rejects.toMatchObject(DENIED)
+  await expect(namespaces.show('_wallets', admin)).rejects.toMatchObject(DENIED)
+  await expect(namespaces.show('_system')).rejects.toMatchObject({ code: 'NAMESPACE_INVALID' })
+  for (const caller of [await keyOf('team', ['rows']), await keyOf('team', ['read', 'write'])]) {
+    await expect(namespaces.limit('team', { callerWriteTimeMs: 1 }, caller)).rejects.toMatchObject(DENIED)
+    await expect(namespaces.show('team', caller)).rejects.toMatchObject(DENIED)
+    expect(await namespaces.list(caller)).toEqual([])
+  }
+})
+
+test('limits - a wallet that has claimed a namespace, and its keys, can only lower them', async () => {
+  const { namespaces, database } = node(1)
+  const owner = await claim('mine', node(1))
+  await database.query('CREATE TABLE t (x)', [], owner)
+  const shown = await namespaces.show('mine', owner)
+  expect(shown).toMatchObject({ isClaimedByLogin: true, limits: { storedBytes: 256 * 2 ** 20 } })
+  expect(await namespaces.show('_wallets')).toMatchObject({ storedBytes: shown.storedBytes, usage: { requests: 1 } })
+  for (const caller of [owner, await keyOf('mine', ['admin'], owner)]) {
+    for (const changes of [{ callerWriteTimeMs: 101 }, { callerWriteTimeMs: null }, { storedBytes: 2 ** 40 }])
+      await expect(namespaces.limit('mine', changes, caller)).rejects.toMatchObject(DENIED)
+  }
+  expect(await namespaces.limit('mine', { callerWriteTimeMs: 50 }, owner)).toMatchObject({ callerWriteTimeMs: 50 })
+
+  // The operator's change commits between the owner's check and its write.
+  const { identity } = node(1) as unknown as { identity: { write(...args: unknown[]): Promise<unknown> } }
+  const write = identity.write.bind(identity)
+  vi.spyOn(identity, 'write').mockImplementationOnce(async (...args) => {
+    await node().namespaces.limit('mine', { callerWriteTimeMs: 10 })
+    return await write(...args)
+  })
+  expect(await namespaces.limit('mine', { callerWriteTimeMs: 40 }, owner)).toMatchObject({ callerWriteTimeMs: 10 })
+})
+
+test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
+  const { database, queuedWrites, storage, pubsub, copies } = node(1)
+  await database.transaction(RULED, { namespace: 'slow' })
+  const [trusted, restricted] = [await keyOf('slow', ['admin']), await keyOf('slow', ['rows', 'publish'])]
+  const outsider = { ...(await keyOf('team', ['admin'])), namespace: 'slow' }
+  const closing = new AbortController()
+  const { signal } = closing
+  const routes = [
+    (as) => database.query(['SELECT 1'], as),
+    (as) => database.execute(['DELETE FROM notes'], as),
+    (as) => database.writeFromDevice({ device: 'd', writes: [] }, as),
+    (as) => Array.fromAsync(database.rows('SELECT 1', [], as)),
+    (as) => database.live('SELECT * FROM notes', { ...as, signal }),
+    (as) => database.changes({}, { ...as, signal }),
+    (as) => copies.follow({ tables: [{ name: 'notes' }] } as never, { ...as, signal }),
+    (as) => pubsub.publish('news', BYTES, as),
+  ]
+  const trustedRoutes = [
+    (as) => queuedWrites.enqueue(['DELETE FROM notes'], as),
+    (as) => storage.get(BYTES, as),
+    (as) => storage.put(BYTES, BYTES, as),
+    (as) => storage.watch(BYTES, { ...as, signal }),
+  ]
+  /** Two requests in the same instant exceed a rate of 1. */
+  const second = (route, as) => Promise.allSettled([route(as), route(as)]).then(([, last]) => last)
+  const exceeded = (name) => ({ reason: { code: 'LIMIT_EXCEEDED', message: expect.stringContaining(name) } })
+
+  await node(1).namespaces.limit('slow', { callerRequestsPerSecond: 1 })
+  for (const route of routes) expect(await second(route, restricted)).toMatchObject(exceeded('--caller-rate'))
+  await node(1).namespaces.limit('slow', { requestsPerSecond: 1 })
+  for (const route of [...routes, ...trustedRoutes]) {
+    expect(await second(route, trusted)).toMatchObject(exceeded('--rate'))
+    expect(await second(route, outsider)).toMatchObject({ reason: DENIED })
+  }
+  closing.abort()
+})
+
+test.each([0, 1])('request rates - are a 429 of the gateway, even for point reads (%d I/O workers)', async (threads) => {
+  const namespace = `web${threads}`
+  await node().database.transaction(['CREATE TABLE t (id INTEGER PRIMARY KEY)'], { namespace })
+  const { text } = await keyOf(namespace, ['read'])
+  const gateway = await startGateway(() => node(1), { requireAuth: true, threads })
+  const request = { headers: bearer(text), body: { sql: 'SELECT * FROM t WHERE id = 1' } }
+  let sent = 0
+  const burst = () => {
+    sent += 40
+    return Promise.all(Array.from({ length: 40 }, () => gateway.ask('POST', '/v1/db/query', request)))
+  }
+  const pointReads = () => gateway.counters.get('http', 'lookups')
+  const before = pointReads()
+  do await burst()
+  while (threads > 0 && pointReads() === before && sent < 4_000)
+  expect(pointReads() > before).toBe(threads > 0)
+  expect((await node(1).namespaces.show(namespace)).usage.requests).toBeGreaterThanOrEqual(sent)
+
+  await node(1).namespaces.limit(namespace, { requestsPerSecond: 1 })
+  const rejected = (await burst()).filter(({ status }) => status !== 200)
+  expect(rejected.length).toBeGreaterThan(20)
+  expect(rejected[0]).toMatchObject({ status: 429, json: { code: 'LIMIT_EXCEEDED' } })
+})
+
+test('limits - travel with a full backup, and leave those that are set already', async () => {
+  await using other = await createNode({ dataDir: new MemoryDataDir(), http: { port: 0 } })
+  await node().namespaces.limit('default', { requestsPerSecond: 1, storedBytes: 2 ** 30 })
+  await other.namespaces.limit('default', { storedBytes: 2 ** 31 })
+  await other.cluster.restore((await node().cluster.backup({ namespace: 'default' })).chunks)
+  const { limits } = await other.namespaces.show('default')
+  expect(limits).toMatchObject({ requestsPerSecond: 1, storedBytes: 2 ** 31 })
+
+  const responses = await Promise.all([1, 2, 3, 4].map(() => fetch(`${other.apiUrl}/db/query?q=SELECT+1`)))
+  expect(responses.find(({ status }) => status === 429)?.headers.get('retry-after')).toBe('1')
+})
+
+test('an upgrade - exempts existing namespaces from the defaults, and doctor says how to limit them', async () => {
+  const dataDir = temporaryDirectory()
+  const start = async (newest: number) => {
+    level.newest = newest
+    const started = await createNode({ dataDir })
+    await expect.poll(() => started.cluster.ready).toBe(true)
+    return started
+  }
+  {
+    await using old = await start(4)
+    await old.database.transaction(RULED, { namespace: 'app' })
+    await old.database.transaction(['CREATE TABLE t (x)'], { namespace: 'plain' })
+    await claim('claimed', old)
+  }
+  {
+    await using upgraded = await start(NEWEST_LEVEL)
+    await expect(upgraded.namespaces.limit('app', { storedBytes: 1 })).rejects.toThrow('finalize')
+    expect((await upgraded.namespaces.show('claimed')).limits).toEqual({})
+    await upgraded.cluster.finalize()
+    await claim('later', upgraded)
+    await upgraded.cluster.snapshot({ trailingEntries: 0 })
+  }
+  await using restarted = await start(NEWEST_LEVEL)
+  const limited = (await restarted.namespaces.list()).filter(({ limits }) => Object.keys(limits).length > 0)
+  expect(limited.map(({ name }) => name)).toEqual(['default', 'later'])
+
+  const commands = async () =>
+    diagnose(await restarted.cluster.checkups()).flatMap(({ kind, next }) => (kind === 'limits' ? next : []))
+  await expect.poll(commands).toEqual([
+    expect.stringMatching(/^debros namespace limit app --caller-write-time 100ms --caller-read-time 1s /),
+    expect.stringMatching(/^debros namespace limit claimed --write-time 100ms .* --storage 256MiB /),
+  ])
+  await restarted.namespaces.limit('app', { ...limited[0]?.limits, callerReadTimeMs: null })
+  expect(await commands()).toHaveLength(1)
+})
