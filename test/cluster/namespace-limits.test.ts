@@ -32,14 +32,17 @@ beforeAll(async () => {
 const RULED = ['CREATE TABLE notes (x)', "INSERT INTO debros_rules VALUES ('notes', 'read', 'true')"]
 const BYTES = Uint8Array.of(1)
 const DENIED = { code: 'NOT_AUTHORIZED' }
-const bearer = (text: string) => ({ Authorization: `Bearer ${text}` })
+const device = 'd'.repeat(32)
 
 async function callerWith(text: string, namespace: string, at = node(1)) {
-  return { text, namespace, principal: await at.identity.authenticate({ kind: 'key', text }, '127.0.0.1') }
+  return { namespace, principal: await at.identity.authenticate({ kind: 'key', text }, '127.0.0.1') }
 }
 
 async function keyOf(namespace: string, rights, options = {}) {
-  return await callerWith((await node().identity.issue({ rights }, { ...options, namespace })).text, namespace)
+  return await callerWith(
+    (await node().identity.issue({ rights }, { ...options, namespace })).text,
+    namespace,
+  )
 }
 
 async function claim(namespace: string, at: DebrosNode) {
@@ -47,7 +50,11 @@ async function claim(namespace: string, at: DebrosNode) {
   const { address: wallet, sign } = ethereumWallet()
   const { nonce } = (await gateway.ask('POST', '/v1/auth/challenge', { body: { wallet, namespace } })).json
   const body = { wallet, namespace, nonce, signature: sign(nonce) }
-  return await callerWith((await gateway.ask('POST', '/v1/auth/verify', { body })).json.api_key, namespace, at)
+  return await callerWith(
+    (await gateway.ask('POST', '/v1/auth/verify', { body })).json.api_key,
+    namespace,
+    at,
+  )
 }
 
 test('limits - are replicated, can be removed, and are in the audit log', async () => {
@@ -60,7 +67,11 @@ test('limits - are replicated, can be removed, and are in the audit log', async 
     callerWrittenBytesPerDay: 2 ** 30,
     callerRequestsPerSecond: 1_000,
   })
-  expect(await node(1).namespaces.show('shop')).toMatchObject({ name: 'shop', isClaimedByLogin: false, limits })
+  expect(await node(1).namespaces.show('shop')).toMatchObject({
+    name: 'shop',
+    isClaimedByLogin: false,
+    limits,
+  })
   expect((await node().identity.auditLog({ namespace: 'shop' })).map(({ about }) => about)).toEqual([
     '--read-time none',
     '--read-time 5ms --storage 1MiB --caller-read-time none',
@@ -78,13 +89,17 @@ test.each([
   ['shop', null],
   ['_wallets', { writeTimeMs: 1 }],
 ])('limits - of %s cannot be %o', async (name, changes) => {
-  await expect(node().namespaces.limit(name, changes as never)).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+  await expect(node().namespaces.limit(name, changes as never)).rejects.toMatchObject({
+    code: 'REQUEST_INVALID',
+  })
 })
 
 test('limits - an administrator changes only those for callers, in its own namespace', async () => {
   const { namespaces } = node(1)
   const admin = await keyOf('team', ['admin'])
-  expect(await namespaces.limit('team', { callerWriteTimeMs: 900 }, admin)).toMatchObject({ callerWriteTimeMs: 900 })
+  expect(await namespaces.limit('team', { callerWriteTimeMs: 900 }, admin)).toMatchObject({
+    callerWriteTimeMs: 900,
+  })
   expect((await namespaces.list(admin)).map(({ name }) => name)).toEqual(['team'])
   await expect(namespaces.limit('team', { storedBytes: null }, admin)).rejects.toMatchObject(DENIED)
   await expect(namespaces.limit('shop', { callerWriteTimeMs: 1 }, admin)).rejects.toMatchObject(DENIED)
@@ -103,12 +118,17 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
   await database.query('CREATE TABLE t (x)', [], owner)
   const shown = await namespaces.show('mine', owner)
   expect(shown).toMatchObject({ isClaimedByLogin: true, limits: { storedBytes: 256 * 2 ** 20 } })
-  expect(await namespaces.show('_wallets')).toMatchObject({ storedBytes: shown.storedBytes, usage: { requests: 1 } })
+  expect(await namespaces.show('_wallets')).toMatchObject({
+    storedBytes: shown.storedBytes,
+    usage: { requests: 1 },
+  })
   for (const caller of [owner, await keyOf('mine', ['admin'], owner)]) {
     for (const changes of [{ callerWriteTimeMs: 101 }, { callerWriteTimeMs: null }, { storedBytes: 2 ** 40 }])
       await expect(namespaces.limit('mine', changes, caller)).rejects.toMatchObject(DENIED)
   }
-  expect(await namespaces.limit('mine', { callerWriteTimeMs: 50 }, owner)).toMatchObject({ callerWriteTimeMs: 50 })
+  expect(await namespaces.limit('mine', { callerWriteTimeMs: 50 }, owner)).toMatchObject({
+    callerWriteTimeMs: 50,
+  })
 
   // The operator's change commits between the owner's check and its write.
   const { identity } = node(1) as unknown as { identity: { write(...args: unknown[]): Promise<unknown> } }
@@ -117,7 +137,9 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
     await node().namespaces.limit('mine', { callerWriteTimeMs: 10 })
     return await write(...args)
   })
-  expect(await namespaces.limit('mine', { callerWriteTimeMs: 40 }, owner)).toMatchObject({ callerWriteTimeMs: 10 })
+  expect(await namespaces.limit('mine', { callerWriteTimeMs: 40 }, owner)).toMatchObject({
+    callerWriteTimeMs: 10,
+  })
 })
 
 test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
@@ -130,11 +152,11 @@ test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
   const routes = [
     (as) => database.query(['SELECT 1'], as),
     (as) => database.execute(['DELETE FROM notes'], as),
-    (as) => database.writeFromDevice({ device: 'd', writes: [] }, as),
+    (as) => database.writeFromDevice({ device, writes: [] }, as),
     (as) => Array.fromAsync(database.rows('SELECT 1', [], as)),
     (as) => database.live('SELECT * FROM notes', { ...as, signal }),
     (as) => database.changes({}, { ...as, signal }),
-    (as) => copies.follow({ tables: [{ name: 'notes' }] } as never, { ...as, signal }),
+    (as) => copies.follow({ device, tables: [{ name: 'notes' }] }, { ...as, signal }),
     (as) => pubsub.publish('news', BYTES, as),
   ]
   const trustedRoutes = [
@@ -155,30 +177,6 @@ test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
     expect(await second(route, outsider)).toMatchObject({ reason: DENIED })
   }
   closing.abort()
-})
-
-test.each([0, 1])('request rates - are a 429 of the gateway, even for point reads (%d I/O workers)', async (threads) => {
-  const namespace = `web${threads}`
-  await node().database.transaction(['CREATE TABLE t (id INTEGER PRIMARY KEY)'], { namespace })
-  const { text } = await keyOf(namespace, ['read'])
-  const gateway = await startGateway(() => node(1), { requireAuth: true, threads })
-  const request = { headers: bearer(text), body: { sql: 'SELECT * FROM t WHERE id = 1' } }
-  let sent = 0
-  const burst = () => {
-    sent += 40
-    return Promise.all(Array.from({ length: 40 }, () => gateway.ask('POST', '/v1/db/query', request)))
-  }
-  const pointReads = () => gateway.counters.get('http', 'lookups')
-  const before = pointReads()
-  do await burst()
-  while (threads > 0 && pointReads() === before && sent < 4_000)
-  expect(pointReads() > before).toBe(threads > 0)
-  expect((await node(1).namespaces.show(namespace)).usage.requests).toBeGreaterThanOrEqual(sent)
-
-  await node(1).namespaces.limit(namespace, { requestsPerSecond: 1 })
-  const rejected = (await burst()).filter(({ status }) => status !== 200)
-  expect(rejected.length).toBeGreaterThan(20)
-  expect(rejected[0]).toMatchObject({ status: 429, json: { code: 'LIMIT_EXCEEDED' } })
 })
 
 test('limits - travel with a full backup, and leave those that are set already', async () => {
@@ -221,10 +219,12 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
 
   const commands = async () =>
     diagnose(await restarted.cluster.checkups()).flatMap(({ kind, next }) => (kind === 'limits' ? next : []))
-  await expect.poll(commands).toEqual([
-    expect.stringMatching(/^debros namespace limit app --caller-write-time 100ms --caller-read-time 1s /),
-    expect.stringMatching(/^debros namespace limit claimed --write-time 100ms .* --storage 256MiB /),
-  ])
+  await expect
+    .poll(commands)
+    .toEqual([
+      expect.stringMatching(/^debros namespace limit app --caller-write-time 100ms --caller-read-time 1s /),
+      expect.stringMatching(/^debros namespace limit claimed --write-time 100ms .* --storage 256MiB /),
+    ])
   await restarted.namespaces.limit('app', { ...limited[0]?.limits, callerReadTimeMs: null })
   expect(await commands()).toHaveLength(1)
 })

@@ -340,6 +340,32 @@ export const SECURITY: readonly Bug[] = [
         edits: [edit(LOGIN, "return hash('sha256', token, 'buffer')", 'return Buffer.from(token)')],
         caughtBy: [unit(REFRESH_TESTS, 'refresh tokens - the database only knows their hashes')],
       },
+      {
+        what: "a wallet's concurrent change undoes the operator's lower limit",
+        edits: [edit('src/auth/tenants/stored-limits.ts', "'WHERE excluded.amount < amount'", "''")],
+        caughtBy: [
+          unit(
+            'cluster/namespace-limits',
+            'limits - a wallet that has claimed a namespace, and its keys, can only lower them',
+          ),
+        ],
+      },
+      {
+        what: "a caller's rejected requests use up the rate of the namespace",
+        edits: [
+          edit(
+            'src/auth/tenants/tenants.ts',
+            '      if (rates.left(key, rate) < 1) return',
+            '      if (rates.left(key, rate) < 1) this.#namespaceRates.use(namespace, rate)\n      if (rates.left(key, rate) < 1) return',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'unit/auth/tenants/tenants',
+            "request rates - a caller's rejected requests leave the namespace's rate to the others",
+          ),
+        ],
+      },
       ...RESTRICTED_CALLERS_LEVEL,
     ],
   },

@@ -38,8 +38,9 @@ export class Allowance {
     const left = Math.max(0, this.left(caller, rate) - 1)
     this.#callers.delete(caller)
     this.#callers.set(caller, { left, atMs: this.#nowMs() })
-    const [oldest] = this.#callers.keys()
-    if (this.#callers.size > this.#init.callersMax && oldest !== undefined) this.#callers.delete(oldest)
+    // Finding the first key skips all deleted entries, which is too slow for every request.
+    const [oldest] = this.#callers.size > this.#init.callersMax ? this.#callers.keys() : []
+    if (oldest !== undefined) this.#callers.delete(oldest)
     return left
   }
 }

@@ -57,6 +57,8 @@ interface Resolved extends Pick<Tenant, 'limits' | 'shareLimits'> {
   readonly withCallerLimits: NamespaceLimits
 }
 
+type Rejection = () => DebrosError
+
 const UNLIMITED: Resolved = { limits: {}, shareLimits: {}, withCallerLimits: {} }
 
 export class Tenants {
@@ -149,30 +151,38 @@ export class Tenants {
    * The node's own requests have no rate limit, because restores and maintenance must not fail.
    */
   admit(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): void {
+    const reject = this.tryAdmit(principal, namespace, restricted)
+    if (reject !== undefined) throw reject()
+  }
+
+  /** Like `admit`. If a rate is exceeded, it counts nothing, and returns a function that creates the error. */
+  tryAdmit(principal: Principal, namespace: string, restricted: boolean | RowCaller): Rejection | undefined {
     const isClaimed = this.#logins.claimIn(namespace) !== undefined
     const hasRate = isClaimed || this.#resolve(namespace, false).limits.requestsPerSecond !== undefined
-    if (restricted !== false || (hasRate && principal.kind !== 'node')) {
-      this.#takeTokens(this.of(principal, namespace, restricted))
-    }
-    this.usage.add(namespace, 'requests')
+    const isLimited = restricted !== false || (hasRate && principal.kind !== 'node')
+    const rejection = isLimited ? this.#takeTokens(this.of(principal, namespace, restricted)) : undefined
+    if (rejection === undefined) this.usage.add(namespace, 'requests')
+    return rejection
   }
 
   /** Takes all or none, so a caller that exceeds its own rate does not use up that of the namespace. */
-  #takeTokens(tenant: Tenant): void {
+  #takeTokens(tenant: Tenant): Rejection | undefined {
     const { namespace, share, caller, limits, shareLimits } = tenant
     const buckets = [
       [this.#callerRates, `${namespace} ${caller}`, limits, 'callerRequestsPerSecond', 'namespace'],
       [this.#namespaceRates, namespace, limits, 'requestsPerSecond', 'namespace'],
       [this.#namespaceRates, share, shareLimits, 'requestsPerSecond', 'share'],
     ] as const
-    const takes = buckets.map(([rates, key, amounts, name, of]) => {
+    const takes: (() => void)[] = []
+    for (const [rates, key, amounts, name, of] of buckets) {
       const perSecond = amounts[name]
-      if (perSecond === undefined) return undefined
+      if (perSecond === undefined) continue
       const rate = { perSecond, max: perSecond }
-      if (rates.left(key, rate) < 1) throw this.exceeded(tenant, name, of)
-      return () => rates.use(key, rate)
-    })
-    for (const take of takes) take?.()
+      if (rates.left(key, rate) < 1) return () => this.exceeded(tenant, name, of)
+      takes.push(() => rates.use(key, rate))
+    }
+    for (const take of takes) take()
+    return undefined
   }
 
   /** Counts the rejection. The error names the limit, and who can raise it. `share`: it is one of `shareLimits`. */

@@ -39,7 +39,7 @@ export async function checkKnown(stores: Stores, namespace: string): Promise<voi
 const NAMES_MAX = 3
 
 export interface LeftOutComponents {
-  readonly sql: Pick<SqlMachine, 'stats'>
+  readonly sql: Stores['sql']
   readonly kv: Pick<KvMachine, 'hasKeys' | 'list' | 'streams'>
 }
 
@@ -59,12 +59,20 @@ export async function leftOutOf(
   const others = filled.filter((name) => name !== namespace && name !== SYSTEM_NAMESPACE)
   // The store cannot be read while it is repaired. Only one that was in use needs that.
   const hasKeys = await kv.hasKeys().catch(() => true)
+  const hasAccess = filled.includes(SYSTEM_NAMESPACE) && (await hasAccessTables(sql))
   return [
     ...(others.length > 0 ? [`the SQL data of ${describe(others.sort(), showsNames)}`] : []),
     ...(hasKeys ? ['the key-value store (debros storage export)'] : []),
     ...(kv.streams.size(streamName('')) > 0 ? ['kept topics'] : []),
-    ...(filled.includes(SYSTEM_NAMESPACE) ? ['API keys and the rights of wallets'] : []),
+    ...(hasAccess ? ['API keys and the rights of wallets'] : []),
   ]
+}
+
+/** An upgrade creates the table of limits even in a cluster without API keys. */
+async function hasAccessTables(sql: Stores['sql']): Promise<boolean> {
+  const statement = { sql: `SELECT 1 FROM sqlite_schema WHERE name != 'limits'`, positional: [], named: {} }
+  const [result] = await sql.query(SYSTEM_NAMESPACE, [statement]).catch(() => [])
+  return result?.kind !== 'rows' || result.values.length > 0
 }
 
 function describe(names: readonly string[], showsNames: boolean): string {

@@ -10,10 +10,15 @@ function setUp(isInForce = true) {
   const clock = { nowMs: 0 }
   vi.spyOn(performance, 'now').mockImplementation(() => clock.nowMs)
   const claim = { rights: [], isByLogin: true, version: 1 }
-  const tenants = new Tenants({ claimIn: (name) => (name.startsWith('w') ? claim : undefined) }, () => isInForce)
+  const tenants = new Tenants(
+    { claimIn: (name) => (name.startsWith('w') ? claim : undefined) },
+    () => isInForce,
+  )
   const store = (namespace: string, name: string, amount: number | string, version = 1) => {
     const columns = ['namespace', 'limit_name', 'amount', 'version']
-    tenants.learn([{ kind: 'rows', columns, types: [], values: [[namespace, name, amount, version]], time: 0 }])
+    tenants.learn([
+      { kind: 'rows', columns, types: [], values: [[namespace, name, amount, version]], time: 0 },
+    ])
   }
   /** How many of 20 requests are admitted. */
   const admitted = (...request: Parameters<Tenants['admit']>) =>
@@ -52,7 +57,9 @@ test("request rates - a caller's rejected requests leave the namespace's rate to
   store('shop', 'requestsPerSecond', 10)
   store('shop', 'callerRequestsPerSecond', 4)
   expect(['anna', 'ben', 'cleo'].map((id) => admitted(NODE, 'shop', { id }))).toEqual([4, 4, 2])
-  expect([admitted(ANONYMOUS, 'shop'), admitted(NODE, 'shop'), admitted(ANONYMOUS, 'other')]).toEqual([0, 20, 20])
+  expect([admitted(ANONYMOUS, 'shop'), admitted(NODE, 'shop'), admitted(ANONYMOUS, 'other')]).toEqual([
+    0, 20, 20,
+  ])
   expect(tenants.usage.of('shop')).toMatchObject({ requests: 30, rejections: 70 })
   clock.nowMs += 500
   expect(admitted(ANONYMOUS, 'shop')).toBe(5)
