@@ -10,6 +10,9 @@ import type { CallOptions, RequestOptions } from './options.ts'
 
 export type LookupLevel = Extract<ReadLevel, 'none' | 'weak' | 'linearizable'>
 
+/** False unless the caller is restricted. */
+export type LookupCaller = false | { readonly id: string | undefined }
+
 /** Returns the newest version. Send it to the thread immediately, because it continues from the last one. */
 export type TakeVersion = () => unknown
 
@@ -26,6 +29,8 @@ export interface LookupShare {
    * With a `namespace`, that only holds for its database. Undefined: the main thread has to serve them, or knows why nobody can.
    */
   version(level: LookupLevel, namespace?: string): Promise<TakeVersion | undefined>
+  /** Counts authorized reads against the request rates. The main thread has to serve those that are not admitted. */
+  admit(namespace: string, callers: readonly LookupCaller[]): readonly boolean[]
   /** Reads in another thread. The results are of the version, or of an earlier one. */
   read(
     namespace: string,

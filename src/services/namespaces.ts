@@ -1,5 +1,5 @@
 /** Lists and deletes namespaces, and changes their limits (see NamespaceService). */
-import { type Authorizer, checkPermission, type Principal, permits } from '../api/access/index.ts'
+import { type Authorizer, checkPermission, isBound, type Principal, permits } from '../api/access/index.ts'
 import {
   type CallOptions,
   type Erased,
@@ -51,11 +51,13 @@ export class Namespaces {
   async list(options: CallOptions = {}): Promise<readonly NamespaceInfo[]> {
     const { identity } = this.#components
     const principal = principalIn(options)
+    const administers = (namespace: string) =>
+      identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed
+    // End users must not be able to make the node look at every namespace.
+    if (isBound(principal) && !administers(principal.namespace)) return []
     await this.#catchUp(options)
     const stored = await this.#components.quotas.storedBytes()
-    const names = [...this.#names(stored)]
-      .filter((namespace) => identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed)
-      .sort()
+    const names = [...this.#names(stored)].filter(administers).sort()
     const usage = await this.#components.usage(names)
     return names.map((name) => this.#describe(name, [name], stored, usage))
   }

@@ -1,5 +1,6 @@
 /** Reads the databases of this node, once they are as fresh as the level of a read requires. */
 
+import { ANONYMOUS } from '../../api/access/index.ts'
 import type {
   DatabaseResponse,
   LookupLevel,
@@ -9,6 +10,7 @@ import type {
   ReadOptions,
   SqlRequest,
 } from '../../api/index.ts'
+import type { Identity } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
@@ -219,16 +221,20 @@ export class LocalReads {
 /** How long many reads wait together. After that, each waits on its own, as long as its caller wants to. */
 const TOGETHER_MS = 500
 
+type LookupsComponents = Omit<LocalReadsComponents, 'stateMachine'> & {
+  readonly identity: Pick<Identity, 'tenants'>
+}
+
 /** Tells I/O workers which version of the databases is fresh enough for their point reads. */
 export class Lookups implements LookupService {
-  readonly #components: Omit<LocalReadsComponents, 'stateMachine'>
+  readonly #components: LookupsComponents
 
-  constructor(components: Omit<LocalReadsComponents, 'stateMachine'>) {
+  constructor(components: LookupsComponents) {
     this.#components = components
   }
 
   share(): LookupShare {
-    const { sql } = this.#components
+    const { sql, identity } = this.#components
     const share = sql.share()
     return {
       init: share.init,
@@ -240,6 +246,8 @@ export class Lookups implements LookupService {
           return undefined // each read is then tried by itself, and reports the reason
         }
       },
+      admit: (namespace, callers) =>
+        callers.map((caller) => identity.tenants.tryAdmit(ANONYMOUS, namespace, caller) === undefined),
       read: async (namespace, statements) => {
         const results = await sql.query(namespace, statements)
         return { results, version: await share.next() }

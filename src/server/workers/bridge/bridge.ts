@@ -8,6 +8,7 @@ import type {
   GuardedPubSub,
   GuardedStorage,
   IdentityService,
+  LookupCaller,
   LookupLevel,
   LookupService,
 } from '../../../api/index.ts'
@@ -45,6 +46,13 @@ export interface ServiceCall {
   readonly method: string
   readonly args: readonly unknown[]
   readonly options: SentOptions
+}
+
+export interface WantedVersion {
+  readonly level: LookupLevel
+  readonly namespace?: string
+  /** One for each read that waits for the version. */
+  readonly callers?: readonly LookupCaller[]
 }
 
 export type Bridge = ReturnType<typeof bridgeTo>
@@ -126,9 +134,10 @@ function lookupsOf(service: LookupService) {
     init: () => share.init,
     isStale: () => share.isStale,
     /** Without a version, the main thread has to answer the reads itself. */
-    version: async ({ level, namespace }: { level: LookupLevel; namespace?: string }) => ({
-      version: (await share.version(level, namespace))?.(),
-    }),
+    version: async ({ level, namespace, callers = [] }: WantedVersion) => {
+      const take = await share.version(level, namespace)
+      return { admitted: take && namespace ? share.admit(namespace, callers) : undefined, version: take?.() }
+    },
     read: async ({ namespace, statements }: { namespace: string; statements: readonly SqlStatement[] }) => {
       const { results, version } = await share.read(namespace, statements)
       return { results, version: version() }

@@ -1,10 +1,10 @@
 /**
  * In an I/O worker: runs point reads locally, once the main thread has served the same query quickly. It only asks which
  * version of the databases is fresh enough for the read's level and namespace. Reads that arrive while such a request is
- * pending share the next one.
+ * pending share the next one, which also counts them against the namespace's request rate.
  */
 
-import type { LookupLevel } from '../../../api/index.ts'
+import type { LookupCaller, LookupLevel } from '../../../api/index.ts'
 import { assert, type Counters, type Remote } from '../../../base/index.ts'
 import {
   type PointRead,
@@ -13,7 +13,7 @@ import {
   type WorkerPointReadsInit,
 } from '../../../sql/index.ts'
 import type { ReadCost } from '../../../sql/portable/index.ts'
-import type { Bridge } from './bridge.ts'
+import type { Bridge, WantedVersion } from './bridge.ts'
 
 /** Pending version requests per read level and namespace. */
 const QUESTIONS_MAX = 2
@@ -26,15 +26,18 @@ type Share = Remote<ReturnType<Bridge['lookups']>>
 
 /** The reads of one level and namespace. */
 interface Group {
-  readonly wanted: { readonly level: LookupLevel; readonly namespace?: string }
+  readonly wanted: WantedVersion
   /** Reads that wait for the next version request. */
   waiting: Waiting[]
   questions: number
   elsewhereUntilMs: number
 }
 
-/** Called with false if the main thread has to answer. Otherwise, the version is there during the call. */
-type Waiting = (isThere: boolean) => void
+interface Waiting {
+  readonly caller: LookupCaller
+  /** Called with false if the main thread has to answer. Otherwise, the version is there during the call. */
+  readonly settle: (isAdmitted: boolean) => void
+}
 
 export class BridgedPointReads {
   readonly #bridge: Remote<Bridge>
@@ -59,11 +62,13 @@ export class BridgedPointReads {
     // All reads of one turn of the event loop share a request.
     if (asked.waiting.length === 0) setImmediate(() => this.#askFor(asked))
     return new Promise((resolve) => {
-      asked.waiting.push((isThere) => {
-        const results = isThere ? reads.answer(read) : undefined
+      const settle = (isAdmitted: boolean): void => {
+        const results = isAdmitted ? reads.answer(read) : undefined
         if (results !== undefined) this.#counters.add('http', 'lookups')
         resolve(results)
-      })
+      }
+      const { caller } = read.options
+      asked.waiting.push({ caller: caller !== undefined && { id: caller.id }, settle })
     })
   }
 
@@ -120,19 +125,20 @@ export class BridgedPointReads {
     const { waiting } = asked
     asked.waiting = []
     asked.questions++
-    void this.#withVersion(asked.wanted, (isThere) => {
+    const callers = waiting.map(({ caller }) => caller)
+    void this.#withVersion({ ...asked.wanted, callers }, (admitted) => {
       assert(asked.questions > 0, 'each version request is settled once')
       asked.questions--
-      if (!isThere) asked.elsewhereUntilMs = performance.now() + ELSEWHERE_MS
-      for (const settle of waiting) settle(isThere)
+      if (admitted === undefined) asked.elsewhereUntilMs = performance.now() + ELSEWHERE_MS
+      for (const [i, { settle }] of waiting.entries()) settle(admitted?.[i] === true)
       this.#askFor(asked)
     })
   }
 
-  async #withVersion(wanted: Group['wanted'], read: Waiting): Promise<void> {
-    const { version } = (await this.#opened?.share.call('version', wanted)) ?? {}
+  async #withVersion(wanted: WantedVersion, read: (admitted?: readonly boolean[]) => void): Promise<void> {
+    const { version, admitted } = (await this.#opened?.share.call('version', wanted)) ?? {}
     this.#move(version)
-    read(version !== undefined)
+    read(admitted)
   }
 
   /** Call this for every version, right after awaiting its response, so that they stay in order. */
