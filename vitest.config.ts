@@ -30,6 +30,7 @@ const LONG = ['test/release/**/*.test.ts', 'test/conformance/{rqlite,gateway,lib
 
 /** They replace a module for all tests in their worker. */
 const MOCKS = [
+  'test/cluster/namespace-limits.test.ts',
   'test/sim/archive.test.ts',
   'test/sim/kv-checkpoints.test.ts',
   'test/sim/off-site.test.ts',
