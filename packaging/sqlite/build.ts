@@ -11,6 +11,7 @@ import { createHash } from 'node:crypto'
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { METER } from './meter.ts'
 import { ROW_SECURITY } from './row-security.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
@@ -33,7 +34,7 @@ interface Build {
   readonly options: readonly string[]
   readonly functions: readonly string[]
   /** Changes of the source: what occurs once in it, and what replaces that. */
-  readonly changes: readonly (readonly [string, string])[]
+  readonly changes: readonly (readonly [string | RegExp, string])[]
 }
 
 /** Left out of `PRAGMA compile_options`. */
@@ -88,6 +89,7 @@ const ROW_SECURITY_HELPERS = [
   'new_statement',
   'pin_rule',
 ]
+const METER_HELPERS = ['meter_begin', 'meter_enter', 'meter_leave']
 const withHelpers = (names: readonly string[]): string[] => [
   ...functions,
   ...names.map((name) => `debros_${name}`),
@@ -105,9 +107,9 @@ const BUILDS: readonly Build[] = [
   },
   {
     name: 'rules-5',
-    options: [...EXTENDED, 'DEBROS_ROW_SECURITY'],
-    functions: withHelpers([...HELPERS, ...ROW_SECURITY_HELPERS]),
-    changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY],
+    options: [...EXTENDED, 'DEBROS_ROW_SECURITY', 'DEBROS_METER'],
+    functions: withHelpers([...HELPERS, ...ROW_SECURITY_HELPERS, ...METER_HELPERS]),
+    changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...METER],
   },
 ]
 
@@ -169,7 +171,7 @@ function readSource(): string {
 function compile(build: Build, source: string): Buffer {
   const folder = join(cache, build.name)
   mkdirSync(folder, { recursive: true })
-  for (const name of ['sqlite.c', 'helpers.c', 'row-security.h', 'row-security.c'])
+  for (const name of readdirSync(here).filter((name) => /\.[ch]$/.test(name)))
     cpSync(join(here, name), join(folder, name))
   const changed = build.changes.reduce((text, [part, by]) => replaceOnce(text, part, by), source)
   writeFileSync(join(folder, 'sqlite3.c'), changed)
@@ -195,10 +197,10 @@ function mathematics(): string[] {
   return [...headers, ...names]
 }
 
-function replaceOnce(text: string, part: string, by: string): string {
+function replaceOnce(text: string, part: string | RegExp, by: string): string {
   const parts = text.split(part)
   if (parts.length !== 2) throw new Error(`expected one ${part} in sqlite3.c, found ${parts.length - 1}`)
-  return parts.join(by)
+  return typeof part === 'string' ? parts.join(by) : text.replace(part, by)
 }
 
 function run(program: string, args: readonly string[], cwd?: string): void {

@@ -33,6 +33,10 @@ static int drawKey(void *pVdbe, void *pOp, void *pCursor, long long *pKey);
 #include "row-security.h"
 #endif
 
+#ifdef DEBROS_METER
+#include "meter.h"
+#endif
+
 #include "sqlite3.c"
 
 static struct tm *utcTime(const time_t *t){
@@ -82,4 +86,8 @@ int emscripten_resize_heap(size_t size){
 
 #ifdef DEBROS_ROW_SECURITY
 #include "row-security.c"
+#endif
+
+#ifdef DEBROS_METER
+#include "meter.c"
 #endif

@@ -12,7 +12,7 @@ import type {
 } from '../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, toError } from '../base/index.ts'
 import { limitsOf } from '../cluster/index.ts'
-import type { SqlMachine } from '../sql/index.ts'
+import type { SqlMachine, SqlQueryOptions } from '../sql/index.ts'
 import { type RowCaller, rejectCaller } from '../sql/portable/index.ts'
 import { parseCursor } from './core/cursor.ts'
 import type { Feeds, RowFeedAccess } from './core/feeds.ts'
@@ -36,10 +36,17 @@ export class RowFeeds implements DatabaseFeeds {
   readonly #live: LiveQueries
   readonly #allowedFeeds = new Set<AllowedFeed>()
 
-  constructor(components: RowFeedsComponents) {
+  /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
+  constructor(
+    components: RowFeedsComponents,
+    limitsOf: (namespace: string, caller: SqlQueryOptions['caller']) => SqlQueryOptions,
+  ) {
     this.#components = components
     const { feeds, sql } = components
-    this.#live = new LiveQueries({ sql, log: feeds.log, applied: () => feeds.appliedIndex })
+    const queryAt: SqlMachine['queryAt'] = (namespace, statements, options) =>
+      sql.queryAt(namespace, statements, { ...options, ...limitsOf(namespace, options?.caller) })
+    const limited = { queryAt, rowHistory: sql.rowHistory.bind(sql) }
+    this.#live = new LiveQueries({ sql: limited, log: feeds.log, applied: () => feeds.appliedIndex })
   }
 
   async changes(filter: RowFilter = {}, options: FollowOptions = {}): Promise<Feed<TableRow, RowChange>> {

@@ -51,7 +51,7 @@ import {
   Namespaces,
   QueuedWrites,
   SqlService,
-  WriteLimit,
+  TimeLimits,
 } from '../services/index.ts'
 import { Erasure } from './erasure.ts'
 import type { ResolvedNodeInit } from './init.ts'
@@ -193,15 +193,15 @@ function createData(
   const servedBy = (): string => apiUrl()?.replace(/^https?:\/\//, '') ?? address
   const feeds = new Feeds(core, { clusterId })
   const tableHistories = new TableHistories({ ...core, feeds })
-  const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories })
+  const timeLimits = new TimeLimits(core, init.writeTimeoutMs)
+  const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, timeLimits.ofRead)
   const copies = new Copies({ feeds, sql, tables: tableHistories })
   const keyFeeds = new KeyFeeds({ ...core, feeds })
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
   const messages = new TransactionMessages({ ...core, durable })
-  const writeLimit = new WriteLimit(init.writeTimeoutMs)
   const database = new SqlService(
     { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages },
-    { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, writeLimit },
+    { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
   const lookups = new Lookups(core)
   const encodedWrites: GuardedEncodedWrites = {

@@ -19,4 +19,4 @@ export {
   leftOutOf,
   type Stores,
 } from './sql/namespace-contents.ts'
-export { WriteLimit } from './sql/sql-leader.ts'
+export { TimeLimits } from './sql/time-limits.ts'

@@ -26,6 +26,7 @@ export {
   ROW_HISTORY_LIMITS,
   SQL_STEPS_PER_MILLISECOND,
   type SqlReadLimits,
+  stepsOfTexts,
 } from './limits.ts'
 export { emptyDatabase, withJournalMode } from './pages/database-image.ts'
 export { inspectCallerRequest } from './row-security/caller-request.ts'
@@ -33,7 +34,7 @@ export { monotonicMs } from './sqlite/execution-guard.ts'
 export { DEVICE_SEED_BYTES } from './sqlite/random.ts'
 export { compileSqlite } from './sqlite/sqlite-binary.ts'
 export type { CopyDevice, CopyPiece, CopyTable, RuledSchema, TableDigests } from './sync/copy-read.ts'
-export { type DeviceProblem, deviceAnswerOf } from './sync/device-writes.ts'
+export { type DeviceProblem, deviceAnswerOf, deviceWritesMax } from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
 export {
   beginsAsWrite,
@@ -65,6 +66,7 @@ export type {
   SqlRows,
   SqlSnapshot,
   SqlStatement,
+  SqlStreamOptions,
   SqlValue,
   SqlWriteLimits,
 } from './types.ts'

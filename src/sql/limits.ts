@@ -44,6 +44,20 @@ export const SQL_TEMPORARY_BYTES_MAX = 1024 * 1024 * 1024
  */
 export const SQL_STEPS_PER_MILLISECOND = 40_000
 
+/** What a statement costs before it runs, and what each character of its text does. */
+const STATEMENT_STEPS = 400
+const CHARACTER_STEPS = 16
+
+/** The work of analyzing statements, which happens outside SQLite. A repeated text is analyzed once. */
+export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, 'sql'>)[]): number {
+  const texts = statements.map((each) => (typeof each === 'string' ? each : each.sql))
+  const characters = texts.reduce(
+    (sum, sql, i) => sum + (sql === texts[i - 1] && sql.length < 4096 ? 0 : sql.length),
+    0,
+  )
+  return STATEMENT_STEPS * texts.length + CHARACTER_STEPS * characters
+}
+
 /** How many writes of a device can be in one log entry. */
 export const DEVICE_BATCH_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */

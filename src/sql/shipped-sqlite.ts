@@ -29,7 +29,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-5': {
-    sha256: 'ec8134f724a9a48e0bdd84da3af48cdd692754c981c440bf43fbb6d7ee4fd5ab',
+    sha256: '3e8a779cf70786f9620d45cc13d8a3442f9197ac013057ef4d520c6333806576',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

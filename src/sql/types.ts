@@ -198,7 +198,7 @@ export interface SqlEntryItem extends Pick<SqlApplyItem, 'index' | 'wantResults'
   readonly isAgeless?: boolean
 }
 
-export interface SqlQueryOptions {
+export interface SqlQueryOptions extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   /** The time that the statements see, in milliseconds since the epoch. @default the current time */
   readonly timeMs?: number
   /** As in {@link SqlCommand}. @default unpredictable */
@@ -215,19 +215,18 @@ export interface SqlQueryOptions {
    */
   readonly deadlineMs?: number
   /**
+   * How long statements may run, in milliseconds, without the time that they wait for a thread or for their consumer.
+   * After that, they fail with `query timeout`. @default without limit
+   */
+  readonly runMs?: number | undefined
+  /**
    * When it aborts, the read ends soon, at any point, and rejects with `CALL_ABORTED`.
    * @default it runs to its end
    */
   readonly signal?: AbortSignal | undefined
 }
 
-export interface SqlStreamOptions extends Pick<SqlQueryOptions, 'qualifyColumns' | 'transaction' | 'caller'> {
-  /**
-   * How long the statement may run, in milliseconds, without the time that it waits for its reader. After that, it
-   * fails with `query timeout`. @default without limit
-   */
-  readonly runMs?: number
-}
+export type SqlStreamOptions = Omit<SqlQueryOptions, 'timeMs' | 'seed' | 'deadlineMs' | 'signal'>
 
 /** Some rows of a result. */
 export interface SqlRows {

@@ -1,5 +1,6 @@
 /** All bugs and rules, with their mutants. */
 import { BACKUPS } from './backups.ts'
+import { BUDGETS } from './budgets.ts'
 import { BUILDS } from './builds.ts'
 import { CHECKPOINTS } from './checkpoints.ts'
 import { CLIENTS } from './clients.ts'
@@ -49,6 +50,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...SECURITY,
   ...DATA,
   ...SHARES,
+  ...BUDGETS,
   ...LOCK_BUGS,
   ...BACKUPS,
   ...BUILDS,

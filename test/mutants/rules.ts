@@ -423,7 +423,7 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'a statement starts although no time is left',
-        edits: [edit(RUNNER, "if (this.#init.guard?.isSpent) throw new Interrupted('no time is left')", '')],
+        edits: [edit(RUNNER, 'if (this.#init.guard?.isSpent) return this.#timeout(statement)', '')],
         caughtBy: [unit(LIMIT_TESTS, 'end when their time is over, and those after them at once')],
       },
       {

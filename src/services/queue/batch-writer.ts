@@ -12,14 +12,18 @@ import { type Counters, DebrosError, errorMessage, type Logger, toError } from '
 import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../sql/index.ts'
 import { entryBytesOf } from '../imports/large-requests.ts'
 import type { RepeatableWrite } from '../sql/database-service.ts'
-import { isEnded } from '../sql/sql-leader.ts'
+import { isEnded } from '../sql/time-limits.ts'
 
 /** An attempt without a response is retried after this time. */
 const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
 
 export interface RepeatableWrites {
-  repeatable(statements: readonly StatementInput[], options: WriteOptions): RepeatableWrite
+  repeatable(
+    statements: readonly StatementInput[],
+    options: WriteOptions,
+    isOneRequest?: boolean,
+  ): RepeatableWrite
 }
 
 interface BatchWriterComponents {
@@ -61,7 +65,7 @@ export class BatchWriter {
 
   /** Throws if a request is invalid on every node. */
   check(statements: readonly StatementInput[], options: BatchItem['options']): void {
-    this.#components.database.repeatable(statements, this.#writeOptions({ options }))
+    this.#components.database.repeatable(statements, this.#writeOptions({ options }), true)
   }
 
   /** Never rejects. Reports every request to `through`, in order. */

@@ -62,9 +62,11 @@ import type { Rpc } from '../../p2p/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
 import {
   beginsAsWrite,
+  deviceWritesMax,
   inspectCallerRequest,
   inspectRequest,
   type SqlMode,
+  type SqlResult,
   type SqlRows,
   withOwnCounts,
 } from '../../sql/index.ts'
@@ -83,8 +85,8 @@ import {
   SqlLeader,
   type SqlLeaderComponents,
   untilSessions,
-  type WriteLimit,
 } from './sql-leader.ts'
+import type { TimeLimits } from './time-limits.ts'
 
 interface SqlServiceComponents extends SqlLeaderComponents {
   readonly identity: Pick<Identity, 'checkForwarded' | 'decide' | 'logins' | 'tenants'>
@@ -104,8 +106,7 @@ interface SqlServiceInit {
   readonly servedBy: () => string
   /** The largest possible log entry. */
   readonly entryBytesMax: number
-  /** For writes without a time limit of their own. */
-  readonly writeLimit: WriteLimit
+  readonly timeLimits: TimeLimits
 }
 
 /** A write that can be retried until its outcome is known. It is applied once. */
@@ -159,10 +160,15 @@ export class SqlService implements GuardedDatabase {
   }
 
   async execute(statements: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
-    const prepared = this.#prepare('execute', statements, options)
+    const prepared = await this.#withMessages(this.#prepare('execute', statements, options), options)
     await this.#untilRowSecurity(prepared, options)
-    const response = await this.#throughLog(await this.#withMessages(prepared, options), limitsOf(options))
-    return counted(prepared, options, response)
+    const { request } = prepared
+    if (request.caller === undefined || !(await this.#onlyReads(prepared, options))) {
+      return counted(prepared, options, await this.#throughLog(prepared, limitsOf(options)))
+    }
+    const read = { ...prepared, request: { ...request, mode: 'query' as const } }
+    const response = await this.#read(read, { ...options, level: 'linearizable' })
+    return { ...response, results: asExecuted(response.results, request.transaction) }
   }
 
   executeEncoded: GuardedEncodedWrites['execute'] = async (encoded, options) => {
@@ -199,7 +205,7 @@ export class SqlService implements GuardedDatabase {
     this.admit('read')
     const prepared = this.#prepare('query', [statementOf(statement, parameters)], options, access)
     await this.#untilRowSecurity(prepared, options)
-    const level = this.#reads.effectiveLevel(options.level)
+    const level = this.#reads.effectiveLevel(options.level, prepared.request.caller)
     if (level !== 'strong') {
       yield* this.#reads.stream(prepared, level, options)
       return
@@ -251,7 +257,9 @@ export class SqlService implements GuardedDatabase {
     const first = prepareDeviceWrites(writes, options)
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
-    for (let prepared = first, rest = writes; ; prepared = prepareDeviceWrites(rest, options)) {
+    const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
+    for (let rest = writes; ; ) {
+      const prepared = prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options)
       const { results } = await this.#throughLog(prepared, remaining())
       const decided = decidedBy(results, rest)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
@@ -263,10 +271,17 @@ export class SqlService implements GuardedDatabase {
    * For the queue, which has called {@link authorizeWrite}. Checks the statements as `execute` does, but throws
    * immediately instead of rejecting.
    */
-  repeatable(inputs: readonly StatementInput[], options: WriteOptions & MessageOptions): RepeatableWrite {
+  repeatable(
+    inputs: readonly StatementInput[],
+    options: WriteOptions & MessageOptions,
+    isOneRequest = false,
+  ): RepeatableWrite {
     if (options.messages !== undefined) {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
     }
+    const { namespace = DEFAULT_NAMESPACE } = options
+    // Not for a batch, whose requests were already accepted.
+    if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
     const { foreignKeys } = this.#components.stateMachine
     const prepared = prepare('execute', inputs, { ...options, foreignKeys })
     const mayBeLarge = this.#checkWrite(prepared)
@@ -315,7 +330,10 @@ export class SqlService implements GuardedDatabase {
   ): Prepared {
     const { foreignKeys } = this.#components.stateMachine
     const allowed = access === 'read-only' ? 'query' : mode
-    return prepare(allowed, inputs, { ...options, caller: callerFor(access, options), foreignKeys })
+    const { namespace = DEFAULT_NAMESPACE } = options
+    const caller = callerFor(access, options)
+    this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller }, inputs)
+    return prepare(allowed, inputs, { ...options, caller, foreignKeys })
   }
 
   /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */
@@ -371,7 +389,7 @@ export class SqlService implements GuardedDatabase {
   }
 
   async #read(prepared: Prepared, options: ReadOptions & CountOptions): Promise<DatabaseResponse> {
-    const level = this.#reads.effectiveLevel(options.level)
+    const level = this.#reads.effectiveLevel(options.level, prepared.request.caller)
     if (level === 'strong') return await this.#throughLog(prepared, limitsOf(options))
     const again = ({ timeoutMs }: CallLimits) => this.#readAt(level, prepared, { ...options, timeoutMs })
     const retry = (error: unknown): Promise<DatabaseResponse> => {
@@ -428,11 +446,11 @@ export class SqlService implements GuardedDatabase {
     since = this.#sinceFirst(),
   ): Promise<DatabaseResponse> {
     const { request } = prepared
-    const { writeLimit } = this.#init
-    const limited = { ...prepared, request: writeLimit.limited(request) }
+    const { timeLimits } = this.#init
+    const limited = { ...prepared, request: { ...request, ...timeLimits.ofWrite(request) } }
     const response = await this.#largeRequests.write(limited, limits, since, this.#sharerOf(prepared))
     if (response === undefined) return await this.#atLeader(prepared, true, limits, since)
-    return { ...response, results: writeLimit.explained(request, response.results) }
+    return { ...response, results: timeLimits.explained(request, response.results) }
   }
 
   async #atLeader(
@@ -472,6 +490,14 @@ function counted(
   response: DatabaseResponse,
 ): DatabaseResponse {
   return ownCounts ? { ...response, results: withOwnCounts(request.statements, response.results) } : response
+}
+
+/** The results that reads have in a write request. A transaction ends at its first error. */
+function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlResult[] {
+  const failed = isTransaction ? results.findIndex(({ kind }) => kind === 'error') : -1
+  return (failed < 0 ? results : results.slice(0, failed + 1)).map((result) =>
+    result.kind === 'rows' ? { kind: 'write', lastInsertId: 0, rowsAffected: 0, time: result.time } : result,
+  )
 }
 
 /** The rejected attempt did nothing, but an earlier one may have. */

@@ -35,6 +35,7 @@ import {
   type SqlQueryOptions,
   type SqlRows,
 } from '../../sql/index.ts'
+import type { TimeLimits } from './time-limits.ts'
 
 /** The most reads waiting for the SQL worker. Further ones are rejected as busy. */
 const READS_IN_FLIGHT_MAX = 4_096
@@ -56,15 +57,18 @@ type ReadMarker = Omit<Extract<Command, { kind: 'sql' }>, 'kind'>
 export class LocalReads {
   readonly #components: LocalReadsComponents
   readonly #selfId: string
+  readonly #timeLimits: TimeLimits
   #inFlight = 0
 
-  constructor(components: LocalReadsComponents, { selfId }: { selfId: string }) {
+  constructor(components: LocalReadsComponents, init: { selfId: string; timeLimits: TimeLimits }) {
     this.#components = components
-    this.#selfId = selfId
+    this.#selfId = init.selfId
+    this.#timeLimits = init.timeLimits
   }
 
-  /** `auto` asks the leader from a voter, and reads locally on a learner. */
-  effectiveLevel(level: ReadLevel = 'weak'): Exclude<ReadLevel, 'auto'> {
+  /** `auto` asks the leader from a voter, and reads locally on a learner. Reads of restricted callers never use the log. */
+  effectiveLevel(level: ReadLevel = 'weak', caller?: SqlRequest['caller']): Exclude<ReadLevel, 'auto'> {
+    if (level === 'strong' && caller !== undefined) return 'linearizable'
     if (level !== 'auto') return level
     return this.#components.consensus.config.learners.includes(this.#selfId) ? 'none' : 'weak'
   }
@@ -113,18 +117,23 @@ export class LocalReads {
     const { caller, namespace, statements, transaction, qualifyColumns } = request
     const [statement] = statements
     if (statement === undefined) return
+    const { runMs = Number.POSITIVE_INFINITY, valueBytesMax } = this.#timeLimits.ofRead(namespace, caller)
     const rows = this.#components.sql
       .stream(namespace, statement, {
         caller,
         transaction,
         qualifyColumns,
         signal: options.signal,
-        ...(executionTimeoutMs > 0 && { runMs: executionTimeoutMs }),
+        runMs: Math.min(runMs, executionTimeoutMs || runMs),
+        valueBytesMax,
       })
       [Symbol.asyncIterator]()
     try {
       let next = await this.counted(() => rows.next())
       for (; next.done !== true; next = await rows.next()) yield next.value
+    } catch (error) {
+      if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') throw error
+      throw new DebrosError('SQL_FAILED', this.#timeLimits.explain(request, error.message), { cause: error })
     } finally {
       await rows.return?.()
     }
@@ -197,9 +206,20 @@ export class LocalReads {
   ): Promise<LocalResult> {
     const { caller, namespace, statements, transaction, qualifyColumns = false } = request
     const deadline = executionTimeoutMs > 0 ? { deadlineMs: monotonicMs() + executionTimeoutMs } : {}
-    const options = { caller, transaction, qualifyColumns, signal, ...deadline, ...foretold }
+    const options = {
+      caller,
+      transaction,
+      qualifyColumns,
+      signal,
+      ...deadline,
+      ...foretold,
+      ...this.#timeLimits.ofRead(namespace, caller),
+    }
     const results = await this.counted(() => this.#components.sql.query(namespace, statements, options))
-    return { results, raftIndex: undefined }
+    return {
+      results: this.#timeLimits.explained({ ...request, mode: 'query' }, results),
+      raftIndex: undefined,
+    }
   }
 
   #checkFreshness({ freshnessMs = 0, freshnessStrict = false }: ReadOptions): void {

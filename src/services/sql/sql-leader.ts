@@ -37,6 +37,7 @@ import type { TransactionMessages } from '../../pubsub/index.ts'
 import { encodeSqlEntry, inspectRequest, type SqlMachine, type SqlResult } from '../../sql/index.ts'
 import { SqlRequest as WireContent, DatabaseRequest as WireRequest } from '../../wire/index.ts'
 import type { LocalReads } from './local-reads.ts'
+import type { TimeLimits } from './time-limits.ts'
 
 /**
  * The most values that a forwarded read may return. Encoding one takes a microsecond or two on the leader's main
@@ -64,7 +65,7 @@ export interface SqlLeaderComponents extends CallerChecks {
 interface SqlLeaderInit {
   readonly reads: LocalReads
   readonly servedBy: () => string
-  readonly writeLimit: WriteLimit
+  readonly timeLimits: TimeLimits
 }
 
 export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
@@ -86,13 +87,11 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const { request, messages } = proposal
     if (!proposal.logged || request.mode === 'query') return await this.#read(proposal, since, limits)
     const { consensus, featureLevel, sql, quotas, messages: outbox } = this.#components
-    const { writeLimit, servedBy } = this.#init
+    const { timeLimits, servedBy } = this.#init
     await untilSessions(featureLevel, proposal, limits)
     const timeMs = Date.now()
-    const asked =
-      request instanceof EncodedRequest
-        ? { content: request.content, stepsMax: writeLimit.stepsMax }
-        : writeLimit.limited(request)
+    const content = request instanceof EncodedRequest ? { content: request.content } : request
+    const asked = { ...content, ...timeLimits.ofWrite(request) }
     const trial = limits.isTrial === true && trialOf(asked.stepsMax)
     const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const payer = payerFor(request.caller)
@@ -111,7 +110,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
       })
     const { result, index } = await (messages === undefined ? write() : quotas.store(messages, payer, write))
     sql.activity.slow.note('write', request, timeOf(result))
-    return { results: writeLimit.explained(request, result), raftIndex: index, servedBy: servedBy() }
+    return { results: timeLimits.explained(request, result), raftIndex: index, servedBy: servedBy() }
   }
 
   async #read(reading: LeaderRequest, since: number, limits: CallLimits): Promise<DatabaseResponse> {
@@ -230,53 +229,4 @@ export class EncodedRequest implements SqlRequest {
     this.#decoded ??= sqlRequestFromWire(WireContent.decode(this.content))
     return this.#decoded
   }
-}
-
-/**
- * The messages of statements that were stopped, as they are worded in statement-runner.ts and in this file.
- */
-const ENDED = /^(?:execute|query) timeout(?:$|:)/
-
-/** The default time limit of writes. Without one, a statement that never ends would block all others. */
-export class WriteLimit {
-  readonly #stepsMax: number
-
-  /** 0: no limit. */
-  constructor(timeoutMs: number) {
-    this.#stepsMax = stepsIn(timeoutMs)
-  }
-
-  /** For a write that has no limit of its own. 0: none. */
-  get stepsMax(): number {
-    return this.#stepsMax
-  }
-
-  /** Sets the default limit on a write that has none. */
-  limited(request: SqlRequest): SqlRequest {
-    return this.#appliesTo(request) ? { ...request, stepsMax: this.#stepsMax } : request
-  }
-
-  /**
-   * Adjusts the results of a request that had no limit of its own: names the limit that stopped a statement.
-   */
-  explained(request: SqlRequest, results: readonly SqlResult[]): readonly SqlResult[] {
-    if (!this.#appliesTo(request) || !results.some(isEnded)) return results
-    const limit = `a write may take ${this.#stepsMax} of SQLite's instructions unless it asks for more`
-    return results.map((result) =>
-      isEnded(result)
-        ? { ...result, message: `${result.message}: ${limit} with db_timeout (see database.write_timeout)` }
-        : result,
-    )
-  }
-
-  #appliesTo({ mode, stepsMax = 0 }: SqlRequest): boolean {
-    return this.#stepsMax > 0 && stepsMax === 0 && mode !== 'query'
-  }
-}
-
-/**
- * Whether this is the error of a statement that was stopped, or not started, because of the request's limit.
- */
-export function isEnded(result: SqlResult): result is Extract<SqlResult, { kind: 'error' }> {
-  return result.kind === 'error' && ENDED.test(result.message)
 }

@@ -76,13 +76,14 @@ export class DatabaseReads {
   /** Changes nothing, whatever the statements are. Internal errors are results, too. */
   read(
     statements: readonly SqlStatement[],
-    { deadlineMs, isAbandoned, timeMs, seed, ...reading }: EngineReadOptions = {},
+    { deadlineMs, isAbandoned, timeMs, seed, valueBytesMax, ...reading }: EngineReadOptions = {},
   ): SqlResult[] {
-    const isLimited = deadlineMs !== undefined || isAbandoned !== undefined
+    const isLimited = (deadlineMs ?? isAbandoned ?? valueBytesMax) !== undefined
+    const isStreamed = reading.resultBytesMax === Number.POSITIVE_INFINITY
     const atMs = deadlineMs ?? Number.POSITIVE_INFINITY
     return this.#read(statements, {
       ...reading,
-      ...(isLimited && { limit: { kind: 'deadline', atMs, isAbandoned } }),
+      ...(isLimited && { limit: { kind: 'deadline', atMs, isAbandoned, valueBytesMax, isStreamed } }),
       timeMs: timeMs ?? this.#database.components.now(),
       seed: seed === undefined ? freshSeed : seedsOf({ seed }).seed,
     })

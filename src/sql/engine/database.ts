@@ -20,7 +20,7 @@ import { OpenDatabase } from './open-database.ts'
 import { RowKeeper } from './result-history.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
 import { ResultBudget, StatementRunner } from './statement-runner.ts'
-import { type Numbered, runEach, runSession, runTransaction } from './transaction.ts'
+import { type Numbered, rollback, runEach, runSession, runTransaction } from './transaction.ts'
 
 /** The error of a statement, whose changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
@@ -104,6 +104,16 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       databaseBytesMax === undefined ? undefined : Math.max(databaseBytesMax, usedBytes(this.file))
     this.file.begin()
     let results = this.#applyOnce(command, keeper, recorder)
+    const used = results === undefined && command.countsWork ? this.session : undefined
+    // A new connection is enough for the meter, and takes much less time than a new instance.
+    if (used?.guard.isEstimate === true && !used.isLarge && !used.connection.ranOutOfMemory) {
+      explained(used, () => rollback(used.connection))
+      this.#putBack(before, true)
+      recorder?.rewind(mark)
+      keeper.again()
+      this.file.begin()
+      results = this.#applyOnce(command, keeper, recorder, true)
+    }
     if (results === undefined) {
       this.file.revert()
       this.discardSession(before)
@@ -137,13 +147,18 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * Applies the command on the existing session, as fast as possible. Returns undefined if only {@link
    * #applyCarefully} can determine the result.
    */
-  #applyOnce(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] | undefined {
+  #applyOnce(
+    command: SqlCommand,
+    keeper: RowKeeper,
+    recorder?: ChangeRecorder,
+    isExact = false,
+  ): SqlResult[] | undefined {
     try {
       const session = this.open({ access: accessOf(command) })
       const { reshapes, usesSession } = this.#traitsOf(command)
       if (usesSession) session.reopen(session.connection.sticky)
       session.vfs.begin(command.timeMs, 'write')
-      const guard = this.#guardFor(session, command)
+      const guard = this.#guardFor(session, command, isExact)
       const running = { keeper, recorder, guard, budget: new ResultBudget() }
       const results = this.#run(session, command, running, command.statements.entries())
       if (guard?.isEstimate === true && guard.isSpent) return undefined
@@ -165,8 +180,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * needs too much memory fails.
    */
   #applyCarefully(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
-    const { stepsMax = 0, statements } = command
-    const isLimited = command.countsWork === true || command.databaseBytesMax !== undefined
+    const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
+    const isLimited = countsWork === true || command.databaseBytesMax !== undefined
     const isWhole = isLimited || command.transaction || this.#traitsOf(command).usesSession
     const budget = new ResultBudget()
     let stepsLeft = stepsMax
@@ -176,7 +191,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       this.file.begin()
       const session = this.session ?? this.#openToBlame(command.timeMs, accessOf(command))
       const guard = stepsMax > 0 ? session.guard : undefined
-      guard?.begin({ kind: 'steps', steps: stepsLeft })
+      guard?.begin({ kind: 'steps', steps: stepsLeft, countsWork, valueBytesMax })
       const results = this.#run(session, command, { keeper, recorder, guard, budget }, part)
       stepsLeft = guard?.stepsLeft ?? 0
       if (!session.connection.ranOutOfMemory) return results
@@ -229,7 +244,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       ...rest,
       mode: command.mode,
       refusesSession: (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL,
-      keepStatements: !usesSession && !reshapes && (guard === undefined || guard.isEstimate),
+      keepStatements: !usesSession && !reshapes && (guard === undefined || guard.isEstimate || !!guard.meter),
       ...seedsOf(command),
       elapsedMs: this.components.elapsedMs,
       guard,
@@ -245,6 +260,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
         return runTransaction(connection, runner, statements, recorder, {
           isSetting: (statement) => usesSession && onlySets(statement, this.components.analyses),
           close: closing === undefined ? undefined : () => connection.run(closing),
+          meter: guard?.meter,
         })
       }
       return usesSession
@@ -324,12 +340,14 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * statements compile others, which also counts, and takes fewer instructions once SQLite knows the schema.
    * Virtual tables keep compiled statements of their own.
    */
-  #guardFor(session: SqliteSession, command: SqlCommand): ExecutionGuard | undefined {
-    const { stepsMax = 0 } = command
+  #guardFor(session: SqliteSession, command: SqlCommand, isExact: boolean): ExecutionGuard | undefined {
+    const { stepsMax = 0, countsWork, valueBytesMax } = command
     if (stepsMax === 0) return undefined
-    const kind = isEstimated(command) ? 'steps-estimate' : 'steps'
+    // The meter misses little besides what virtual tables cache, so it can estimate any budget.
+    const canEstimate = isEstimated(command) || (countsWork && !session.connection.hasVirtualTables())
+    const kind = canEstimate && !isExact ? 'steps-estimate' : 'steps'
     if (kind === 'steps') session.reopen(session.connection.sticky)
-    session.guard.begin({ kind, steps: stepsMax })
+    session.guard.begin({ kind, steps: stepsMax, countsWork, valueBytesMax })
     return session.guard
   }
 

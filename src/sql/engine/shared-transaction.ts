@@ -73,9 +73,9 @@ export class SharedTransaction {
   run(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] | undefined {
     const { session } = this.#components
     session.vfs.begin(command.timeMs, 'shared write')
-    const { stepsMax = 0 } = command
+    const { stepsMax = 0, countsWork, valueBytesMax } = command
     const guard = stepsMax > 0 ? session.guard : undefined
-    guard?.begin({ kind: 'steps-estimate', steps: stepsMax })
+    guard?.begin({ kind: 'steps-estimate', steps: stepsMax, countsWork, valueBytesMax })
     const run = (): SqlResult[] | undefined => this.#run(command, { keeper, guard, recorder })
     const results = this.#certain(() => (recorder === undefined ? run() : session.recording(recorder, run)))
     if (guard?.isSpent !== true) return results

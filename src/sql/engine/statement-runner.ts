@@ -128,14 +128,13 @@ export class StatementRunner {
    */
   run(statement: SqlStatement, at: number): SqlResult | undefined {
     if (statement.sql === '') return undefined
+    if (this.#init.guard?.isSpent) return this.#timeout(statement)
     const written = this.#init.writes?.()
     try {
-      if (this.#init.guard?.isSpent) throw new Interrupted('no time is left')
       const isRepeated = statement.sql === this.#repeatable && statement instanceof PackedStatement
       return (isRepeated ? this.#runAgain(statement, at) : undefined) ?? this.#run(statement, at)
     } catch (error) {
-      if (error instanceof Interrupted && this.#init.guard?.isEstimate) throw new StepsInDoubt()
-      if (error instanceof Interrupted) return { kind: 'error', message: this.#timeout(statement) }
+      if (error instanceof Interrupted) return this.#timeout(statement)
       const isOwnFault =
         error instanceof StatementError || (error instanceof CorruptionReport && this.#connection.isSound())
       if (isOwnFault) return { kind: 'error', message: error.message + this.#keptBy(error, written) }
@@ -150,10 +149,12 @@ export class StatementRunner {
   }
 
   /** As in rqlite, depends on what the statement would have done. */
-  #timeout({ sql }: SqlStatement): string {
-    const { mode } = this.#init
-    const isRead = this.#analyses.get(sql).segments.every(({ effect }) => effect !== 'write')
-    return mode === 'query' || (mode === 'request' && isRead) ? 'query timeout' : 'execute timeout'
+  #timeout({ sql }: SqlStatement): SqlResult {
+    const { guard, mode } = this.#init
+    if (guard?.isEstimate) throw new StepsInDoubt()
+    const isRead = (): boolean => this.#analyses.get(sql).segments.every(({ effect }) => effect !== 'write')
+    const isQuery = mode === 'query' || (mode === 'request' && isRead())
+    return { kind: 'error', message: isQuery ? 'query timeout' : 'execute timeout' }
   }
 
   /**
@@ -161,7 +162,7 @@ export class StatementRunner {
    * nothing was done.
    */
   #runAgain(statement: PackedStatement, at: number): SqlResult | undefined {
-    const compiled = this.#connection.prepareToKeep(statement.sql)
+    const compiled = this.#connection.prepareToKeep(statement.sql, this.#init.guard?.meter)
     if (compiled?.parameterCount !== statement.count) return undefined
     const startedMs = this.#startedMs()
     try {
@@ -281,18 +282,20 @@ export class StatementRunner {
     this.#checkTransaction(given)
     const segment = given.session === 'optimize' ? { ...given, sql: OPTIMIZE } : given
     const outcome = this.#isContained(segment)
-      ? standAlone(this.#connection, () => this.#runCompiled(segment, parameters, isLast))
+      ? standAlone(this.#connection, this.#init.guard?.meter, () =>
+          this.#runCompiled(segment, parameters, isLast),
+        )
       : this.#runCompiled(segment, parameters, isLast)
     return outcome ?? { kind: 'empty' }
   }
 
   #runCompiled(segment: SqlSegment, parameters: Parameters, isLast: boolean): Outcome | undefined {
-    const { keepStatements, mode } = this.#init
+    const { guard, keepStatements, mode } = this.#init
     // A PRAGMA may take effect while it is compiled. The others are not worth keeping.
     const isRepeatable = keepStatements && !segment.explain && segment.verb !== 'pragma'
     const compiled = isRepeatable
-      ? this.#connection.prepareToKeep(segment.sql)
-      : this.#connection.prepare(segment.sql)
+      ? this.#connection.prepareToKeep(segment.sql, guard?.meter)
+      : this.#connection.prepare(segment.sql, guard?.meter)
     if (compiled === undefined) return undefined
     try {
       if (mode === 'query' && !isReadOnly(segment, compiled)) {
@@ -319,7 +322,7 @@ export class StatementRunner {
 
   /**
    * A statement may be stopped after it has done everything, including the commit. So if it stands alone and
-   * can be stopped, the commit is done here. VACUUM cannot run in a transaction, so it cannot be stopped.
+   * can be stopped, the commit is done here. VACUUM cannot run in a transaction, so only the meter stops it.
    */
   #isContained(segment: SqlSegment): boolean {
     const { guard, mode, isTransaction } = this.#init
@@ -330,7 +333,7 @@ export class StatementRunner {
 
   #step(segment: SqlSegment, compiled: Statement, isLast: boolean): Outcome {
     const { mode } = this.#init
-    const guard = segment.verb === 'vacuum' ? undefined : this.#init.guard
+    const guard = segment.verb === 'vacuum' ? this.#init.guard?.meter : this.#init.guard
     let isRow = compiled.step(guard)
     if (compiled.columnCount === 0) {
       if (mode === 'query' || segment.effect === 'read') return { kind: 'empty' }

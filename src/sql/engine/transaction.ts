@@ -3,6 +3,7 @@ import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
 import type { TransactionChanges } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
+import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import type { SqlResult, SqlStatement } from '../types.ts'
 import type { StatementRunner } from './statement-runner.ts'
 
@@ -56,6 +57,8 @@ interface TransactionOptions {
   readonly isSetting?: (statement: SqlStatement) => boolean
   /** Runs at the end of the transaction, and belongs to it. */
   readonly close?: (() => void) | undefined
+  /** For the commit, which writes full-text indexes. */
+  readonly meter?: ExecutionGuard | undefined
 }
 
 /** All or nothing. The list ends with the first error. */
@@ -64,7 +67,7 @@ export function runTransaction(
   runner: StatementRunner,
   statements: Numbered,
   recorder: ChangeRecorder | undefined,
-  { isSetting = () => false, close }: TransactionOptions = {},
+  { isSetting = () => false, close, meter }: TransactionOptions = {},
 ): SqlResult[] {
   const results: SqlResult[] = []
   const mark = recorder?.mark ?? 0
@@ -87,7 +90,7 @@ export function runTransaction(
       if (!isBegun) connection.control('BEGIN')
       close()
     }
-    connection.control('COMMIT')
+    connection.control('COMMIT', meter)
   }
   const failure = isBegun || close !== undefined ? attempt(end) : undefined
   if (failure === undefined) return results
@@ -101,18 +104,18 @@ export function runTransaction(
 /**
  * Runs one statement as SQLite would without a transaction. But if it is stopped, it is always rolled back.
  */
-export function standAlone<T>(connection: Connection, run: () => T): T {
+export function standAlone<T>(connection: Connection, meter: ExecutionGuard | undefined, run: () => T): T {
   connection.control('BEGIN')
   try {
     const result = run()
-    const failure = commit(connection)
+    const failure = commit(connection, meter)
     if (failure !== undefined) throw failure
     return result
   } catch (error) {
     // A failed statement has rolled itself back, or left what it should leave (OR FAIL).
     if (error instanceof Interrupted) rollback(connection)
     // A virtual table whose shadow tables were overwritten reports corruption. That is an ordinary error.
-    else if (error instanceof StatementError || error instanceof CorruptionReport) commit(connection)
+    else if (error instanceof StatementError || error instanceof CorruptionReport) commit(connection, meter)
     throw error
   }
 }
@@ -121,9 +124,9 @@ export function standAlone<T>(connection: Connection, run: () => T): T {
  * Has no effect if the statement has rolled back everything. Full-text indexes are written now, which must not count as
  * the statement's changes: without a transaction, they are written before these are counted.
  */
-function commit(connection: Connection): StatementError | undefined {
+function commit(connection: Connection, meter: ExecutionGuard | undefined): StatementError | undefined {
   const { changes } = connection.sticky
-  const failure = attempt(() => connection.control('COMMIT'))
+  const failure = attempt(() => connection.control('COMMIT', meter))
   if (failure !== undefined) rollback(connection)
   else connection.sticky = { ...connection.sticky, changes }
   return failure

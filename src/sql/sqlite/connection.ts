@@ -12,6 +12,7 @@ import {
 import { quoteString } from '../portable/index.ts'
 import { Recent } from '../text/recent.ts'
 import type { StatementJudge } from './authorizer.ts'
+import type { ExecutionGuard } from './execution-guard.ts'
 import { DATABASE_NAME } from './memory-vfs.ts'
 import type { RandomGenerator } from './random.ts'
 import { maxBytes, RawConnection } from './raw-connection.ts'
@@ -187,8 +188,8 @@ export class Connection extends RawConnection {
   }
 
   /** Runs a statement that starts or ends the transaction. There is only one at a time. */
-  control(sql: 'BEGIN' | 'COMMIT' | 'ROLLBACK'): void {
-    this.use(sql, (statement) => statement.step())
+  control(sql: 'BEGIN' | 'COMMIT' | 'ROLLBACK', meter?: ExecutionGuard): void {
+    this.use(sql, (statement) => statement.step(meter))
   }
 
   /** Passes a cached statement to `run`. Undefined if the text contains none. */
@@ -205,21 +206,21 @@ export class Connection extends RawConnection {
   onUse: ((sql: string) => void) | undefined
 
   /** Compiles a statement. The caller has to release it. Undefined if the text contains none. */
-  prepare(sql: string): Statement | undefined {
+  prepare(sql: string, meter?: ExecutionGuard): Statement | undefined {
     this.onUse?.(sql)
-    const pointer = this.compile(sql)
+    const pointer = this.compile(sql, meter)
     return pointer === 0 ? undefined : new Statement(this, pointer)
   }
 
   /** Like {@link prepare}, but the statement may have been used before, and may be used again. */
-  prepareToKeep(sql: string): Statement | undefined {
-    if (sql.length > STATEMENT_LENGTH_MAX) return this.prepare(sql)
+  prepareToKeep(sql: string, meter?: ExecutionGuard): Statement | undefined {
+    if (sql.length > STATEMENT_LENGTH_MAX) return this.prepare(sql, meter)
     const known = this.#statements.get(sql)
     if (known !== undefined) {
       this.onUse?.(sql)
       return known
     }
-    const statement = this.prepare(sql)
+    const statement = this.prepare(sql, meter)
     if (statement === undefined) return undefined
     statement.keep()
     this.#statements.set(sql, statement)

@@ -19,17 +19,25 @@
  * An estimate counts each run of a statement as at least 16 instructions, and misses only the ends of runs inside it.
  * Budgets below a million are counted from the start. An entry also runs again, in a new instance, if SQLite ran out
  * of memory or the instance has grown beyond 1 GiB, because what ran before must not matter.
+ *
+ * One instruction can take seconds. So entries with `countsWork`, and reads, use the meter inside SQLite instead of the
+ * callback (packaging/sqlite/meter.h). It also counts bytes, pages, searches and compiling. Its exact count, too, is that of
+ * a new connection: virtual tables cache too much to promise the same count on a used one, and replicas that differ by a
+ * single unit would diverge. A used connection may spend a quarter of the budget, so a rerun adds at most that.
  */
 import { EngineFailure } from '../errors.ts'
+import type { SqlWriteLimits } from '../types.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
 import { Wasm } from './wasm.ts'
 
 export type ExecutionLimit =
   /** Instructions. */
-  { readonly kind: 'steps' | 'steps-estimate'; readonly steps: number } | Deadline
+  ({ readonly kind: 'steps' | 'steps-estimate'; readonly steps: number } & SqlWriteLimits) | Deadline
 
-interface Deadline {
+interface Deadline extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   readonly kind: 'deadline'
+  /** Whether rows are handed over as they are read, so that their total does not matter. */
+  readonly isStreamed?: boolean
   /** On the clock of {@link monotonicMs}. `Infinity`: never. */
   readonly atMs: number
   /** Whether the caller has left, which has the same effect as a timeout. */
@@ -55,6 +63,8 @@ const COUNTER_BYTES = 8
 
 /** Lower limits are counted exactly from the start, because an estimate would mean little. */
 const ESTIMATED_STEPS_MIN = 1_000_000
+/** With a limit for values, the results of a read have room for two of the largest, and at least this. */
+const RESULT_BYTES_MIN = 16 * 1024 * 1024
 
 /** Whether the limit of a command is estimated as far as possible, or there is none. */
 export function isEstimated({ stepsMax = 0 }: { readonly stepsMax?: number }): boolean {
@@ -70,6 +80,8 @@ export class ExecutionGuard {
   #lookAtClock = 0
   /** Runs since `begin`, for an estimate. */
   #runs = 0
+  #isMetered = false
+  #isMeterSpent = false
 
   constructor(instance: SqliteInstance) {
     this.#instance = instance
@@ -77,16 +89,38 @@ export class ExecutionGuard {
 
   /** Starts the limit for everything that is guarded together. */
   begin(limit: ExecutionLimit): void {
+    const { api } = this.#instance
+    const { valueBytesMax = 0 } = limit
     this.#limit = limit
+    this.#isMetered =
+      api._debros_meter_begin !== undefined && (limit.kind === 'deadline' || !!limit.countsWork)
+    this.#isMeterSpent = false
     if (limit.kind === 'deadline') {
-      this.#lookAtClock ||= this.#instance.api.addFunction((): number => Number(this.isSpent), 'ii')
+      this.#lookAtClock ||= api.addFunction((): number => Number(this.isSpent), 'ii')
+      const resultMax =
+        valueBytesMax === 0 || limit.isStreamed ? 0 : Math.max(2 * valueBytesMax, RESULT_BYTES_MIN)
+      api._debros_meter_begin?.(0, 0, valueBytesMax, resultMax, this.#lookAtClock)
+      return
+    }
+    const isEstimate = limit.kind === 'steps-estimate'
+    if (this.#isMetered) {
+      const units = isEstimate ? limit.steps / ESTIMATE_FACTOR : limit.steps
+      api._debros_meter_begin?.(units, isEstimate ? units : 0, valueBytesMax, 0, 0)
       return
     }
     if (this.#countDown === 0) this.#addCountDown()
-    const isEstimate = limit.kind === 'steps-estimate'
     const calls = isEstimate ? limit.steps / (STEPS_PER_ESTIMATE * ESTIMATE_FACTOR) : limit.steps
     this.#runs = 0
     this.#instance.memory.setInt64(this.#counter, BigInt(Math.floor(calls)))
+  }
+
+  /** This guard, if it also covers compiling and committing. Counts of instructions never have. */
+  get meter(): this | undefined {
+    return this.#isMetered ? this : undefined
+  }
+
+  get valueBytesMax(): number | undefined {
+    return this.#limit?.valueBytesMax
   }
 
   /** Whether it only detects that a statement may have to be stopped. */
@@ -102,9 +136,8 @@ export class ExecutionGuard {
   /** Whether the time or the instructions are used up. */
   get isSpent(): boolean {
     if (this.#limit === undefined) return false
-    if (this.#limit.kind !== 'deadline') {
-      return this.stepsLeft < this.#runs
-    }
+    if (this.#limit.kind !== 'deadline')
+      return this.#isMetered ? this.#isMeterSpent : this.stepsLeft < this.#runs
     const { atMs, isAbandoned } = this.#limit
     return isAbandoned?.() === true || (atMs !== Number.POSITIVE_INFINITY && monotonicMs() >= atMs)
   }
@@ -114,11 +147,15 @@ export class ExecutionGuard {
     const isClock = this.#limit?.kind === 'deadline'
     if (this.isEstimate) this.#runs++
     const callback = isClock ? this.#lookAtClock : this.#countDown
-    this.#instance.api._sqlite3_progress_handler(handle, this.#stepsPerCall, callback, this.#counter)
+    if (this.#isMetered) this.#instance.api._debros_meter_enter?.(handle)
+    else this.#instance.api._sqlite3_progress_handler(handle, this.#stepsPerCall, callback, this.#counter)
   }
 
-  leave(handle: number): void {
-    this.#instance.api._sqlite3_progress_handler(handle, 0, 0, 0)
+  /** Returns whether the meter is spent. SQLite may report that as any error. */
+  leave(handle: number): boolean {
+    if (this.#isMetered) this.#isMeterSpent = this.#instance.api._debros_meter_leave?.(handle) === 1
+    else this.#instance.api._sqlite3_progress_handler(handle, 0, 0, 0)
+    return this.#isMeterSpent
   }
 
   get #stepsPerCall(): number {

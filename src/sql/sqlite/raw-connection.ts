@@ -1,6 +1,13 @@
 /** An open database of one instance: compiling, stepping, errors. It does not interpret values. */
 import { errorMessage } from '../../base/index.ts'
-import { CorruptionReport, EngineFailure, Interrupted, OutOfMemory, StatementError } from '../errors.ts'
+import {
+  CorruptionReport,
+  EngineFailure,
+  Interrupted,
+  OutOfMemory,
+  StatementError,
+  StepsInDoubt,
+} from '../errors.ts'
 import { SQL_VALUE_BYTES_MAX } from '../limits.ts'
 import type { StatementJudge } from './authorizer.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
@@ -79,17 +86,14 @@ export class RawConnection {
   }
 
   /** Compiles one statement. Returns 0 if the text contains none. Throws if it contains more than one. */
-  protected compile(sql: string): number {
+  protected compile(sql: string, meter?: ExecutionGuard): number {
     const { api, memory } = this.instance
     const start = this.reserve(2 * POINTER_BYTES + maxBytes(sql) + 1)
     const text = start + 2 * POINTER_BYTES
     const length = memory.writeString(text, sql)
-    let code: number
-    try {
-      code = api._sqlite3_prepare_v2(this.handle, text, length + 1, start, start + POINTER_BYTES)
-    } catch (error) {
-      throw this.#trapped(error)
-    }
+    const code = this.guarded(meter, () =>
+      api._sqlite3_prepare_v2(this.handle, text, length + 1, start, start + POINTER_BYTES),
+    )
     if (code !== OK) this.fail(code)
     const statement = memory.getUint32(start)
     const rest = memory.getUint32(start + POINTER_BYTES) - text
@@ -105,18 +109,18 @@ export class RawConnection {
     const code = this.guarded(guard, this.instance.api._sqlite3_step, statement)
     if (code === ROW) return true
     if (code === DONE) return false
-    return this.fail(code, this.#keepsChanges(statement))
+    return this.fail(code, this.#keepsChanges(statement), guard)
   }
 
   /** Calls a function of the instance that runs statements, and returns its result code. */
   guarded(guard: ExecutionGuard | undefined, call: (argument: number) => number, argument = 0): number {
     guard?.enter(this.handle)
     try {
-      return call(argument)
+      const code = call(argument)
+      const isSpent = guard?.leave(this.handle) === true
+      return isSpent && code !== OK && code < ROW && !FATAL.has(code) ? INTERRUPT : code
     } catch (error) {
       throw this.#trapped(error)
-    } finally {
-      guard?.leave(this.handle)
     }
   }
 
@@ -160,17 +164,20 @@ export class RawConnection {
   }
 
   /** Throws SQLite's last error. */
-  fail(code: number, keepsChanges?: boolean): never {
+  fail(code: number, keepsChanges?: boolean, guard?: ExecutionGuard): never {
     const { api, memory } = this.instance
     if (code === NOMEM) this.noMemory()
     const message = memory.string(api._sqlite3_errmsg(this.handle))
-    if (code === INTERRUPT) throw new Interrupted(message)
+    if (code === INTERRUPT) throw new Interrupted('execute timeout')
     // Refused functions have another code.
     const isRefused = code === AUTH || message.startsWith('not authorized to use function: ')
     if (isRefused && this.authorizer) throw new StatementError(this.authorizer.reason)
     if (code === TOO_BIG && this.authorizer) {
+      // Stored rows raise the limit for values, and a new connection may read more of them.
+      if (guard?.valueBytesMax !== undefined && guard.isEstimate) throw new StepsInDoubt()
+      const bytesMax = Math.min(guard?.valueBytesMax ?? Infinity, SQL_VALUE_BYTES_MAX)
       throw new StatementError(
-        `${message}: a value and a row can have at most ${SQL_VALUE_BYTES_MAX} bytes`,
+        `${message}: a value and a row can have at most ${bytesMax} bytes`,
         keepsChanges,
       )
     }

@@ -129,6 +129,16 @@ export interface SqliteApi {
   _debros_denial?(): Pointer
   _debros_new_statement?(): void
   _debros_pin_rule?(db: Handle, table: Pointer, action: number, rule: Pointer): Pointer
+  /** The next three are in packaging/sqlite/meter.c, from feature level 5 on. */
+  _debros_meter_begin?(
+    units: number,
+    keptMax: number,
+    valueMax: number,
+    resultMax: number,
+    isLate: Pointer,
+  ): void
+  _debros_meter_enter?(db: Handle): void
+  _debros_meter_leave?(db: Handle): number
   /** Makes `callback` callable from WebAssembly. */
   addFunction(callback: WasmCallback, signature: Signature): Pointer
 }

@@ -12,6 +12,7 @@
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
+import { stepsOfTexts } from '../limits.ts'
 import { namesIn, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
 import type { SqliteSession } from '../session/session.ts'
@@ -54,6 +55,17 @@ const MARK_BYTES = 8
 const TIMEOUT = 'execute timeout'
 /** A lower limit would be counted exactly, for which each write needs a new connection. */
 const SHARE_STEPS_MIN = 1_000_000
+/** The same with `countsWork`, where that is rarely needed. */
+const SHARE_WORK_MIN = 100_000
+const RAISE = 'see `debros namespace show`, and ask an administrator to raise it'
+
+/** How many writes one entry applies at most, so that their shares add up to its budget. */
+export function deviceWritesMax({
+  stepsMax = 0,
+  countsWork,
+}: Pick<SqlCommand, 'stepsMax' | 'countsWork'>): number {
+  return countsWork ? Math.max(1, Math.floor(stepsMax / SHARE_WORK_MIN)) : Number.POSITIVE_INFINITY
+}
 
 export function applyDeviceWrites(
   target: DeviceTarget,
@@ -78,6 +90,7 @@ class DeviceWrites {
   readonly #command: SqlCommand
   readonly #batch: DeviceBatch
   readonly #recorder: ChangeRecorder | undefined
+  #sharesLeft: number
 
   constructor(
     target: DeviceTarget,
@@ -88,6 +101,7 @@ class DeviceWrites {
     this.#command = { ...command, mode: 'execute', transaction: true, qualifyColumns: false }
     this.#batch = device
     this.#recorder = recorder
+    this.#sharesLeft = deviceWritesMax(command)
   }
 
   apply(): DeviceAnswer {
@@ -113,6 +127,7 @@ class DeviceWrites {
       if (write.after !== last) return { problem: 'gap', last }
       row = { ...row, refused: row.refused.filter(({ number }) => number > known) }
       if (isFull(row.refused)) return { problem: 'full', last }
+      if (this.#sharesLeft-- <= 0) break
       const next = this.#write(row, write, { statements, isFirst: last === before })
       if (next === undefined) return { problem: undefined, last }
       row = next
@@ -135,19 +150,23 @@ class DeviceWrites {
   /**
    * Applies the write, or records why it was rejected. Only the first of a batch gets the full instruction budget,
    * because the batch blocks other writers. If a later one exceeds its share, nothing changes and this returns
-   * undefined.
+   * undefined. With `countsWork`, the first also tries its share, and is the last if it needs more.
    */
   #write(
     before: DeviceRow,
     write: Write,
     { statements, isFirst }: { readonly statements: readonly SqlStatement[]; readonly isFirst: boolean },
   ): DeviceRow | undefined {
-    const { timeMs, stepsMax: allMax = 0 } = this.#command
-    const share = Math.max(SHARE_STEPS_MIN, Math.ceil(allMax / this.#batch.writes.length))
-    const stepsMax = isFirst ? allMax : Math.min(share, allMax)
+    const { timeMs, stepsMax: allMax = 0, countsWork } = this.#command
+    const share = countsWork
+      ? Math.floor(allMax / Math.min(this.#batch.writes.length, deviceWritesMax(this.#command)))
+      : Math.max(SHARE_STEPS_MIN, Math.ceil(allMax / this.#batch.writes.length))
+    const getsAll = isFirst && (!countsWork || this.#sharesLeft < 0)
+    const stepsMax = getsAll ? allMax : Math.min(share, allMax)
+    const isTooLong = countsWork && stepsOfTexts(statements) > stepsMax
     const done: DeviceRow = { ...before, last: write.number, mark: markOf(write) }
     const problem =
-      this.#refusalOf(statements) ??
+      (isTooLong ? { code: 'SQL_FAILED', message: TIMEOUT } : this.#refusalOf(statements)) ??
       this.#run({
         ...this.#command,
         ...this.#chanceOf(write),
@@ -157,14 +176,25 @@ class DeviceWrites {
       })
     if (problem === undefined) return done
     const isSlow = problem.message === TIMEOUT
-    if (isSlow && (stepsMax < allMax || this.#command.isTrial === true)) return undefined
-    const limit = isSlow
-      ? `: a write may take ${allMax} of SQLite's instructions (database.write_timeout)`
-      : ''
+    if (isSlow && stepsMax < allMax) {
+      this.#sharesLeft = -1
+      return isFirst ? this.#write(before, write, { statements, isFirst }) : undefined
+    }
+    if (isSlow && this.#command.isTrial === true) return undefined
+    const limit = this.#limitBehind(problem.message)
     const refusal = { number: write.number, code: problem.code, message: problem.message + limit }
     const refused = { ...done, refused: withRefusal(done.refused, refusal) }
     this.#must({ ...this.#command, statements: [], closing: saving(refused, timeMs) })
     return refused
+  }
+
+  #limitBehind(message: string): string {
+    const { stepsMax, countsWork, valueBytesMax } = this.#command
+    if (valueBytesMax && message.startsWith('string or blob too big'))
+      return ` (the limit for values; ${RAISE})`
+    if (message !== TIMEOUT) return ''
+    const limit = countsWork ? `the limit for write time; ${RAISE}` : 'database.write_timeout'
+    return `: a write may take ${stepsMax} of SQLite's instructions (${limit})`
   }
 
   #refusalOf(statements: readonly SqlStatement[]): Omit<RefusalRecord, 'number'> | undefined {

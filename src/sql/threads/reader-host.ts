@@ -134,7 +134,7 @@ export class ReadEngine {
     statements: readonly SqlStatement[],
     options: EngineReadOptions = {},
   ): SqlResult[] {
-    const { deadlineMs = Number.POSITIVE_INFINITY, isAbandoned } = options
+    const { deadlineMs = Number.POSITIVE_INFINITY, runMs = Number.POSITIVE_INFINITY, isAbandoned } = options
     if (isAbandoned?.() === true) throw readAbandoned()
     const began = monotonicMs()
     if (began >= deadlineMs) throw tooLate()
@@ -142,7 +142,7 @@ export class ReadEngine {
     const database = this.#database(namespace, options)
     const results = database.reads.read(statements, {
       ...options,
-      deadlineMs: Math.min(deadlineMs, budgetEnds),
+      deadlineMs: Math.min(deadlineMs, began + runMs, budgetEnds),
     })
     database.trim()
     this.#checkPages(namespace, results)

@@ -24,6 +24,7 @@ interface Options {
   readonly timeMs?: number
   readonly caller?: RowCaller
   readonly stepsMax?: number
+  readonly countsWork?: boolean
 }
 
 const seedOf = (number: number) => Uint8Array.from({ length: 16 }, (_, i) => number * 31 + i)
@@ -47,7 +48,7 @@ class Cluster extends TestEngine {
     })
     const command = {
       ...({ namespace: NAMESPACE, mode: 'execute', transaction: true, timeMs, seed: 7 } as const),
-      ...{ featureLevel: NEWEST_LEVEL, caller, stepsMax },
+      ...{ featureLevel: NEWEST_LEVEL, caller, stepsMax, countsWork: options.countsWork },
       statements: writes.flatMap(({ statements = [] }) => statementsOf(statements)),
       device: { id: device, owner, known, writes: batch },
     }
@@ -170,6 +171,23 @@ it('device writes - a batch ends before a write that takes more than its share, 
   expect(cluster.send([long, add(4), add(5)], options)).toEqual({ last: 5, problem: undefined })
   expect(cluster.texts).toEqual(['long 1', 'long 2', 'note 2', 'note 4', 'note 5'])
   expect(cluster.device()?.refused).toEqual([])
+})
+
+it('device writes - with a budget of work, an entry stays within it, and each entry makes progress', () => {
+  const cluster = new Cluster()
+  cluster.register()
+  const options = { stepsMax: 400_000, countsWork: true }
+  const ofSize = (number: number, bytes: number) => ({
+    number,
+    statements: [`INSERT INTO notes (text) VALUES (length(randomblob(${bytes})))`],
+  })
+  const writes = [...[2, 3, 4, 5, 6].map((number) => add(number)), ofSize(7, 1e6), ofSize(8, 1e8), add(9)]
+  const lasts = [2, 6, 7, 8, 9].map((first) => cluster.send(writes.slice(first - 2), options).last)
+  expect(lasts).toEqual([5, 6, 7, 8, 9])
+  expect(cluster.texts).toHaveLength(7)
+  expect(cluster.device()?.refused).toMatchObject([
+    { number: 8, message: expect.stringContaining('limit for write time') },
+  ])
 })
 
 it('device writes - no refusal is forgotten before the device knows it: rather, nothing more is taken', () => {

@@ -1,0 +1,133 @@
+/**
+ * Decides how long a SQL request may take, and how large its values may be. The shortest time counts: that of the request, of
+ * the namespace, or of a restricted caller. The leader puts the limits of a write into its entry, and the node that runs a
+ * read applies those of the read, so no route and no forwarding node can leave them out.
+ */
+import { NODE } from '../../api/access/index.ts'
+import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
+import type { Identity, Tenant } from '../../auth/index.ts'
+import { TENANT_LEVEL } from '../../base/index.ts'
+import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
+import { type SqlResult, type SqlStreamOptions, stepsOfTexts } from '../../sql/index.ts'
+
+type Target = Pick<SqlRequest, 'namespace' | 'mode' | 'caller' | 'stepsMax'>
+
+interface TimeLimitsComponents {
+  readonly identity: Pick<Identity, 'tenants'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+}
+
+/** The errors of statements that were stopped, as statement-runner.ts and raw-connection.ts word them. */
+const ENDED = /^(?:execute|query) timeout(?:$|:)/
+const TOO_BIG = /^(?:string or blob|result) too big/
+/** The text of a read may take this part of its time, because it is inspected on the main thread. */
+const READ_TEXT_SHARE = 0.1
+
+export class TimeLimits {
+  readonly #components: TimeLimitsComponents
+  readonly #defaultSteps: number
+
+  /** `writeTimeoutMs`: the default for writes, without which an endless one would block all others. 0: none. */
+  constructor(components: TimeLimitsComponents, writeTimeoutMs: number) {
+    this.#components = components
+    this.#defaultSteps = stepsIn(writeTimeoutMs)
+  }
+
+  /** The fields for the entry of a write. */
+  ofWrite(request: Target): Pick<SqlRequest, 'stepsMax' | 'countsWork' | 'valueBytesMax'> {
+    const tenant = this.#tenantOf(request)
+    const stepsMax = this.#stepsOf(request, tenant)
+    const valueBytesMax = tenant.limits[valueLimit(tenant)]
+    const isLimited = isUntrusted(tenant) || (tenant.limits.writeTimeMs ?? valueBytesMax) !== undefined
+    if (!isLimited || this.#components.featureLevel.inForce < TENANT_LEVEL) return { stepsMax }
+    return { stepsMax: stepsMax || Number.MAX_SAFE_INTEGER, countsWork: true, valueBytesMax }
+  }
+
+  readonly ofRead = (namespace: string, caller: Target['caller']): SqlStreamOptions => {
+    const tenant = this.#tenantOf({ namespace, caller })
+    return {
+      runMs: tenant.limits[timeLimit(tenant, 'query')],
+      valueBytesMax: tenant.limits[valueLimit(tenant)],
+    }
+  }
+
+  /** Throws `LIMIT_EXCEEDED` if merely analyzing the statements would take too long, because that cannot be stopped. */
+  checkTexts(request: Target, statements: readonly StatementInput[]): void {
+    const tenant = this.#tenantOf(request)
+    const name = timeLimit(tenant, request.mode)
+    const stepsMax = stepsIn((tenant.limits[name] ?? 0) * (request.mode === 'query' ? READ_TEXT_SHARE : 1))
+    if (stepsMax > 0 && stepsOfTexts(statements) > stepsMax) {
+      throw this.#components.identity.tenants.exceeded(tenant, name)
+    }
+  }
+
+  /** Adds to the errors of stopped statements which limit it was, unless it was the request's own. */
+  explained(request: Target, results: readonly SqlResult[]): readonly SqlResult[] {
+    if (!results.some(({ kind }) => kind === 'error')) return results
+    const reasons = new Map<string, string>()
+    return results.map((result) => {
+      if (result.kind !== 'error') return result
+      const message = reasons.get(result.message) ?? this.explain(request, result.message)
+      reasons.set(result.message, message)
+      return { ...result, message }
+    })
+  }
+
+  /** Also counts the rejection. */
+  explain(request: Target, message: string): string {
+    const isTime = ENDED.test(message)
+    if (!isTime && !TOO_BIG.test(message)) return message
+    const tenant = this.#tenantOf(request)
+    const name = isTime ? timeLimit(tenant, request.mode) : valueLimit(tenant)
+    const limit = tenant.limits[name]
+    const isRead = request.mode === 'query'
+    const steps = isRead ? request.stepsMax || Number.POSITIVE_INFINITY : this.#stepsOf(request, tenant)
+    if (limit !== undefined && (!isTime || stepsIn(limit) <= steps)) {
+      return `${message}: ${this.#components.identity.tenants.exceeded(tenant, name).message}`
+    }
+    if (!isTime || isRead || steps === (request.stepsMax ?? 0)) return message
+    const how = isUntrusted(tenant)
+      ? 'unless the operator allows more'
+      : 'unless it asks for more with db_timeout'
+    return `${message}: a write may take ${steps} of SQLite's instructions ${how} (see database.write_timeout)`
+  }
+
+  /** 0: no limit. */
+  #stepsOf({ stepsMax: own = 0 }: Target, tenant: Tenant): number {
+    const operators = own === 0 || isUntrusted(tenant) ? this.#defaultSteps : 0
+    return lower(lower(own, operators), stepsIn(tenant.limits[timeLimit(tenant, 'execute')] ?? 0))
+  }
+
+  /** Limits do not depend on the principal. */
+  #tenantOf({ namespace, caller }: Omit<Target, 'mode'>): Tenant {
+    return this.#components.identity.tenants.of(NODE, namespace, caller ?? false)
+  }
+}
+
+function isUntrusted({ isRestricted, share }: Tenant): boolean {
+  return isRestricted || share === WALLETS_SHARE
+}
+
+/** 0 is no limit. */
+function lower(a: number, b: number): number {
+  return a === 0 || b === 0 ? a + b : Math.min(a, b)
+}
+
+function tighter({ limits }: Tenant, ofNamespace: LimitName, ofCaller: LimitName): LimitName {
+  return (limits[ofCaller] ?? Infinity) < (limits[ofNamespace] ?? Infinity) ? ofCaller : ofNamespace
+}
+
+function timeLimit(tenant: Tenant, mode: SqlRequest['mode']): LimitName {
+  return mode === 'query'
+    ? tighter(tenant, 'readTimeMs', 'callerReadTimeMs')
+    : tighter(tenant, 'writeTimeMs', 'callerWriteTimeMs')
+}
+
+function valueLimit(tenant: Tenant): LimitName {
+  return tighter(tenant, 'valueBytes', 'callerValueBytes')
+}
+
+/** Whether this is the error of a statement that was stopped, or not started, because of the request's limit. */
+export function isEnded(result: SqlResult): result is Extract<SqlResult, { kind: 'error' }> {
+  return result.kind === 'error' && ENDED.test(result.message)
+}
