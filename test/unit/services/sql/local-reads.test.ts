@@ -33,7 +33,8 @@ function waitingNode() {
     },
     stateMachine: { lastAppliedTimeMs: 0, lastCommandTimeMs: 0 },
   }
-  const readsOf = (selfId: string) => new LocalReads(components as never, { selfId })
+  const timeLimits = { ofRead: () => ({}), explained: (_, results) => results }
+  const readsOf = (selfId: string) => new LocalReads(components as never, { selfId, timeLimits })
   return { reads: readsOf('voter'), readsOf, consensus, counts, ready }
 }
 
