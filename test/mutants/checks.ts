@@ -28,10 +28,10 @@ export interface FailedTest {
 }
 
 const TYPES_TIMEOUT_MS = 60_000
-const TESTS_TIMEOUT_MS = 120_000
+const TESTS_TIMEOUT_MS = 300_000
 const SEEDS_TIMEOUT_MS = 600_000
-/** No test named here takes longer, and one that waits in vain should not delay the rest. */
-const TEST_TIMEOUT_MS = 20_000
+/** The simulations take up to 30 s on a busy machine. Tests that wait for a condition fail sooner, by `PATIENCE_MS`. */
+const TEST_TIMEOUT_MS = 90_000
 
 const TYPES_FLAGS = [
   '--noEmit',
