@@ -14,7 +14,7 @@ import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { LoginRights } from '../users/login-rights.ts'
 import { StoredLimits } from './stored-limits.ts'
-import { Usage } from './usage.ts'
+import { UsageCounts } from './usage.ts'
 
 const MIB = 1024 * 1024
 const CALLER_DEFAULTS: NamespaceLimits = {
@@ -62,7 +62,7 @@ type Rejection = () => DebrosError
 const UNLIMITED: Resolved = { limits: {}, shareLimits: {}, withCallerLimits: {} }
 
 export class Tenants {
-  readonly usage = new Usage()
+  readonly usage = new UsageCounts()
   readonly stored = new StoredLimits()
   readonly #logins: Pick<LoginRights, 'claimIn'>
   readonly #isInForce: () => boolean

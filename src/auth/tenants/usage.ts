@@ -15,7 +15,7 @@ const LISTED_BONUS = 2
 /** For ranking: the rough cost of a request besides its SQL. */
 const REQUEST_MS = 0.1
 
-export class Usage {
+export class UsageCounts {
   readonly #counts = new Map<string, Counts>()
   #listed = new Set<string>()
   /** Work of namespaces while they were not listed. It stays here when they are, so that no counter decreases. */

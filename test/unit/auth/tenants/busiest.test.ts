@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Usage } from '../../../../src/auth/tenants/usage.ts'
+import { UsageCounts } from '../../../../src/auth/tenants/usage.ts'
 
 test('usage - the list is bounded and stable, finds a late noisy tenant, and no counter decreases', () => {
-  const usage = new Usage()
+  const usage = new UsageCounts()
   const seen = new Map()
   const scrape = () => {
     const listed = usage.busiest()

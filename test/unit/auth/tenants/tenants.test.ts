@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { ANONYMOUS, NODE } from '../../../../src/api/access/index.ts'
 import { Tenants } from '../../../../src/auth/tenants/tenants.ts'
-import { Usage } from '../../../../src/auth/tenants/usage.ts'
+import { UsageCounts } from '../../../../src/auth/tenants/usage.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -82,7 +82,7 @@ test('tenants - a claimed namespace from before the upgrade has only the common 
 })
 
 test('usage - invented namespaces are evicted before busy ones', () => {
-  const usage = new Usage()
+  const usage = new UsageCounts()
   usage.add('shop', 'requests', 2)
   for (let i = 0; i < 20_000; i++) usage.add(`invented${i}`, 'requests')
   expect([usage.of('shop').requests, usage.of('invented0').requests]).toEqual([2, 0])
