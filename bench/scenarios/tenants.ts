@@ -56,7 +56,9 @@ async function run(bench: Bench): Promise<Findings> {
     bench.note(`setting up ${who}`)
     await using hostile = await startHostile(cluster, wallets)
     // Also creates the keys that are read later.
-    await loadOf(bench, cluster, 'kv-put', { firstNumber: 0, numbers: ROWS })
+    for (let keys = 0; keys < ROWS; ) {
+      keys += (await loadOf(bench, cluster, 'kv-put', { firstNumber: keys, numbers: ROWS })).doneInAll
+    }
     await loadOf(bench, cluster, 'sql-insert')
     for (const operation of Object.keys(OPERATIONS) as Operation[]) {
       const label = `${OPERATIONS[operation]}, ${who}`
