@@ -29,6 +29,8 @@ const BYTES_PER_MS = 50_000
 const TRIAL_BYTES_MAX = 32 * 1024
 /** Every entry reserves this much more, which bounds their number. */
 const MARGIN_MS = 0.5
+/** A write with its full budget is charged this many times, because all other writers wait for it. */
+const FULL_FACTOR = 2
 /** Without a delay, callers who retry immediately would leave no time for the work. */
 const REJECTION_DELAY_MS = 5
 /** How long a turn lasts at most, if its entry is never applied. */
@@ -107,7 +109,7 @@ export class Admission {
       const end = await this.#scheduler.take(sharer, left(), weight)
       let usedMs = 0
       const onApplied = (applyMs = reservedMs): void => {
-        usedMs = entryMs + applyMs
+        usedMs = entryMs + applyMs * (reservedMs < WORK_MS.full ? 1 : FULL_FACTOR)
       }
       // The entry stays in the log when its caller gives up, so the turn must not end then.
       const proposing = propose({ timeoutMs: Math.max(timeoutMs, TURN_MS_MAX), isTrial, onApplied })

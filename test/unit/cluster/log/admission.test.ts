@@ -64,7 +64,7 @@ test('admission - a caller who gives up does not free the turn of an entry that 
 test('admission - an expensive write is followed by a pause while others write, but not for other shares', async () => {
   const { admission, write, applyBatch } = leader()
   admission.noteTrusted()
-  const first = write(anna, 150)
+  const first = write(anna, 75)
   for (const isTrial of [true, false]) expect(await applyBatch()).toEqual([isTrial])
   await first
   const [paused, other] = [write(anna, 0.05), write({ share: 'shop', caller: 'anna' }, 0.05)]
