@@ -15,7 +15,7 @@ const leader = () => cluster.nodes[leading]!.node
 const node = () => cluster.nodes[(leading + 1) % 3]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster()
+  cluster = await startCluster({ raft: { entryBytesMax: 2 * MIB } })
   leading = await cluster.leader()
   return () => cluster.close()
 })
@@ -69,7 +69,7 @@ test('quotas - every way to store is rejected in a full namespace, and changes n
   const statements = [{ sql: insert(200 * KIB), positional: [], named: {} }]
   const encoded = { ...at, mode: 'execute' } as const
   const content = encodePlainWrite({ ...encoded, transaction: false, statements })!
-  const inPieces = Array(12).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
+  const inPieces = Array(3).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
   for (const write of [
     () => database.execute(statements, at),
     () => database.request(['INSERT INTO t SELECT * FROM t'], at),
@@ -176,13 +176,24 @@ test('quotas - values and messages have a largest size, and a smaller one for re
   )
 })
 
-test('quotas - the namespaces of wallets have one cap together', async () => {
+/** Claims each namespace with a new wallet. */
+async function claim(...namespaces: string[]) {
   const { ask } = await startGateway(node, { requireAuth: true })
-  for (const namespace of ['w1', 'w2', 'w3']) {
+  return await Array.fromAsync(namespaces, async (namespace) => {
     const { address: wallet, sign } = ethereumWallet()
     const { nonce } = (await ask('POST', '/v1/auth/challenge', { body: { wallet, namespace } })).json
-    await ask('POST', '/v1/auth/verify', { body: { wallet, namespace, nonce, signature: sign(nonce) } })
-  }
+    const { json } = await ask('POST', '/v1/auth/verify', {
+      body: { wallet, namespace, nonce, signature: sign(nonce) },
+    })
+    return {
+      namespace,
+      principal: await node().identity.authenticate({ kind: 'key', text: json.api_key }, '127.0.0.1'),
+    }
+  })
+}
+
+test('quotas - the namespaces of wallets have one cap together', async () => {
+  await claim('w1', 'w2', 'w3')
   await node().namespaces.limit('_wallets', { storedBytes: MIB })
   const { database, storage } = node()
   const rows = ['CREATE TABLE t (v)', insert(400 * KIB)]
@@ -200,6 +211,14 @@ test('quotas - the namespaces of wallets have one cap together', async () => {
   await node().namespaces.delete('w2')
   const { keys, sql } = (await node().namespaces.show('w3')).storedBytes
   await expect.poll(() => stored('_wallets'), { timeout: 10_000 }).toBe(keys + sql)
+})
+
+test('quotas - large concurrent writes of wallets do not each get the free space', async () => {
+  const owners = await claim('c1', 'c2', 'c3', 'c4', 'c5')
+  for (const owner of owners) await node().database.execute(['CREATE TABLE t (v)'], owner)
+  await node().namespaces.limit('_wallets', { storedBytes: 12 * MIB })
+  await Promise.allSettled(owners.map((owner) => node().database.execute([insert(5 * MIB)], owner)))
+  expect(Math.floor((await stored('_wallets')) / MIB)).toBe(10)
 })
 
 test('quotas - a sync client learns that its write was rejected, and continues', async () => {
@@ -249,7 +268,7 @@ test('quotas - bytes per day count what each caller stores, also under the next 
   // Deleting is allowed, and gives nothing back.
   await node().database.transaction(['DELETE FROM t'], anna)
   await checkAnna()
-  const inPieces = Array(12).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
+  const inPieces = Array(3).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
   await expect(node().database.execute(inPieces, bob)).rejects.toMatchObject(TODAY)
   await node().database.transaction([insert(900 * KIB)], bob)
   await node().database.transaction([insert(2 * MIB)], at)
