@@ -184,7 +184,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const network = await openNetwork({ dataDir, secret, joinHandler, cleanup, callable }, init)
     this.#network = network
     const serveClients: CreateServer = (node) => {
-      const connectionsMax = clientsMax(init.maxConnections)
+      const connectionsMax = clientsMax(network.host.strangersMax)
       const limits = { connectionsMax, connectionsPerHostMax: init.maxClientsPerAddress }
       const components = { host: network.host, node, logger: network.logger }
       this.#clients = new ClientServer(components, {
@@ -334,9 +334,9 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
   }
 
   adjust({ discoveryIntervalMs, maxConnections }: NodeAdjustment): void {
-    if (maxConnections !== undefined) {
-      this.#network?.host.limitStrangers(maxConnections)
-      this.#clients?.limitConnections(clientsMax(maxConnections))
+    if (maxConnections !== undefined && this.#network !== undefined) {
+      this.#network.host.limitStrangers(maxConnections)
+      this.#clients?.limitConnections(clientsMax(this.#network.host.strangersMax))
     }
     if (discoveryIntervalMs !== undefined && this.#services !== undefined) {
       this.#services.discovery.intervalMs = discoveryIntervalMs

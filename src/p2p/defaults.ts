@@ -6,17 +6,13 @@ export const PROTOCOL_VERSION = 1
 
 /** Settings for libp2p. The comments give the reasons for values that differ from its defaults. */
 export const HOST_DEFAULTS = Object.freeze({
-  /** Far more than any cluster needs, because pruning would close connections that Raft is about to use. */
-  connectionsMax: 1_000,
   /** For connecting peers that are not members. Otherwise they could use up all connections, and lock members out. */
-  strangersMax: 500,
-  /** A restarting cluster, or many nodes behind one address, connects all at once. */
-  inboundConnectionsPerSecondMax: 200,
-  inboundPendingConnectionsMax: 200,
-  /** Connections from the same machine, as in tests and development, are not limited. */
-  unlimitedFrom: Object.freeze(['/ip4/127.0.0.0/ipcidr/8', '/ip6/::1/ipcidr/128']),
-  /** Longer than libp2p takes to identify a peer (5 s). */
-  peerForgottenMs: 10_000,
+  strangersMax: 6_250,
+  /** Inbound handshakes in progress on one port: the most that start without waiting, and the most in total. */
+  handshakesUnpaced: 8,
+  handshakesMax: 200,
+  /** The pause between the starts of waiting handshakes. */
+  handshakeGapMs: 5,
   parallelDialsMax: 100,
   dialQueueMax: 1_000,
   dialTimeoutMs: 5_000,
@@ -43,11 +39,6 @@ export const HOST_DEFAULTS = Object.freeze({
   /** Well-behaved writers stop earlier. This ends a stream whose writer does not. */
   streamWriteBufferBytesMax: 4 * 1024 * 1024,
 })
-
-/** Whether a multiaddr is within `unlimitedFrom`. */
-export function isUnlimited(address: string): boolean {
-  return /^\/ip4\/127\.|^\/ip6\/::1\//.test(address)
-}
 
 export const YAMUX_PROTOCOL = '/yamux/1.0.0'
 

@@ -22,9 +22,9 @@ import {
   type CertificateGuard,
 } from './certificates/certificate-guard.ts'
 import { HOST_DEFAULTS, TCP_OPTIONS } from './defaults.ts'
+import { openFilesMax, pacingHandshakes } from './handshakes.ts'
 import type { PeerIdentity } from './identity.ts'
 import { muxer } from './muxer.ts'
-import { PeerRecords } from './peer-records.ts'
 import { ListenRecorder, tcpTransport } from './tcp.ts'
 
 import type { PeerAddress } from './types.ts'
@@ -98,7 +98,6 @@ export interface ProtocolLimits {
 interface RunningHost<Services extends ServiceMap> {
   readonly libp2p: Libp2p<Services>
   readonly nodeAddress: string
-  readonly records: PeerRecords
   readonly threads: HostThreads | undefined
 }
 
@@ -117,7 +116,11 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   readonly #handlers = new Map<string, { handler: StreamHandler; limits: ProtocolLimits }>()
   readonly #listeners = new Set<(event: ConnectionEvent) => void>()
   #protectedPeers = new Set<string>()
-  #strangersMax: number
+  /** libp2p's own list takes quadratic time to build. */
+  readonly #open = new Set<Connection>()
+  /** Inbound connections of peers that are not protected. */
+  readonly #strangers = new Set<Connection>()
+  #strangersMax = 0
   readonly #refusals: PacedWarning
   #running: RunningHost<Services> | undefined
   /** The start or stop in progress. */
@@ -126,7 +129,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   constructor(components: PeerHostComponents, init: PeerHostInit<Services>) {
     this.#components = components
     this.#init = init
-    this.#strangersMax = init.strangersMax ?? HOST_DEFAULTS.strangersMax
+    this.limitStrangers(init.strangersMax ?? HOST_DEFAULTS.strangersMax)
     this.peerId = components.identity.peerId
     this.#refusals = new PacedWarning(
       components.logger,
@@ -180,9 +183,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   /** Stops as a killed process would: connections are reset. For tests. */
   async kill(): Promise<void> {
     if (this.status !== 'started') return await this.stop()
-    const connections = this.libp2p.getConnections()
     this.status = 'stopping'
-    for (const connection of connections) connection.abort(new Error('killed'))
+    for (const connection of [...this.#open]) connection.abort(new Error('killed'))
     this.#transition = this.#stop()
     await this.#transition
   }
@@ -202,7 +204,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       const transports: Transports = [tcp]
       if (listen.some(isWebAddress)) transports.push(await pageTransport(trustedOrigins))
       const shared = (transport: Transport): Transport =>
-        threads?.share(transport, nodeMultiaddr) ?? transport
+        threads?.share(pacingHandshakes(transport), nodeMultiaddr) ?? pacingHandshakes(transport)
       const libp2p = await this.#createLibp2p(
         transports.map((create) => (components) => recorder.record(shared(create(components)))),
         listen,
@@ -213,10 +215,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       await recorder.start(libp2p)
       const port = recorder.boundPort(nodeMultiaddr)
       const { host } = hostPortOf(this.#init.nodeAddress)
-      const records = new PeerRecords({ libp2p, logger: this.#components.logger })
-      this.#running = { libp2p, nodeAddress: formatHostPort({ host, port: port ?? 0 }), records, threads }
+      this.#running = { libp2p, nodeAddress: formatHostPort({ host, port: port ?? 0 }), threads }
       this.status = 'started'
-      records.protect(this.#protectedPeers)
       threads?.provideFor(0)
     } catch (error) {
       this.status = 'stopped'
@@ -227,7 +227,6 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   async #stop(): Promise<void> {
     const running = this.#running
     this.#running = undefined
-    running?.records.stop()
     running?.threads?.refuse()
     try {
       await running?.libp2p.stop()
@@ -246,10 +245,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       connectionEncrypters: [encryption],
       streamMuxers: [muxer],
       connectionManager: {
-        maxConnections: Math.max(HOST_DEFAULTS.connectionsMax, 2 * this.#strangersMax),
-        inboundConnectionThreshold: HOST_DEFAULTS.inboundConnectionsPerSecondMax,
-        maxIncomingPendingConnections: HOST_DEFAULTS.inboundPendingConnectionsMax,
-        allow: [...HOST_DEFAULTS.unlimitedFrom],
+        // libp2p would list all connections to check its limits. The host and its handshake queues have their own.
+        allow: ['/ip4/0.0.0.0/ipcidr/0', '/ip6/::/ipcidr/0'],
+        maxConnections: Number.POSITIVE_INFINITY,
         maxParallelDials: HOST_DEFAULTS.parallelDialsMax,
         maxDialQueueLength: HOST_DEFAULTS.dialQueueMax,
         inboundUpgradeTimeout: HOST_DEFAULTS.handshakeTimeoutMs,
@@ -266,7 +264,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
         denyOutboundEncryptedConnection: (peerId) => !this.allows(peerId.toString(), 'outbound'),
         denyInboundEncryptedConnection: (peerId) => !this.allows(peerId.toString(), 'inbound'),
       },
-      // The two additional services are the host's own.
+      // The additional services are the host's own.
       services: { ...this.#init.services, ...OWN_SERVICES } as ServiceFactoryMap<Services>,
     })
     libp2p.addEventListener('connection:open', (event) => this.#connectionOpened(event.detail))
@@ -340,15 +338,26 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     }
   }
 
-  /** Replaces `strangersMax`. Open connections stay open. */
+  /** Replaces `strangersMax`. Open connections stay open. Half of the file descriptors are left for other uses. */
   limitStrangers(max: number): void {
-    this.#strangersMax = max
+    this.#strangersMax = Math.min(max, Math.floor(openFilesMax() / 2))
+    if (this.#strangersMax === max) return
+    const message =
+      'the limit on open files allows fewer connections than node.max_connections; raise `ulimit -n`'
+    this.#components.logger.warn({ connections: this.#strangersMax }, message)
+  }
+
+  get strangersMax(): number {
+    return this.#strangersMax
+  }
+
+  get connectionCount(): number {
+    return this.#open.size
   }
 
   /** Ends all connections to the peer. */
   disconnect(peerId: string): void {
-    if (this.#running === undefined) return
-    for (const connection of this.#running.libp2p.getConnections()) {
+    for (const connection of [...this.#open]) {
       if (connection.remotePeer.toString() === peerId) connection.abort(new Error('disconnected by hand'))
     }
   }
@@ -366,8 +375,13 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
 
   #connectionOpened(connection: Connection): void {
     const peerId = connection.remotePeer.toString()
-    connection.addEventListener('close', () => this.#running?.records.disconnected(connection.remotePeer))
-    const strangers = this.#isNonMember(connection) ? this.#nonMemberCount : 0
+    if (connection.status !== 'open') return
+    this.#open.add(connection)
+    connection.addEventListener('close', () => {
+      this.#open.delete(connection)
+      this.#strangers.delete(connection)
+    })
+    const strangers = this.#isNonMember(connection) ? this.#strangers.add(connection).size : 0
     if (strangers > this.#strangersMax) {
       connection.abort(new Error('too many connections of peers that are not members'))
       const address = connection.remoteAddr.toString()
@@ -388,10 +402,6 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     return direction === 'inbound' && !this.#protectedPeers.has(remotePeer.toString())
   }
 
-  get #nonMemberCount(): number {
-    return this.#running?.libp2p.getConnections().filter((one) => this.#isNonMember(one)).length ?? 0
-  }
-
   #emit(event: ConnectionEvent): void {
     for (const listener of [...this.#listeners]) listener(event)
   }
@@ -402,10 +412,11 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       .filter((connection) => connection.status === 'open')
   }
 
-  /** Connections to these peers are the last to be pruned; replaces the previous list. */
+  /** Connections to these peers do not count against `strangersMax`. Replaces the previous list. */
   setProtectedPeers(peerIds: readonly string[]): void {
     this.#protectedPeers = new Set(peerIds)
-    this.#running?.records.protect(this.#protectedPeers)
+    this.#strangers.clear()
+    for (const connection of this.#open) if (this.#isNonMember(connection)) this.#strangers.add(connection)
   }
 
   #require(): RunningHost<Services> {
@@ -414,7 +425,19 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 }
 
-const OWN_SERVICES = Object.freeze({ identify: identify(), ping: ping() })
+const OWN_SERVICES = Object.freeze({
+  // Only responds. Asking would cost a stream and a record in the peer store for each client, and nothing reads those.
+  identify: identify({ runOnConnectionOpen: false }),
+  ping: ping(),
+  withoutPruner,
+})
+
+/** libp2p's pruner lists all connections whenever one opens. If a later version differs, this has no effect. */
+function withoutPruner({ connectionManager }: { readonly connectionManager: object }): object {
+  const { connectionPruner = {} } = connectionManager as { readonly connectionPruner?: object }
+  Object.assign(connectionPruner, { maybePruneConnections: () => {} })
+  return {}
+}
 
 function reset(stream: Stream): void {
   stream.abort(new Error('the peer is a web page, or has not proven a certificate'))

@@ -11,6 +11,7 @@ import type { WebSocketsComponents } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isProxied, OriginList } from '../base/index.ts'
 import { HOST_DEFAULTS } from './defaults.ts'
+import { openFilesMax } from './handshakes.ts'
 
 /**
  * Parts of libp2p's listener that only it should use. Settings for its limits, and an event with the request of a new
@@ -112,7 +113,7 @@ export class PageUpgrades {
         'the installed version of @libp2p/websockets cannot be limited; install the one that debros depends on',
       )
     }
-    server.maxConnections = HOST_DEFAULTS.connectionsMax
+    server.maxConnections = Math.min(HOST_DEFAULTS.strangersMax, openFilesMax() / 2)
     wsServer.options.maxPayload = HOST_DEFAULTS.webMessageBytesMax
     const unfinished = new WeakMap<Duplex, NodeJS.Timeout>()
     const onSocketConnection = listener.onSocketConnection.bind(listener)

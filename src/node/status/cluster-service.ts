@@ -58,7 +58,7 @@ export interface ClusterComponents {
   readonly archive: ArchiveService | undefined
   readonly archiveCopy?: CheckupComponents['archiveCopy']
   readonly outbound: Pick<Outbound, 'status' | 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
-  readonly host: Pick<PeerHost, 'connection' | 'onConnectionEvent' | 'multiaddrs' | 'libp2p'>
+  readonly host: Pick<PeerHost, 'connection' | 'onConnectionEvent' | 'multiaddrs' | 'connectionCount'>
   readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
@@ -333,12 +333,12 @@ const CPU_WINDOW_MS = 5_000
 
 /** A node's description of itself, besides its part in the cluster. */
 class Registration {
-  readonly #host: Pick<PeerHost, 'multiaddrs' | 'libp2p'>
+  readonly #host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>
   readonly #wallet: string
   #since = { atMs: performance.now(), usage: process.cpuUsage() }
   #cpu = 0
 
-  constructor(host: Pick<PeerHost, 'multiaddrs' | 'libp2p'>, wallet: string) {
+  constructor(host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>, wallet: string) {
     this.#host = host
     this.#wallet = wallet
   }
@@ -350,7 +350,7 @@ class Registration {
       multiaddrs: this.#host.multiaddrs().slice(0, ADDRESSES_MAX),
       cpu: this.#cpuNow(),
       memoryBytes: process.memoryUsage.rss(),
-      connections: this.#host.libp2p.getConnections().length,
+      connections: this.#host.connectionCount,
       uptimeMs: Math.round(performance.now()),
     }
   }

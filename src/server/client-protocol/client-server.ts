@@ -37,6 +37,7 @@ export class ClientServer {
   readonly #version: string
   #limits: ClientLimits
   readonly #sessions = new Set<ClientSession>()
+  readonly #sessionsByHost = new Map<string, number>()
   /** These only tell the client why it is rejected. */
   readonly #refused = new Set<ClientSession>()
   readonly #refusals: PacedWarning
@@ -84,11 +85,18 @@ export class ClientServer {
       refusal,
       load: this.#load,
       onClosed: (error) => {
-        sessions.delete(session)
+        if (sessions.delete(session) && refusal === undefined) this.#count(host, -1)
         if (error !== undefined) logger.debug({ host, error: error.message }, 'a client connection ended')
       },
     })
     sessions.add(session)
+    if (refusal === undefined) this.#count(host, 1)
+  }
+
+  #count(host: string, change: number): void {
+    const count = (this.#sessionsByHost.get(host) ?? 0) + change
+    if (count > 0) this.#sessionsByHost.set(host, count)
+    else this.#sessionsByHost.delete(host)
   }
 
   /**
@@ -102,9 +110,7 @@ export class ClientServer {
     if (this.#sessions.size >= connectionsMax) {
       return refuse(`the limit is ${connectionsMax} (raise node.max_connections)`)
     }
-    if (isLoopback(host)) return undefined
-    const fromThere = [...this.#sessions].filter((session) => session.host === host).length
-    if (fromThere < connectionsPerHostMax) return undefined
+    if (isLoopback(host) || (this.#sessionsByHost.get(host) ?? 0) < connectionsPerHostMax) return undefined
     return refuse(
       `the limit is ${connectionsPerHostMax} from this address (raise node.max_clients_per_address)`,
     )

@@ -4,7 +4,7 @@
  */
 export const CLIENT_LIMITS = Object.freeze({
   /** Fewer than `HOST_DEFAULTS.strangersMax`, so that nodes can still join. */
-  connectionsMax: 400,
+  connectionsMax: 5_000,
   /**
    * Offices and phone networks share one address, and so does everybody behind a proxy on this machine. The rest is for
    * others.

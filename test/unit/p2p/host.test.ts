@@ -1,5 +1,5 @@
 import { createServer } from 'node:net'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import type { ConnectionEvent } from '../../../src/p2p/host.ts'
 import { createIdentity, PeerHost } from '../../../src/p2p/index.ts'
@@ -215,6 +215,19 @@ test('host - non-members take a limited number of places, and keep no member out
   await first.kill()
   await until(() => host.connection(first.peerId) === undefined)
   await dial(third, host)
+})
+
+test('host - accepts a connection without listing the others, and keeps no record of the peer', async () => {
+  await using cleanup = new Cleanup()
+  const inside = ({ connectionManager }) => ({ listing: vi.spyOn(connectionManager, 'getConnections') })
+  const host = await startHost(cleanup, { services: { inside } })
+  const peer = await startHost(cleanup)
+  await dial(peer, host)
+  expect(host.connectionCount).toBe(1)
+  expect(host.libp2p.services.inside.listing.mock.calls).not.toContainEqual([])
+  expect(await host.libp2p.peerStore.has(peer.libp2p.peerId)).toBe(false)
+  await peer.kill()
+  await until(() => host.connectionCount === 0)
 })
 
 test('host - further services of libp2p start and stop with it, and work on its connections', async () => {

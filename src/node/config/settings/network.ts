@@ -6,10 +6,10 @@ export const NETWORK_SETTINGS = {
   'node.max_connections': {
     schema: s.integer(1),
     kind: 'integer',
-    fallback: 500,
+    fallback: 6_250,
     fills: 'node.maxConnections',
     group: 'Network',
-    help: 'Maximum connections from clients and other non-members',
+    help: 'Maximum connections from clients and other non-members. Clients get 80 %',
     env: ['MAX_CONNECTIONS'],
     aliases: ['max_connections'],
   },

@@ -13,8 +13,8 @@ export interface PeerWorkerData extends PartData {
   readonly trustedOrigins: readonly string[]
   /** In libp2p's protobuf form. */
   readonly privateKey: Uint8Array
-  /** In shared memory: how many handshakes each thread is making. The limit is for their sum. */
-  readonly handshakes: Int32Array
+  /** The most workers that share the addresses. */
+  readonly threads: number
 }
 
 /** A connection whose handshake is complete. */

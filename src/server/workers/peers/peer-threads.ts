@@ -120,7 +120,6 @@ export class PeerThreads {
   readonly #workers = new Map<number, Worker>()
   readonly #replacements = new Replacements()
   readonly #accepting = new AbortController()
-  readonly #handshakes: Int32Array
   #upgrader: Upgrader | undefined
   /** Threads that were started, or are about to be replaced. */
   #count = 0
@@ -131,7 +130,6 @@ export class PeerThreads {
   ) {
     this.#components = components
     this.#init = init
-    this.#handshakes = new Int32Array(new SharedArrayBuffer(init.count * Int32Array.BYTES_PER_ELEMENT))
   }
 
   /** Makes a transport of libp2p listen so that threads can share its ports, except the one at `own`. */
@@ -185,7 +183,7 @@ export class PeerThreads {
       addresses: this.#addresses,
       trustedOrigins: this.#init.trustedOrigins,
       privateKey: privateKeyToProtobuf(this.#components.identity.privateKey),
-      handshakes: this.#handshakes,
+      threads: this.#init.count,
     }
     const link = this.#init.open(data, {
       onMessage: (messages) => {
@@ -242,7 +240,6 @@ export class PeerThreads {
 
   #ended(thread: number, { relay, calls, sinceMs, ended }: Worker, failure: Error | undefined): void {
     this.#workers.delete(thread)
-    Atomics.store(this.#handshakes, thread - 1, 0)
     relay.close()
     calls.close()
     ended.resolve()

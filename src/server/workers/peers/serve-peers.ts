@@ -13,8 +13,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { CallClient, errorMessage, type Logger, silentLogger } from '../../../base/index.ts'
 import { Outbox, Relay } from '../../../base/system/index.ts'
 import {
+  HandshakeQueue,
   HOST_DEFAULTS,
-  isUnlimited,
   isWebAddress,
   muxer,
   pageTransport,
@@ -102,17 +102,15 @@ class Handshakes {
   /** All that libp2p's listener and Noise use of one. */
   readonly upgrader = {
     getStreamMuxers: () => new Map([[this.#yamux.protocol, this.#yamux]]),
-    upgradeInbound: (socket: MultiaddrConnection) => this.#accept(socket),
+    upgradeInbound: (socket: MultiaddrConnection) => this.#queue.run(socket, () => this.#accept(socket)),
   } as Partial<Upgrader> as Upgrader
   readonly #streams: WorkerStreams
   readonly #encrypter: ConnectionEncrypter
-  readonly #counts: Int32Array
-  readonly #own: number
+  readonly #queue: HandshakeQueue
 
   constructor(streams: WorkerStreams, data: PeerWorkerData) {
     this.#streams = streams
-    this.#counts = data.handshakes
-    this.#own = data.thread - 1
+    this.#queue = new HandshakeQueue(data.threads)
     const privateKey = privateKeyFromProtobuf(data.privateKey)
     const peerId = peerIdFromPrivateKey(privateKey)
     this.#encrypter = encryption({ privateKey, peerId, logger: NO_LOGS, upgrader: this.upgrader })
@@ -120,22 +118,13 @@ class Handshakes {
 
   /** If it rejects, the listener resets the connection. */
   async #accept(socket: MultiaddrConnection): Promise<void> {
-    const remoteAddress = socket.remoteAddr.toString()
-    const count = this.#counts.reduce((sum, _, i) => sum + Atomics.load(this.#counts, i), 0)
-    if (count >= HOST_DEFAULTS.inboundPendingConnectionsMax && !isUnlimited(remoteAddress))
-      throw new Error('too many handshakes are in progress')
-    Atomics.add(this.#counts, this.#own, 1)
-    try {
-      const signal = AbortSignal.timeout(HOST_DEFAULTS.handshakeTimeoutMs)
-      await handle(socket, this.#encrypter.protocol, { signal })
-      const { connection, remotePeer, streamMuxer } = await this.#encrypter.secureInbound(socket, { signal })
-      // Not every library can agree on the multiplexer within the handshake.
-      if (streamMuxer === undefined) await handle(connection, this.#yamux.protocol, { signal })
-      if (socket.status !== 'open') throw new Error('the peer has left')
-      const peer = { source: socket, peerId: remotePeer.toString() }
-      this.#streams.add(connection, this.#yamux.createStreamMuxer(connection), peer)
-    } finally {
-      Atomics.sub(this.#counts, this.#own, 1)
-    }
+    const signal = AbortSignal.timeout(HOST_DEFAULTS.handshakeTimeoutMs)
+    await handle(socket, this.#encrypter.protocol, { signal })
+    const { connection, remotePeer, streamMuxer } = await this.#encrypter.secureInbound(socket, { signal })
+    // Not every library can agree on the multiplexer within the handshake.
+    if (streamMuxer === undefined) await handle(connection, this.#yamux.protocol, { signal })
+    if (socket.status !== 'open') throw new Error('the peer has left')
+    const peer = { source: socket, peerId: remotePeer.toString() }
+    this.#streams.add(connection, this.#yamux.createStreamMuxer(connection), peer)
   }
 }

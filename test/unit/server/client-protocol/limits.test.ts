@@ -108,7 +108,7 @@ test('client limits - connections, from one address and in all', async () => {
 
 test('client limits - nodes that join have room when clients have none left', () => {
   expect(CLIENT_LIMITS.connectionsMax).toBeLessThan(HOST_DEFAULTS.strangersMax)
-  expect([500, 5_000, 1].map(clientsMax)).toEqual([400, 4_000, 1])
+  expect([500, HOST_DEFAULTS.strangersMax, 1].map(clientsMax)).toEqual([400, 5_000, 1])
 })
 
 test('client limits - unread results', async () => {

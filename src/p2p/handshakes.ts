@@ -1,0 +1,101 @@
+/**
+ * Paces the handshakes of inbound connections. Each takes milliseconds of CPU time, so thousands of clients that reconnect
+ * together would stall the event loop for longer than an election timeout.
+ *
+ * Addresses take turns, so that one cannot lock out the others. Within an address the newest connection goes first: under
+ * overload, older ones are about to time out, and their handshakes would be wasted. Waiting is cheaper than a rejection,
+ * which the client would retry within a second.
+ */
+import { readFileSync } from 'node:fs'
+import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+import { HOST_DEFAULTS } from './defaults.ts'
+
+const { handshakeGapMs, handshakesMax, handshakesUnpaced, handshakeTimeoutMs, strangersMax } = HOST_DEFAULTS
+/** Far more than a peer sends before our first response. */
+const WAITING_BYTES_MAX = 4_096
+
+/** The process's limit on file descriptors. Node raises it to the hard limit. Only known on Linux. */
+export function openFilesMax(): number {
+  try {
+    return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1] ?? Infinity)
+  } catch {
+    return Infinity
+  }
+}
+
+/** Gives each listener its own queue, so that members do not wait behind the clients of another port. */
+export function pacingHandshakes(transport: Transport): Transport {
+  const createListener = transport.createListener.bind(transport)
+  transport.createListener = ({ upgrader, ...options }) => {
+    const queue = new HandshakeQueue()
+    const value: Upgrader['upgradeInbound'] = (socket, init) =>
+      queue.run(socket, () => upgrader.upgradeInbound(socket, init))
+    return createListener({ ...options, upgrader: Object.create(upgrader, { upgradeInbound: { value } }) })
+  }
+  return transport
+}
+
+export class HandshakeQueue {
+  readonly #gapMs: number
+  readonly #waitingMax: number
+  /** For each address, the functions that start its handshakes, oldest first. */
+  readonly #addresses = new Map<string, (() => void)[]>()
+  #waiting = 0
+  #running = 0
+  #timer: NodeJS.Timeout | undefined
+
+  /** `threads`: how many share the port. The main thread has work for each of their connections, too. */
+  constructor(threads = 1) {
+    this.#gapMs = handshakeGapMs * Math.ceil(threads / 4)
+    this.#waitingMax = Math.min(strangersMax, openFilesMax() / 4) / threads
+  }
+
+  /** If it rejects, the listener resets the connection. */
+  async run(socket: MultiaddrConnection, handshake: () => Promise<void>): Promise<void> {
+    if (this.#waiting > 0 || this.#running >= handshakesUnpaced) await this.#untilTurn(socket)
+    this.#running++
+    try {
+      await handshake()
+    } finally {
+      this.#running--
+    }
+  }
+
+  async #untilTurn(socket: MultiaddrConnection): Promise<void> {
+    const address = socket.remoteAddr.getComponents()[0]?.value ?? ''
+    const starts = this.#addresses.get(address) ?? []
+    // The last places are for addresses with few connections.
+    if (this.#waiting + starts.length / 8 >= this.#waitingMax) throw new Error('too many handshakes wait')
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const leave = (): void => reject(new Error('the connection ended while its handshake waited'))
+    const timer = setTimeout(leave, handshakeTimeoutMs)
+    const { maxReadBufferLength } = socket
+    socket.maxReadBufferLength = WAITING_BYTES_MAX
+    socket.addEventListener('close', leave)
+    this.#addresses.set(address, starts)
+    starts.push(resolve)
+    this.#waiting++
+    this.#timer ??= setTimeout(() => this.#startNext(), this.#gapMs)
+    try {
+      await promise
+    } finally {
+      clearTimeout(timer)
+      socket.removeEventListener('close', leave)
+      socket.maxReadBufferLength = maxReadBufferLength
+      this.#waiting--
+      starts.splice(starts.indexOf(resolve), 1)
+      if (starts.length === 0) this.#addresses.delete(address)
+    }
+  }
+
+  /** At most one per turn of the event loop, so a busy thread starts fewer. */
+  #startNext(): void {
+    const [next] = this.#addresses
+    this.#timer = next && setTimeout(() => this.#startNext(), this.#gapMs)
+    if (next === undefined || this.#running >= handshakesMax) return
+    const [address, starts] = next
+    this.#addresses.delete(address)
+    this.#addresses.set(address, starts)
+    starts.at(-1)?.()
+  }
+}
