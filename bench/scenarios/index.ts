@@ -18,6 +18,7 @@ import { namespaces } from './namespaces.ts'
 import { overload } from './overload.ts'
 import { pubsub } from './pubsub.ts'
 import { reads } from './reads.ts'
+import { reconnect } from './reconnect.ts'
 import { restart } from './restart.ts'
 import { rules } from './rules.ts'
 import { stalls } from './stalls.ts'
@@ -45,6 +46,7 @@ export const SCENARIOS: readonly Scenario[] = [
   stalls,
   overload,
   restart,
+  reconnect,
   memory,
   disk,
   answers,
