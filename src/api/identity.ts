@@ -1,4 +1,5 @@
 /** Identifies callers, decides what they may do in a namespace, and manages its API keys and apps. */
+import type { Holder } from '../base/index.ts'
 import type { ClientKey, ClientPatterns } from '../wire/index.ts'
 import type { Credentials, Decision, Patterns, Principal, Resource, Right } from './access/index.ts'
 import type { KeyHash } from './api-key.ts'
@@ -101,6 +102,8 @@ export interface IdentityService {
    * work continues as `next`, as far as the rights of `next` allow.
    */
   succeed(principal: Principal, next: Principal): void
+  /** Whose fair share of the node's connections the caller uses. Internal. */
+  holderOf?(principal: Principal): Holder
   /** Creates a key. Needs `admin` in the whole namespace. Also rejects with `KEY_INVALID` and `KEY_LIMIT_REACHED`. */
   issue(init?: KeyInit, options?: CallOptions): Promise<IssuedKey>
   /** Like `issue`, for a key that the caller has created (`makeApiKey`), so its text is never sent. Idempotent. */

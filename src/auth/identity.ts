@@ -30,7 +30,14 @@ import {
   parseApiKey,
   splitWalletKey,
 } from '../api/index.ts'
-import { DEFAULT_NAMESPACE, DebrosError, errorMessage, type Logger, TENANT_LEVEL } from '../base/index.ts'
+import {
+  DEFAULT_NAMESPACE,
+  DebrosError,
+  errorMessage,
+  type Holder,
+  type Logger,
+  TENANT_LEVEL,
+} from '../base/index.ts'
 import {
   type CallLimits,
   type Consensus,
@@ -337,6 +344,13 @@ export class Identity extends KeyAdministration implements IdentityService {
   sharerOf(options: CallOptions): LogSharer | undefined {
     const { principal = NODE, namespace = DEFAULT_NAMESPACE } = options
     return this.tenants.sharerOf(principal, namespace, this.isRestricted(principal, namespace))
+  }
+
+  holderOf(
+    principal: Principal,
+    namespace = isBound(principal) ? principal.namespace : DEFAULT_NAMESPACE,
+  ): Holder {
+    return this.tenants.holderOf(principal, namespace, this.isRestricted(principal, namespace))
   }
 
   /** Whether row-level security applies to the caller in the namespace's database. */

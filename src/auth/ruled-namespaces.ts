@@ -34,7 +34,9 @@ export class RuledNamespaces {
 
   /** Asks the database, whether or not the namespace is watched. */
   async ask(namespace: string): Promise<boolean> {
-    const [result] = await this.#sql.query(namespace, [{ sql: HAS_RULES, positional: [], named: {} }])
+    const [result] = await this.#sql.query(namespace, [{ sql: HAS_RULES, positional: [], named: {} }], {
+      isOwn: true,
+    })
     return result?.kind !== 'rows' || result.values.length > 0
   }
 

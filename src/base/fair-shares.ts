@@ -9,6 +9,16 @@ export interface Sharer {
   readonly caller: string
 }
 
+/** Whose share of a node's threads, streams and connections a request uses. */
+export interface Holder {
+  readonly share: string
+  /** Undefined for trusted callers, who may use all of their share. */
+  readonly caller?: string | undefined
+  /** Whether another share has just made a request. */
+  readonly isContended?: () => boolean
+  readonly count?: (counter: 'readTimeMs' | 'rejections', amount: number) => void
+}
+
 /**
  * A slot cannot be taken back, so some must stay free for latecomers. A share gets another only while it holds fewer than
  * are free, and a caller only while it holds fewer than its share could still get (dynamic thresholds, as in the shared
@@ -16,7 +26,7 @@ export interface Sharer {
  */
 export class FairSlots {
   #free: number
-  readonly #shares = new Map<string, { held: number; readonly callers: Map<string, number> }>()
+  readonly #shares = new Map<string, { held: number; readonly callers: Map<Holder['caller'], number> }>()
 
   constructor(count: number) {
     this.#free = count
@@ -26,9 +36,9 @@ export class FairSlots {
    * Returns an idempotent release function, or undefined if `who` has its share. Without `who`, any free slot is taken.
    * Whoever may take one slot may take `count`, so that nothing is too large forever.
    */
-  take(who?: Sharer, count = 1): (() => void) | undefined {
+  take(who?: Holder, count = 1): (() => void) | undefined {
     const share = who && this.#shares.get(who.share)
-    const held = (who && share?.callers.get(who.caller)) ?? 0
+    const held = who?.caller === undefined ? 0 : (share?.callers.get(who.caller) ?? 0)
     if (2 * held >= this.#free - (share?.held ?? 0)) return undefined
     this.#count(who, count)
     let isHeld = true
@@ -38,10 +48,10 @@ export class FairSlots {
     }
   }
 
-  #count(who: Sharer | undefined, change: number): void {
+  #count(who: Holder | undefined, change: number): void {
     this.#free -= change
     if (who === undefined) return
-    const share = this.#shares.get(who.share) ?? { held: 0, callers: new Map<string, number>() }
+    const share = this.#shares.get(who.share) ?? { held: 0, callers: new Map() }
     const held = (share.callers.get(who.caller) ?? 0) + change
     share.held += change
     if (held > 0) share.callers.set(who.caller, held)
@@ -51,10 +61,31 @@ export class FairSlots {
   }
 }
 
+/** A limit that one share may reach alone, and an untrusted caller half of. As many slots again are left for the others. */
+export class SharedLimit {
+  readonly #slots: FairSlots
+  readonly #busy: () => Error
+
+  constructor(max: number, busy: () => Error) {
+    this.#slots = new FairSlots(2 * max)
+    this.#busy = busy
+  }
+
+  /** Returns an idempotent release function, or throws `busy`. Without `holder`, the node itself is one. */
+  take(holder: Holder = { share: '' }): () => void {
+    const release = this.#slots.take(holder)
+    if (release !== undefined) return release
+    holder.count?.('rejections', 1)
+    throw this.#busy()
+  }
+}
+
 interface FairSchedulerInit {
   /** The total weight that may run concurrently: of all shares, and of one. A heavier turn runs alone. */
   readonly capacity: number
   readonly shareCapacity: number
+  /** The same for one caller. @default that of its share */
+  readonly callerCapacity?: number
   /** The fraction of the time that a share may use while others are active; a caller gets half. @default no pauses */
   readonly dutyCycle?: number
   /** Places in the queue, divided by {@link FairSlots}. */
@@ -191,13 +222,13 @@ export class FairScheduler {
 
   /** The turn that the share may start now. */
   #nextOf(share: Share, now: number) {
-    const { dutyCycle, shareCapacity } = this.#init
+    const { dutyCycle, shareCapacity, callerCapacity = Number.POSITIVE_INFINITY } = this.#init
     const isContended = this.#hasOthers || this.#hadOthers || this.#shares.size > 1
-    const caller = leastUsed(share.waiting, now)
+    const caller = leastUsed(share.waiting, now, ({ running }) => running < callerCapacity)
     const [turn] = caller?.waiting ?? []
     if (!caller || !turn || !fits(share.running, turn.weight, shareCapacity)) return undefined
     if (dutyCycle === undefined || (!isContended && share.callers.size === 1)) return turn
-    const allowedMs = WINDOW_MS * (isContended ? dutyCycle : 1)
+    const allowedMs = WINDOW_MS * (isContended ? dutyCycle : Math.max(1, dutyCycle))
     return share.usedMs(now) <= allowedMs && caller.usedMs(now) <= allowedMs / 2 ? turn : undefined
   }
 

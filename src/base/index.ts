@@ -33,7 +33,7 @@ export {
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
-export { FairScheduler, FairSlots, type Sharer } from './fair-shares.ts'
+export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from './fair-shares.ts'
 export {
   AUTO_UPGRADE_LEVEL_MAX,
   checkLevel,

@@ -1,4 +1,11 @@
+import { DebrosError, SharedLimit } from '../base/index.ts'
 import { PARTS_MAX } from '../sql/portable/index.ts'
+
+export function feedLimit(max: number, what: string): SharedLimit {
+  const message = `the caller or its namespace has its share of this node's ${max} ${what}; close some, or use another node`
+  return new SharedLimit(max, () => new DebrosError('RPC_BUSY', message, { retryable: true }))
+}
+
 /** Limits of change feeds. Each source limits its own history. */
 export const FEED_LIMITS = Object.freeze({
   /** The memory that the subscribers of one history share: its tail, and pages cached for slower ones. */

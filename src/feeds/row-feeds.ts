@@ -10,13 +10,13 @@ import type {
   StatementInput,
   TableRow,
 } from '../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, toError } from '../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, toError } from '../base/index.ts'
 import { limitsOf } from '../cluster/index.ts'
 import type { SqlMachine, SqlQueryOptions } from '../sql/index.ts'
 import { type RowCaller, rejectCaller } from '../sql/portable/index.ts'
 import { parseCursor } from './core/cursor.ts'
 import type { Feeds, RowFeedAccess } from './core/feeds.ts'
-import { LIVE_QUERY_LIMITS } from './limits.ts'
+import { feedLimit, LIVE_QUERY_LIMITS } from './limits.ts'
 import { LiveQueries } from './queries/live-queries.ts'
 import { AllowedFeed } from './rows/allowed-feed.ts'
 import { type RowSelection, selectionOf } from './rows/row-filter.ts'
@@ -34,7 +34,7 @@ export interface RowFeedsComponents {
 export class RowFeeds implements DatabaseFeeds {
   readonly #components: RowFeedsComponents
   readonly #live: LiveQueries
-  readonly #allowedFeeds = new Set<AllowedFeed>()
+  readonly #allowedFeeds = feedLimit(queriesMax, 'feeds of restricted callers')
 
   /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
   constructor(
@@ -82,10 +82,7 @@ export class RowFeeds implements DatabaseFeeds {
     const { namespace } = access.resource
     const check = (): void => feeds.authorize(access, options)
     if (from !== undefined) parseCursor(from)
-    if (this.#allowedFeeds.size >= queriesMax) {
-      const message = `this node already has ${queriesMax} feeds of restricted callers; use another node`
-      throw new DebrosError('RPC_BUSY', message, { retryable: true })
-    }
+    const release = this.#allowedFeeds.take(feeds.holderOf(access, options))
     const feed = new AllowedFeed({
       sql,
       namespace,
@@ -100,8 +97,7 @@ export class RowFeeds implements DatabaseFeeds {
       schema: tables.schemaOf(namespace),
       changes: (select) => tables.subscribe(tables.exactChanges(namespace), select, limitsOf(options)),
     })
-    feed.onEnd(() => this.#allowedFeeds.delete(feed))
-    this.#allowedFeeds.add(feed)
+    feed.onEnd(release)
     feeds.watchCaller(feed, access, options)
     try {
       await feed.start()
@@ -124,6 +120,7 @@ export class RowFeeds implements DatabaseFeeds {
       namespace,
       statement,
       caller: access.caller,
+      holder: feeds.holderOf(access, options),
       since,
       from,
       check,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { NODE } from '../api/access/index.ts'
 import type { GuardedEncodedWrites } from '../api/index.ts'
 import {
   AccessCopy,
@@ -16,7 +17,7 @@ import {
   WalletLogin,
 } from '../auth/index.ts'
 import { ClusterBackups, NodeArchiveService, openOffSiteWriter } from '../backup/index.ts'
-import type { Logger } from '../base/index.ts'
+import { type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
 import {
   Admission,
   type CallLimits,
@@ -168,6 +169,8 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
   const namespaceChanges = new NamespaceChanges({ ...core, system })
   const shared = { ...core, system, catchUp, namespaceChanges, secrets, endUsers }
   const identity = new Identity({ ...shared, clock, logTimeMs: () => stateMachine.lastCommandTimeMs })
+  sql.holderOf = (namespace, caller) =>
+    namespace === SYSTEM_NAMESPACE ? undefined : identity.tenants.holderOf(NODE, namespace, caller)
   const login = new WalletLogin({
     ...shared,
     identity,

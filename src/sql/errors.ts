@@ -72,6 +72,12 @@ export function scratchFailed(what: string, cause: unknown): DebrosError {
 }
 
 /** Each streamed result occupies a thread. */
+export function tooManyReads(): DebrosError {
+  return new DebrosError('SQL_BUSY', 'the caller or its namespace has too many reads waiting', {
+    retryable: true,
+  })
+}
+
 export function tooManyStreams(most: number): DebrosError {
   const message = `${most} large results are already being read from this node; try again, or use another node`
   return new DebrosError('SQL_BUSY', message, { retryable: true })

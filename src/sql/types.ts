@@ -1,4 +1,5 @@
 /** The interface of the SQL state machine, which is implemented by `engine.ts`. */
+import type { Holder } from '../base/index.ts'
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceAction } from '../wire/index.ts'
 import type {
@@ -201,6 +202,8 @@ export interface SqlEntryItem extends Pick<SqlApplyItem, 'index' | 'wantResults'
 export interface SqlQueryOptions extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   /** The time that the statements see, in milliseconds since the epoch. @default the current time */
   readonly timeMs?: number
+  /** The node itself needs the result, so the read does not wait for the namespace's fair share. */
+  readonly isOwn?: boolean
   /** As in {@link SqlCommand}. @default unpredictable */
   readonly seed?: number
   readonly transaction?: boolean
@@ -334,6 +337,8 @@ export type Promised<Methods> = {
 export interface SqlMachine extends Promised<SqlOperations> {
   /** Called when the databases turn out to be corrupt, or are gone, maybe while nobody uses them. */
   onFailed?: ((error: Error) => void) | undefined
+  /** Whose fair share a read uses. @default all reads are the node's own */
+  holderOf?: ((namespace: string, caller: RowCaller | undefined) => Holder | undefined) | undefined
   start(): Promise<void>
   stop(): Promise<void>
   /**

@@ -83,7 +83,7 @@ function start() {
   const schema = new SchemaCache({ sql, applied }, 'n')
   const onSchema = async () => void (await schema.refresh())
   const source = new RowSource({ sql, applied, onEnded: () => {}, onSchema }, 'n', copiedEvents)
-  const history = new FeedHistory({ source, total: { subscribers: 0 } })
+  const history = new FeedHistory({ source })
   const all = (table) => {
     const [{ columns, values }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)]).results
     return values.map((row) => Object.fromEntries(columns.map((column, i) => [column, row[i]])))

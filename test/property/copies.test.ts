@@ -116,7 +116,7 @@ function start() {
   }
   const schema = new SchemaCache({ sql, applied }, 'n')
   const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
-  const history = new FeedHistory({ source, total: { subscribers: 0 }, log: LOG })
+  const history = new FeedHistory({ source, log: LOG })
   const described = ({ device, tables }) => {
     const pieces = []
     const read = { device, caller: { id: '' }, tables: tables.map(({ name }) => ({ name, where: [] })) }

@@ -92,7 +92,6 @@ function start(first = setUp) {
   const onEnded = () => {}
   const history = new FeedHistory({
     source: new RowSource({ sql, applied, onEnded }, 'n', rowEvents),
-    total: { subscribers: 0 },
   })
   const queries = new LiveQueries({ sql, log: LOG, applied })
   return {

@@ -8,7 +8,7 @@ import {
   type NamespaceLimits,
   WALLETS_SHARE,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, type Holder } from '../../base/index.ts'
 import type { LogSharer } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
@@ -38,6 +38,8 @@ export const WALLETS_DEFAULTS: NamespaceLimits = { storedBytes: 4096 * MIB, requ
 const NAMESPACE_LIMIT_NAMES = LIMIT_NAMES.filter((name) => !LIMITS[name].isPerCaller)
 /** Each call gives its own rate, with a burst of one second. */
 const BUCKETS = { max: 0, perSecond: 0, callersMax: 50_000 }
+/** How long a share counts as active after a request. */
+const ACTIVE_MS = 1_000
 
 export interface Tenant {
   readonly namespace: string
@@ -71,6 +73,8 @@ export class Tenants {
   /** Separate, so that many callers cannot evict the bucket of a namespace. */
   readonly #namespaceRates = new Allowance(BUCKETS)
   readonly #callerRates = new Allowance(BUCKETS)
+  /** The share of the last request and its time, and the time of the last request of any other share. */
+  readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
   /** `isInForce`: whether the feature level has limits, and the stored ones are known. */
   constructor(logins: Pick<LoginRights, 'claimIn'>, isInForce: () => boolean) {
@@ -112,6 +116,18 @@ export class Tenants {
     const isEndUser = isRestricted || principal.kind === 'wallet' || principal.kind === 'person'
     if (!isEndUser && share !== WALLETS_SHARE && limits.writeTimeMs === undefined) return undefined
     return { share, caller, onRejected: () => this.usage.add(namespace, 'rejections') }
+  }
+
+  /** Trusted callers have a share apart from the end users of their namespace, who could otherwise lock them out. */
+  holderOf(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): Holder {
+    const count: Holder['count'] = (counter, amount) => this.usage.add(namespace, counter, amount)
+    const { share, caller, isRestricted } = this.of(principal, namespace, restricted)
+    const isEndUser = isRestricted || principal.kind === 'wallet' || principal.kind === 'person'
+    if (!isEndUser && share !== WALLETS_SHARE) return { share: `${share} trusted`, count }
+    const last = this.#last
+    const isContended = () =>
+      performance.now() - (share === last.share ? last.otherAtMs : last.atMs) < ACTIVE_MS
+    return { share, caller: `${namespace} ${caller}`, isContended, count }
   }
 
   #resolve(namespace: string, isClaimed: boolean): Resolved {
@@ -159,6 +175,11 @@ export class Tenants {
   tryAdmit(principal: Principal, namespace: string, restricted: boolean | RowCaller): Rejection | undefined {
     const isClaimed = this.#logins.claimIn(namespace) !== undefined
     const hasRate = isClaimed || this.#resolve(namespace, false).limits.requestsPerSecond !== undefined
+    const last = this.#last
+    const share = isClaimed ? WALLETS_SHARE : namespace
+    if (share !== last.share) last.otherAtMs = last.atMs
+    last.share = share
+    last.atMs = performance.now()
     const isLimited = restricted !== false || (hasRate && principal.kind !== 'node')
     const rejection = isLimited ? this.#takeTokens(this.of(principal, namespace, restricted)) : undefined
     if (rejection === undefined) this.usage.add(namespace, 'requests')

@@ -178,7 +178,7 @@ async function hasTables(sql: Pick<SqlMachine, 'stats' | 'query'>, namespace: st
   const { namespaces } = await sql.stats()
   if (!namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0)) return false
   const statement = { sql: 'SELECT 1 FROM sqlite_schema LIMIT 1', positional: [], named: {} }
-  const [result] = await sql.query(namespace, [statement])
+  const [result] = await sql.query(namespace, [statement], { isOwn: true })
   return result?.kind !== 'rows' || result.values.length > 0
 }
 

@@ -6,9 +6,10 @@
 import { limitedCaller, type Resource, type Right } from '../../api/access/index.ts'
 import type { CallOptions, Feed, FollowOptions } from '../../api/index.ts'
 import { enforce, type Identity } from '../../auth/index.ts'
-import { assert, DebrosError } from '../../base/index.ts'
+import { assert, DebrosError, type Holder } from '../../base/index.ts'
 import { type Consensus, callAborted, limitsOf, principalIn, type Router } from '../../cluster/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
+import { FEED_LIMITS, feedLimit } from '../limits.ts'
 import { logName, parseCursor } from './cursor.ts'
 import { FeedHistory, type SubscribeInit } from './history.ts'
 import type { LocalStream } from './local-feed.ts'
@@ -17,7 +18,7 @@ import type { FeedSource, FeedState } from './source.ts'
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
   readonly router: Pick<Router, 'attempt'>
-  readonly identity: Pick<Identity, 'decide' | 'tenants' | 'watch' | 'watchRight'>
+  readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'tenants' | 'watch' | 'watchRight'>
 }
 
 /** A node applies entries without delay only while it has readers, which expire after a second. */
@@ -55,7 +56,7 @@ export class Feeds {
   /** The log's name in cursors. */
   readonly log: string
   readonly #histories = new Map<string, FeedHistory<never>>()
-  readonly #total = { subscribers: 0 }
+  readonly #subscribers = feedLimit(FEED_LIMITS.subscribersMax, 'subscriptions')
   #appliedIndex = 0
   #reading: NodeJS.Timeout | undefined
   #end: Error | undefined
@@ -116,6 +117,7 @@ export class Feeds {
     const { from } = options
     this.authorize(spec, options)
     if (this.#end !== undefined) throw this.#end
+    const release = this.#subscribers.take(this.holderOf(spec, options))
     const history = this.#historyOf(spec)
     const feed = history.subscribe<Item>({
       since,
@@ -129,7 +131,7 @@ export class Feeds {
       prefix,
       state: options.state === true && state ? () => state(this.#appliedIndex) : undefined,
     })
-    feed.onEnd(() => {
+    feed.onEnd(release, () => {
       assert(this.#histories.get(name) === (history as unknown), 'a history with subscribers is registered')
       if (history.subscribers === 0) this.#histories.delete(name)
       if (this.#histories.size > 0) return
@@ -149,13 +151,16 @@ export class Feeds {
     if (known !== undefined) return known
     const history = new FeedHistory<Change>({
       source: source(),
-      total: this.#total,
       log: this.log,
       keyOf,
     })
     history.applyThrough(this.#appliedIndex)
     this.#histories.set(name, history as unknown as FeedHistory<never>)
     return history
+  }
+
+  holderOf({ resource }: FeedAccess, options: CallOptions): Holder {
+    return this.#components.identity.holderOf(principalIn(options), resource.namespace)
   }
 
   /** Throws `NOT_AUTHORIZED`. */

@@ -3,7 +3,7 @@
  * wakes only those it concerns. The others read at their own speed.
  */
 import type { Cursor } from '../../api/index.ts'
-import { assert, DebrosError, toError } from '../../base/index.ts'
+import { assert, toError } from '../../base/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { parseCursor } from './cursor.ts'
 import { HistoryPart } from './history-part.ts'
@@ -11,7 +11,7 @@ import type { LocalFeed } from './local-feed.ts'
 import type { FeedEntry, FeedSource, FeedState } from './source.ts'
 import { type NewEntries, Subscriber } from './subscriber.ts'
 
-const { tailEntriesMax, tailBytesMax, subscribersMax, cursorIntervalMs } = FEED_LIMITS
+const { tailEntriesMax, tailBytesMax, cursorIntervalMs } = FEED_LIMITS
 const { pageEntriesMax, pageBytesMax, pagesMax } = FEED_LIMITS
 /** Cursors are refreshed in this many groups, because thousands at a time would block the main thread. */
 const REMINDED_GROUPS = 100
@@ -42,8 +42,6 @@ export interface SubscribeInit<Item, Change> {
 
 export interface FeedHistoryComponents<Change> {
   readonly source: FeedSource<Change>
-  /** The number of subscribers on this node, in all histories. */
-  readonly total: { subscribers: number }
   /** The log's name in cursors. */
   readonly log?: string
   /** The key of a change, to find the subscribers with a matching prefix. */
@@ -92,16 +90,10 @@ export class FeedHistory<Change> {
     if (this.#isAwaited) this.#proceed()
   }
 
-  /** Throws `FEED_CURSOR_INVALID`, or `RPC_BUSY` if there are too many subscribers. */
+  /** Throws `FEED_CURSOR_INVALID`. */
   subscribe<Item>(init: SubscribeInit<Item, Change>): LocalFeed<Item, Change> {
-    const { total } = this.#components
     const from = init.from === undefined ? undefined : parseCursor(init.from)
-    if (total.subscribers >= subscribersMax) {
-      const message = `this node already has ${subscribersMax} subscriptions; use another node`
-      throw new DebrosError('RPC_BUSY', message, { retryable: true })
-    }
     this.applyThrough(init.since)
-    total.subscribers++
     const subscriber = new Subscriber<Item, Change>(this, { ...init, from })
     subscriber.onEnd(() => this.#remove(subscriber as Subscriber<unknown, Change>))
     this.#lastGroup = (this.#lastGroup + 1) % REMINDED_GROUPS
@@ -118,7 +110,6 @@ export class FeedHistory<Change> {
   #remove(subscriber: Subscriber<unknown, Change>): void {
     const wasSubscribed = this.#subscribers.delete(subscriber)
     assert(wasSubscribed, 'a subscriber is removed once')
-    this.#components.total.subscribers--
     this.unwait(subscriber)
     if (this.#subscribers.size > 0) return
     assert(!this.#isAwaited, 'only subscribers wait')

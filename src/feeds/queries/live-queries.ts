@@ -1,11 +1,11 @@
 /** The live queries of this node. Each runs once for all its subscribers. */
 import { type StatementInput, toStatement } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, type Holder } from '../../base/index.ts'
 import { inspect } from '../../cluster/index.ts'
 import { inspectCallerRequest, isQuery, type RowEvents, rowEvents, type SqlMachine } from '../../sql/index.ts'
 import { checkParameters, type RowCaller } from '../../sql/portable/index.ts'
 import { type Position, parseCursor } from '../core/cursor.ts'
-import { LIVE_QUERY_LIMITS } from '../limits.ts'
+import { feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { LiveFeed, type LiveFeedInit, LiveQuery, type LiveQueryInit } from './live-query.ts'
 
 const { queriesMax } = LIVE_QUERY_LIMITS
@@ -24,6 +24,8 @@ export interface LiveSubscription {
   readonly namespace: string
   readonly statement: StatementInput
   readonly caller: RowCaller | undefined
+  /** Pays for the query if it is the first to subscribe. */
+  readonly holder?: Holder
   readonly changes: LiveQueryInit['changes']
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void
@@ -34,6 +36,7 @@ export interface LiveSubscription {
 export class LiveQueries {
   readonly #components: LiveQueriesComponents
   readonly #queries = new Map<string, LiveQuery>()
+  readonly #limit = feedLimit(queriesMax, 'different live queries')
 
   constructor(components: LiveQueriesComponents) {
     this.#components = components
@@ -56,14 +59,12 @@ export class LiveQueries {
     )
     let query = this.#queries.get(key)
     if (query === undefined) {
-      if (this.#queries.size >= queriesMax) {
-        const message = `this node already has ${queriesMax} different live queries; use another node`
-        throw new DebrosError('RPC_BUSY', message, { retryable: true })
-      }
+      const release = this.#limit.take(init.holder)
       const created: LiveQuery = new LiveQuery(
         {
           ...this.#components,
           onEnded: () => {
+            release()
             if (this.#queries.get(key) === created) this.#queries.delete(key)
           },
         },

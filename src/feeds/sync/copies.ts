@@ -6,7 +6,7 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../
 import { limitsOf, principalIn } from '../../cluster/index.ts'
 import { PART_DIGEST_BYTES, type RowCaller } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
-import { COPY_LIMITS, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { COPY_LIMITS, FEED_LIMITS, feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
 import { type RowSelection, selectionOf } from '../rows/row-filter.ts'
 import { type CopyFeed, rowLocalRulesIn } from './copy-feed.ts'
@@ -21,7 +21,8 @@ const DEVICE = /^[0-9a-f]{32}$/
 export class Copies implements CopyService {
   readonly #components: RowFeedsComponents
   /** Those whose tables are read again after changes. */
-  readonly #ruled = new Set<CopyFeed>()
+  readonly #ruled = feedLimit(queriesMax, 'local replicas whose rules read other tables')
+  readonly #direct = feedLimit(FEED_LIMITS.subscribersMax, 'local replicas')
 
   constructor(components: RowFeedsComponents) {
     this.#components = components
@@ -40,14 +41,13 @@ export class Copies implements CopyService {
     const selections = await this.#selectionsOf(request, namespace)
     const schema = tables.schemaOf(namespace)
     const isDirect = caller === undefined || (await this.#isDirect(request, { namespace, caller }))
-    if (!isDirect && this.#ruled.size >= queriesMax) {
-      const message = `this node already syncs ${queriesMax} local replicas whose rules read other tables; use another node`
-      throw new DebrosError('RPC_BUSY', message, { retryable: true })
-    }
+    const holder = feeds.holderOf(access, options)
+    const release = (isDirect ? this.#direct : this.#ruled).take(holder)
     const feed: CopyFeed = new (isDirect ? DirectCopyFeed : RuledCopyFeed)({
       request,
       namespace,
       caller,
+      holder,
       selections,
       sql,
       schema,
@@ -58,8 +58,7 @@ export class Copies implements CopyService {
       changes: (select, from) =>
         tables.subscribe(tables.exactChanges(namespace), select, { ...limits, from }),
     })
-    feed.onEnd(() => this.#ruled.delete(feed))
-    if (!isDirect) this.#ruled.add(feed)
+    feed.onEnd(release)
     feeds.watchCaller(feed, access, options)
     return feed
   }

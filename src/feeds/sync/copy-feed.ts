@@ -12,8 +12,7 @@ import type {
   Feed,
   FeedEvent,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
-import { Semaphore } from '../../cluster/index.ts'
+import { DebrosError, FairScheduler, type Holder, type Sharer } from '../../base/index.ts'
 import {
   byColumn,
   type CopiedEvent,
@@ -44,6 +43,7 @@ export interface CopyFeedInit {
   /** The conditions on each table, by its name in lower case, if there are any. */
   readonly selections: ReadonlyMap<string, RowSelection>
   readonly sql: Pick<SqlMachine, 'copy'>
+  readonly holder?: Holder
   readonly schema: Pick<SchemaCache, 'refresh'>
   /** Everything up to this index has been applied. */
   readonly applied: () => number
@@ -136,7 +136,7 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
       onlyDescribes = false,
     }: { readonly tell?: (piece: CopyPiece) => void; onlyDescribes?: boolean } = {},
   ): Messages {
-    const { applied, caller, namespace, request, sql } = this.init
+    const { applied, caller, holder, namespace, request, sql } = this.init
     const before = applied()
     const tables = request.tables.map(({ name, where = [] }) => ({
       name,
@@ -146,7 +146,8 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
     }))
     const read = { device: request.device, caller, tables, tellsDigests: tell !== undefined, onlyDescribes }
     const begin = (): AsyncIterable<CopyPiece> => sql.copy(namespace, read, { signal: this.signal })
-    for await (const piece of readAhead(inTurn(begin, this.signal))) {
+    const sharer = { share: holder?.share ?? '', caller: holder?.caller ?? request.device }
+    for await (const piece of readAhead(inTurn(begin, sharer, this.signal))) {
       tell?.(piece)
       if (piece.type === 'schema') {
         const news = this.tables.describe(piece.tables, await this.rulesIn(piece))
@@ -286,23 +287,38 @@ const WAIT_MS = 600_000
 /** For all copies of this process. */
 const turns = turnsFor(COPY_LIMITS.comparingMax)
 
-export function turnsFor(count: number): Semaphore {
+export function turnsFor(count: number): FairScheduler {
   const message = `${WAITING_MAX} sync clients are already waiting for this node; use another node`
   const busy = (): Error => new DebrosError('RPC_BUSY', message, { retryable: true })
-  return new Semaphore({ count, waitingMax: WAITING_MAX, busy })
+  return new FairScheduler({
+    capacity: 2 * count,
+    shareCapacity: count,
+    callerCapacity: 1,
+    waitingMax: 2 * WAITING_MAX,
+    busy,
+  })
 }
 
 /**
- * Limits how many local replicas are compared at a time. A comparison occupies a reader thread, and after an outage all
+ * Limits how many local replicas are compared at a time, for each share. A comparison occupies a reader thread, and after an outage all
  * clients reconnect together, so other reads would find none. `begin` is called when a slot is free. The first rows
  * release it, because they flow at the client's pace.
  */
 export async function* inTurn(
   begin: () => AsyncIterable<CopyPiece>,
+  sharer: Sharer,
   signal: AbortSignal,
-  semaphore = turns,
+  scheduler = turns,
 ): AsyncGenerator<CopyPiece, void> {
-  const end = await semaphore.take({ timeoutMs: WAIT_MS, signal })
+  let endTurn: ((usedMs: number) => void) | undefined = await scheduler.take(sharer, {
+    timeoutMs: WAIT_MS,
+    signal,
+  })
+  const beganMs = performance.now()
+  const end = (): void => {
+    endTurn?.(performance.now() - beganMs)
+    endTurn = undefined
+  }
   try {
     for await (const piece of begin()) {
       if (piece.type === 'rows' && piece.bytes.length > 0) end()

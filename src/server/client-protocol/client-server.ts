@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { isLoopback } from '../../api/access/index.ts'
-import { DebrosError, PacedWarning, withDefaults } from '../../base/index.ts'
+import { DebrosError, PacedWarning, SharedLimit, withDefaults } from '../../base/index.ts'
 import { SharedCounts } from '../../base/system/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
 import { ClientSession, type ClientSessionComponents } from './client-session.ts'
@@ -17,6 +17,9 @@ const STREAMS_MAX = 4
 /** Clients beyond these are disconnected without an explanation. */
 const REFUSED_MAX = 64
 
+/** Connections beyond the limit, for other shares while one has reached it. Half of what `clientsMax` leaves free. */
+const RESERVE = 1 / 8
+
 const DRAIN_POLL_MS = 10
 
 interface ClientServerComponents extends ClientSessionComponents {
@@ -30,12 +33,25 @@ interface ClientServerInit {
   readonly threads?: number | undefined
 }
 
+/** Its code makes clients move to another node, including those of earlier versions. */
+function tooMany(max: number, how = '(raise node.max_connections)'): DebrosError {
+  const message = `the node has too many clients: the limit is ${max} ${how}`
+  return new DebrosError('PEER_UNREACHABLE', message, { retryable: true })
+}
+
+function placesFor(max: number): SharedLimit {
+  return new SharedLimit(max, () =>
+    tooMany(max, 'for a namespace, and half for an end user (raise node.max_connections)'),
+  )
+}
+
 export class ClientServer {
   /** Clients dial the node's listen addresses. */
   readonly url = undefined
   readonly #components: ClientServerComponents
   readonly #version: string
   #limits: ClientLimits
+  #places: SharedLimit
   readonly #sessions = new Set<ClientSession>()
   readonly #sessionsByHost = new Map<string, number>()
   /** These only tell the client why it is rejected. */
@@ -51,6 +67,7 @@ export class ClientServer {
     this.#counts = SharedCounts.create(COUNTED, threads)
     this.#load = new NodeLoad(this.#counts)
     this.#limits = withDefaults<ClientLimits>(CLIENT_LIMITS, limits)
+    this.#places = placesFor(this.#limits.connectionsMax)
     this.#refusals = new PacedWarning(components.logger, 'a client was refused')
   }
 
@@ -84,6 +101,7 @@ export class ClientServer {
       limits: this.#limits,
       refusal,
       load: this.#load,
+      takePlace: (holder) => this.#places.take(holder),
       onClosed: (error) => {
         if (sessions.delete(session) && refusal === undefined) this.#count(host, -1)
         if (error !== undefined) logger.debug({ host, error: error.message }, 'a client connection ended')
@@ -99,21 +117,12 @@ export class ClientServer {
     else this.#sessionsByHost.delete(host)
   }
 
-  /**
-   * The error if there is no room for another connection from this address. Its code makes clients move to another node,
-   * including those of earlier versions.
-   */
+  /** The error if there is no room for another connection from this address. */
   #refusalOf(host: string): DebrosError | undefined {
     const { connectionsMax, connectionsPerHostMax } = this.#limits
-    const refuse = (why: string) =>
-      new DebrosError('PEER_UNREACHABLE', `the node has too many clients: ${why}`, { retryable: true })
-    if (this.#sessions.size >= connectionsMax) {
-      return refuse(`the limit is ${connectionsMax} (raise node.max_connections)`)
-    }
+    if (this.#sessions.size >= Math.floor(connectionsMax * (1 + RESERVE))) return tooMany(connectionsMax)
     if (isLoopback(host) || (this.#sessionsByHost.get(host) ?? 0) < connectionsPerHostMax) return undefined
-    return refuse(
-      `the limit is ${connectionsPerHostMax} from this address (raise node.max_clients_per_address)`,
-    )
+    return tooMany(connectionsPerHostMax, 'from this address (raise node.max_clients_per_address)')
   }
 
   /** The parts that the I/O worker with this number needs. */
@@ -137,6 +146,7 @@ export class ClientServer {
   /** Open connections stay open. */
   limitConnections(connectionsMax: number): void {
     this.#limits = { ...this.#limits, connectionsMax }
+    this.#places = placesFor(connectionsMax)
   }
 
   /** Rejects new calls, so that clients move to other nodes, and gives those in progress a limited time to finish. */

@@ -2,7 +2,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { Principal } from '../../api/access/index.ts'
 import type { IdentityService, NodeServices } from '../../api/index.ts'
-import { DebrosError, type Logger, toError } from '../../base/index.ts'
+import { DebrosError, type Holder, type Logger, toError } from '../../base/index.ts'
 import { ClientWelcome, RPC_STRANGER_FRAME_BYTES_MAX } from '../../wire/index.ts'
 import { Answerer, type CallHandler, type IncomingCall } from '../../wire/rpc/index.ts'
 import { callOf } from './client-call.ts'
@@ -31,11 +31,12 @@ interface ClientSessionInit {
   /** The error for every call, until the connection is closed shortly after. @default the client is served */
   readonly refusal?: DebrosError | undefined
   readonly load: NodeLoad
+  /** Takes a place in the caller's fair share of the connections, or throws. Returns a function that frees it. */
+  readonly takePlace: (holder: Holder | undefined) => () => void
   readonly onClosed: (error: Error | undefined) => void
 }
 
 export class ClientSession {
-  readonly host: string
   readonly #components: ClientSessionComponents
   readonly #init: ClientSessionInit
   readonly #answerer: Answerer
@@ -55,12 +56,15 @@ export class ClientSession {
     },
   })
   #stopping = false
+  #refusal: DebrosError | undefined
+  /** The first caller pays for the connection. Does nothing once it is closed. */
+  #freePlace: (() => void) | undefined
   readonly #openedMs = performance.now()
 
   constructor(components: ClientSessionComponents, init: ClientSessionInit) {
     this.#components = components
     this.#init = init
-    this.host = init.host
+    this.#refusal = init.refusal
     this.#load = new SessionLoad(init.load, init.limits)
     this.#answerer = new Answerer(
       { stream: init.stream, allows: () => true, logger: components.logger },
@@ -71,6 +75,8 @@ export class ClientSession {
         hasRoom: (bytes) => this.#load.hasRoom(bytes),
         onClosed: (error) => {
           this.#callers.close()
+          this.#freePlace?.()
+          this.#freePlace = () => {}
           init.onClosed(error)
         },
         pauseMsMax: init.limits.readerPauseMs,
@@ -96,8 +102,8 @@ export class ClientSession {
   checkActivity(): void {
     const { greetingMs, stallMs, idleMs } = this.#init.limits
     const nowMs = performance.now()
-    if (this.#init.refusal !== undefined) {
-      if (nowMs - this.#openedMs > REFUSAL_MS) this.#answerer.abort(this.#init.refusal.message)
+    if (this.#refusal !== undefined) {
+      if (nowMs - this.#openedMs > REFUSAL_MS) this.#answerer.abort(this.#refusal.message)
       return
     }
     const silentMs = this.#answerer.silentMs()
@@ -110,7 +116,7 @@ export class ClientSession {
 
   #admit(call: IncomingCall): CallHandler | DebrosError {
     const { method: name, sizeBytes } = call
-    if (this.#init.refusal !== undefined) return this.#init.refusal
+    if (this.#refusal !== undefined) return this.#refusal
     if (this.#stopping) return STOPPED
     if (name === GREETING) return this.#admitGreeting(sizeBytes)
     if (this.#isInDoubt && this.#presented) this.#greeted(this.#authenticate(this.#presented))
@@ -180,6 +186,12 @@ export class ClientSession {
   async #authenticate(presented: Presented): Promise<Principal> {
     const { identity } = this.#node
     const principal = await this.#identify(presented)
+    try {
+      if (principal !== LOGGING_IN) this.#freePlace ??= this.#init.takePlace(identity.holderOf?.(principal))
+    } catch (error) {
+      if (error instanceof DebrosError) this.#refusal = error
+      throw error
+    }
     // Otherwise the client has presented another credential since, which took less time to check.
     if (this.#presented === presented) {
       this.#callers.present(principal, identity)
@@ -190,7 +202,7 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      return await this.#node.identity.authenticate(credential, this.host)
+      return await this.#node.identity.authenticate(credential, this.#init.host)
     } catch (error) {
       const isStranger = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
       if (wantsLogin && isStranger) return LOGGING_IN

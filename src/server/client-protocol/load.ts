@@ -7,6 +7,9 @@ import type { ClientLimits } from './limits.ts'
 /** `stopping`: 1 once the main thread rejects new calls. */
 export const COUNTED = ['calls', 'requestBytes', 'responseBytes', 'stopping'] as const
 
+/** The part of the node's limits that a connection may always use, so that others' large calls cannot stop small ones. */
+const GUARANTEED = 1 / 1_024
+
 export type ClientCounts = SharedCounts<(typeof COUNTED)[number]>
 
 /** Counts a call and its duration, for the console and the metrics. */
@@ -64,7 +67,8 @@ export class SessionLoad {
     const isBusy =
       calls >= limits.callsMax ||
       requestBytes + sizeBytes > ownMax ||
-      this.#node.total('requestBytes') + sizeBytes > limits.allRequestsBytesMax
+      (this.#node.total('requestBytes') + sizeBytes > limits.allRequestsBytesMax &&
+        !(isKnown && requestBytes + sizeBytes <= limits.allRequestsBytesMax * GUARANTEED))
     return isBusy ? new DebrosError('RPC_BUSY', 'too many calls in progress', { retryable: true }) : undefined
   }
 
@@ -74,7 +78,10 @@ export class SessionLoad {
   }
 
   #nodeHasRoom(bytes: number): boolean {
-    return this.#node.total('responseBytes') + bytes <= this.#limits.allResponsesBytesMax
+    const { allResponsesBytesMax: max } = this.#limits
+    return (
+      this.#load.responseBytes + bytes <= max * GUARANTEED || this.#node.total('responseBytes') + bytes <= max
+    )
   }
 
   /** See `ClientCall`. A single result may exceed the connection's share. */

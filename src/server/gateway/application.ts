@@ -1,6 +1,6 @@
 /** Answers requests: origin, route, caller, body, handler, in this order. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
+import { isBound, ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
 import type { IdentityService } from '../../api/index.ts'
 import { decodeText, parseJson } from '../../base/index.ts'
 import {
@@ -134,15 +134,22 @@ export class GatewayApplication implements HttpApplication {
     const open = SOCKET_PATHS.get(path)
     if (open === undefined) throw notFound()
     this.#sockets.check(upgrade)
-    const counted = await this.#parts.nodeWide.addSocket(remoteAddress)
+    const { nodeWide } = this.#parts
+    const counted = [await nodeWide.addSocket(remoteAddress)]
+    const release = (): void => {
+      for (const place of counted) place.close()
+    }
     try {
-      this.#sockets.accept(upgrade, await open(await this.#socketCall(request, search, noted)))
+      const call = await this.#socketCall(request, search, noted)
+      const { principal } = call.options
+      if (isBound(principal)) counted.push(await nodeWide.addCallerSocket(principal))
+      this.#sockets.accept(upgrade, await open(call))
     } catch (error) {
-      counted.close()
+      release()
       throw error
     }
-    if (upgrade.socket.destroyed) counted.close()
-    else upgrade.socket.once('close', () => counted.close())
+    if (upgrade.socket.destroyed) release()
+    else upgrade.socket.once('close', release)
   }
 
   async #socketCall(request: HttpUpgrade['request'], search: string, noted: Noted): Promise<SocketCall> {

@@ -9,6 +9,9 @@ export const KEYS_LISTED_MAX = 10_000
 /** Open connections. There are more than the HTTP server's default, because WebSockets stay open. */
 export const GATEWAY_CONNECTIONS = 20_000
 
+/** WebSockets of one namespace's end users. The other connections are left for everybody else. */
+export const SOCKETS_PER_SHARE = 16_000
+
 /** Largest message from a WebSocket. Topics accept messages of 1 MiB, which are longer in base64. */
 export const SOCKET_MESSAGE_BYTES = 1536 * 1024
 /** Bytes that may wait to be sent to one WebSocket, besides the last message. Further ones wait in its subscription. */

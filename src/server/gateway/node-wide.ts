@@ -1,8 +1,16 @@
 /** State on the main thread that all threads of a gateway share: limits per address, the log, configured keys. */
-import { Allowance, isLoopback } from '../../api/access/index.ts'
+
+import { Allowance, isLoopback, type Principal } from '../../api/access/index.ts'
+import { type Holder, SharedLimit } from '../../base/index.ts'
 import type { ConfiguredKeys } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
-import { RATE_ADDRESSES, RATE_BURST, RATE_PER_SECOND, SOCKETS_PER_ADDRESS } from './limits.ts'
+import {
+  RATE_ADDRESSES,
+  RATE_BURST,
+  RATE_PER_SECOND,
+  SOCKETS_PER_ADDRESS,
+  SOCKETS_PER_SHARE,
+} from './limits.ts'
 import type { LoggedRequest, RequestLog } from './request-log.ts'
 
 export interface NodeWide {
@@ -10,14 +18,27 @@ export interface NodeWide {
   admit(address: string): void | Promise<void>
   /** Counts a WebSocket of this address until the result is closed. Rejects with a 429 if it has too many. */
   addSocket(address: string): Promise<{ close(): void }>
+  /** The same for the caller's fair share. */
+  addCallerSocket(principal: Principal): Promise<{ close(): void }>
   log(request: LoggedRequest): void
   /** Resolves when the keys that the operator has configured can be used, or if that takes too long. */
   untilKeys(): Promise<void>
 }
 
-export function createNodeWide(configuredKeys: ConfiguredKeys, requestLog: RequestLog | undefined): NodeWide {
+export function createNodeWide(
+  configuredKeys: ConfiguredKeys,
+  requestLog: RequestLog | undefined,
+  holderOf: (principal: Principal) => Holder | undefined,
+): NodeWide {
   const rates = new RateLimiter()
   const sockets = new Map<string, number>()
+  const shares = new SharedLimit(SOCKETS_PER_SHARE, () => {
+    return new GatewayError(
+      'GATEWAY_LIMIT_REACHED',
+      429,
+      'the caller or its namespace has too many WebSockets',
+    )
+  })
   const count = (address: string, change: 1 | -1): void => {
     const left = (sockets.get(address) ?? 0) + change
     if (left === 0) sockets.delete(address)
@@ -32,6 +53,10 @@ export function createNodeWide(configuredKeys: ConfiguredKeys, requestLog: Reque
       }
       count(address, 1)
       return { close: () => count(address, -1) }
+    },
+    addCallerSocket: async (principal) => {
+      const holder = holderOf(principal)
+      return { close: holder?.caller === undefined ? () => {} : shares.take(holder) }
     },
     log: (request) => requestLog?.add(request),
     untilKeys: () => configuredKeys.untilRegistered(),

@@ -27,7 +27,9 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
-  const nodeWide = createNodeWide(configuredKeys, requestLog)
+  const nodeWide = createNodeWide(configuredKeys, requestLog, (principal) =>
+    components.services()?.identity.holderOf?.(principal),
+  )
   const createApplication = (host: HttpHost): HttpApplication => {
     const application = new GatewayApplication(
       {

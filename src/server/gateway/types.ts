@@ -27,7 +27,7 @@ export interface GatewayServices {
   >
   readonly pubsub: GuardedPubSub
   readonly identity: Pick<IdentityService, 'authenticate' | 'decide' | 'watch' | 'register'> &
-    Partial<Pick<IdentityService, 'revision'>>
+    Partial<Pick<IdentityService, 'revision' | 'holderOf'>>
   readonly login: LoginService
   readonly apps: AppService
   readonly peers: PeerService

@@ -72,6 +72,7 @@ function nodeWideAt(root: Remote<NodeWide>): NodeWide {
     // This machine is not limited, and need not wait to hear so.
     admit: (address) => (isLoopback(address) ? undefined : root.call('admit', address)),
     addSocket: (address) => root.open('addSocket', address),
+    addCallerSocket: (principal) => root.open('addCallerSocket', principal),
     log: (request) => root.tell('log', request),
     untilKeys: () => root.call('untilKeys', undefined),
   }

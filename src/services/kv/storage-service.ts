@@ -26,7 +26,7 @@ import {
   type StorageWriteOptions,
 } from '../../api/index.ts'
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, SharedLimit } from '../../base/index.ts'
 import {
   type Admission,
   type CallerChecks,
@@ -44,6 +44,7 @@ import {
   namedRequestId,
   type PrincipalFields,
   Proposer,
+  principalIn,
   type RequestName,
   type Router,
   retryDuringRepair,
@@ -86,7 +87,7 @@ interface KvServiceComponents {
   readonly rpc: Rpc
   readonly admission: Admission
   readonly kv: KvMachine
-  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'sharerOf' | 'admit'>
+  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'sharerOf' | 'holderOf' | 'admit'>
   readonly shedders: LoadShedders
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -101,7 +102,9 @@ export class KvService implements GuardedStorage {
   readonly #components: KvServiceComponents
   readonly #proposer: Proposer<Write, KvAnswer>
   /** Calls to `changed` in progress. */
-  #waiting = 0
+  readonly #waits = new SharedLimit(KV_WAITS_MAX, () => {
+    return new DebrosError('RPC_BUSY', 'too many callers are already waiting for keys', { retryable: true })
+  })
 
   constructor(components: KvServiceComponents) {
     this.#components = components
@@ -156,16 +159,12 @@ export class KvService implements GuardedStorage {
   ): Promise<KvEntry | undefined> {
     this.#authorizeRead(options, 'key', key)
     checkKvKey(key)
-    if (this.#waiting >= KV_WAITS_MAX) {
-      const message = `${KV_WAITS_MAX} callers are already waiting for keys`
-      throw new DebrosError('RPC_BUSY', message, { retryable: true })
-    }
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const { timeoutMs, signal } = limitsOf(options)
     const deadlineMs = performance.now() + timeoutMs
     // This node may not have applied what the caller has already seen.
     let level: StorageReadOptions['level'] = 'linearizable'
-    this.#waiting++
+    const release = this.#waits.take(this.#components.identity.holderOf(principalIn(options), namespace))
     try {
       for (;;) {
         using change = this.#nextChange(namespace, key, signal)
@@ -176,7 +175,7 @@ export class KvService implements GuardedStorage {
         level = 'none'
       }
     } finally {
-      this.#waiting--
+      release()
     }
   }
 

@@ -220,7 +220,9 @@ export class SqlService implements GuardedDatabase {
     this.#authorize('query', { ...options, allRows: true })
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const statements = toStatements(inputs)
-    const errors = await this.#reads.counted(() => this.#components.sql.parse(namespace, statements))
+    const errors = await this.#reads.counted({ namespace }, () =>
+      this.#components.sql.parse(namespace, statements),
+    )
     return statements.map(({ sql }, i) => {
       const error = errors[i]
       return error === undefined ? { original: sql, rewritten: sql } : { original: sql, error }

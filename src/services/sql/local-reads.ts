@@ -11,7 +11,7 @@ import type {
   SqlRequest,
 } from '../../api/index.ts'
 import type { Identity } from '../../auth/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, SharedLimit } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallLimits,
@@ -58,7 +58,9 @@ export class LocalReads {
   readonly #components: LocalReadsComponents
   readonly #selfId: string
   readonly #timeLimits: TimeLimits
-  #inFlight = 0
+  readonly #inFlight = new SharedLimit(READS_IN_FLIGHT_MAX, () => {
+    return new DebrosError('RAFT_BUSY', 'too many reads are waiting; try again shortly', { retryable: true })
+  })
 
   constructor(components: LocalReadsComponents, init: { selfId: string; timeLimits: TimeLimits }) {
     this.#components = components
@@ -129,7 +131,7 @@ export class LocalReads {
       })
       [Symbol.asyncIterator]()
     try {
-      let next = await this.counted(() => rows.next())
+      let next = await this.counted(request, () => rows.next())
       for (; next.done !== true; next = await rows.next()) yield next.value
     } catch (error) {
       if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') throw error
@@ -187,15 +189,12 @@ export class LocalReads {
   }
 
   /** Limits the number of reads in the engine. Throws `RAFT_BUSY`. */
-  async counted<T>(ask: () => Promise<T>): Promise<T> {
-    if (this.#inFlight >= READS_IN_FLIGHT_MAX) {
-      throw new DebrosError('RAFT_BUSY', 'too many reads are waiting; try again shortly', { retryable: true })
-    }
-    this.#inFlight++
+  async counted<T>(of: Pick<SqlRequest, 'namespace' | 'caller'>, ask: () => Promise<T>): Promise<T> {
+    const release = this.#inFlight.take(this.#components.sql.holderOf?.(of.namespace, of.caller))
     try {
       return await ask()
     } finally {
-      this.#inFlight--
+      release()
     }
   }
 
@@ -215,7 +214,9 @@ export class LocalReads {
       ...foretold,
       ...this.#timeLimits.ofRead(namespace, caller),
     }
-    const results = await this.counted(() => this.#components.sql.query(namespace, statements, options))
+    const results = await this.counted(request, () =>
+      this.#components.sql.query(namespace, statements, options),
+    )
     return {
       results: this.#timeLimits.explained({ ...request, mode: 'query' }, results),
       raftIndex: undefined,

@@ -237,6 +237,9 @@ const RESPONSE_DELAY_MS = 2
 const NO_COLUMNS: Columns = { columns: [], types: [] }
 /** How often to check whether the caller has left, while a result is not being read. */
 const WAIT_MS = 50
+/** How long a throttled read runs between pauses, and its longest pause. */
+const SLICE_MS = 10
+const REST_MS_MAX = 500
 
 export type ReaderHostInit = Pick<ReaderWorkerInit, 'readFlags' | 'control'>
 
@@ -247,6 +250,9 @@ export class ReaderHost {
   readonly #isRaised: (flag: number) => boolean
   /** Number of pieces sent, in 32 bits. */
   #pieces = 0
+  /** How long the current read has paused, and since when it has run while it is throttled. */
+  #pausedMs = 0
+  #sliceBeganMs: number | undefined
 
   constructor(
     engine: ReadEngine,
@@ -280,17 +286,39 @@ export class ReaderHost {
   }
 
   #respond(id: number, request: ReadRequest): ReadResponse {
+    const beganMs = performance.now()
+    const ranMs = (): number => performance.now() - beganMs - this.#pausedMs
+    this.#pausedMs = 0
+    this.#sliceBeganMs = undefined
     try {
-      return { id, result: this.#run(id, request) }
+      return { id, result: this.#run(id, request), ms: ranMs() }
     } catch (error) {
-      return { id, error: toCallError(error instanceof DebrosError ? error : readFailed(error)) }
+      return { id, error: toCallError(error instanceof DebrosError ? error : readFailed(error)), ms: ranMs() }
     }
+  }
+
+  #restIfThrottled(): void {
+    const percent = Atomics.load(this.#control, CONTROL.restPercent)
+    this.#sliceBeganMs = percent === 0 ? undefined : (this.#sliceBeganMs ?? performance.now())
+    const ranMs = this.#sliceBeganMs === undefined ? 0 : performance.now() - this.#sliceBeganMs
+    if (ranMs < SLICE_MS) return
+    this.#pause(CONTROL.restPercent, percent, Math.min((ranMs * percent) / 100, REST_MS_MAX))
+  }
+
+  #pause(word: number, value: number, ms: number): void {
+    const beganMs = performance.now()
+    Atomics.wait(this.#control, word, value, ms)
+    this.#pausedMs += performance.now() - beganMs
+    this.#sliceBeganMs = undefined
   }
 
   #run(id: number, request: ReadRequest): ReadResults[keyof ReadResults] {
     const { kind, namespace, statements, flag } = request
     if (kind === 'classify' || kind === 'parse') return this.#engine[kind](namespace, statements)
-    const isAbandoned = flag === undefined ? undefined : () => this.#isRaised(flag)
+    const isAbandoned = (): boolean => {
+      this.#restIfThrottled() // nothing else is called while a statement runs
+      return flag !== undefined && this.#isRaised(flag)
+    }
     if (kind === 'copy') {
       const emit = (copied: CopyPiece) => {
         const piece = { id, result: 0, values: [], columns: NO_COLUMNS, copied }
@@ -317,7 +345,7 @@ export class ReaderHost {
     for (;;) {
       const taken = Atomics.load(this.#control, CONTROL.taken)
       if (((this.#pieces - taken) | 0) < PIECES_MAX || isAbandoned?.() === true) return
-      Atomics.wait(this.#control, CONTROL.taken, taken, WAIT_MS)
+      this.#pause(CONTROL.taken, taken, WAIT_MS)
     }
   }
 }

@@ -1,14 +1,14 @@
 /**
  * The threads that read. One does all the reads, in batches, as long as they are quick. If a read takes long,
  * the reads after it go to another thread, which is started if necessary, so quick reads do not wait for long
- * ones. A thread that does not stop a read whose time is over, or whose caller has left, is ended and
+ * ones (`read-shares.ts` says who gets which). A thread that does not stop a read whose time is over, or whose caller has left, is ended and
  * replaced. (A progress callback stops most reads, but a single instruction of SQLite can take forever.)
  *
  * Every batch reads the newest version that is known when it is sent: the state after the last completed call. Readers
  * with databases of their own, which follow the log, would take twice the memory and do every write again.
  */
 import type { Worker } from 'node:worker_threads'
-import { fromCallError, type Logger, toError } from '../../base/index.ts'
+import { fromCallError, type Holder, type Logger, SharedLimit, toError } from '../../base/index.ts'
 import { type Publication, PublishedState } from '../engine/publication.ts'
 import {
   engineFailed,
@@ -28,6 +28,7 @@ import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { CopyPiece } from '../sync/copy-read.ts'
 import type { RunningRead, SqlActivity, SqlMachine, SqlResult, SqlRows } from '../types.ts'
 import { type PointRead, PointReads } from './point-reads.ts'
+import { isUntrusted, LONG_MS, ReadShares } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
 import {
   CONTROL,
@@ -41,8 +42,13 @@ import { VersionFeed } from './version-feed.ts'
 
 export type SpawnReader = (memory: ReaderHostInit) => Worker
 
+interface ReaderPoolComponents extends Pick<SqlMachine, 'holderOf'> {
+  readonly logger: Logger
+  readonly spawn: SpawnReader
+}
+
 interface ReaderPoolInit {
-  /** The most threads. */
+  /** The most threads for one share. */
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
@@ -58,14 +64,13 @@ interface ReaderPoolInit {
 
 /** How often busy threads are checked. */
 const CHECK_MS = 25
-/** A read that has run for this long counts as long. */
-const LONG_MS = 50
 /** How long a read may continue after it should have ended, before its thread is ended. */
 const GRACE_MS = 2_000
 /** An additional thread ends after it was idle for this long. */
 const IDLE_MS = 30_000
 
 interface Asking<K extends ReadRequest['kind']> {
+  readonly holder: Holder | undefined
   readonly signal: AbortSignal | undefined
   readonly pointReads?: PointReads | undefined
   readonly resolve: (result: ReadResults[K], index: number) => void
@@ -85,7 +90,9 @@ export class ReaderPool implements SqlActivity {
   readonly #pointReads: PointReads | undefined
   readonly #threads = new Set<ReaderThread>()
   /** Large results that are being read. */
-  readonly #streams = new Set<PieceStream<ResultPiece>>()
+  readonly #streams: SharedLimit
+  readonly #shares: ReadShares
+  readonly #holderOf: SqlMachine['holderOf']
   /**
    * Reads that were overdue at the last check. They may be finished, and only their responses may not have
    * arrived yet.
@@ -102,10 +109,7 @@ export class ReaderPool implements SqlActivity {
   /** Why reads are no longer possible. */
   #stopped: Error | undefined
 
-  constructor(
-    { logger, spawn }: { readonly logger: Logger; readonly spawn: SpawnReader },
-    init: ReaderPoolInit,
-  ) {
+  constructor({ logger, spawn, holderOf }: ReaderPoolComponents, init: ReaderPoolInit) {
     this.#logger = logger
     this.#state = new PublishedState(init.disk)
     if (init.hasPointReads === true) {
@@ -115,6 +119,9 @@ export class ReaderPool implements SqlActivity {
       })
     }
     this.#spawnWorker = spawn
+    this.#holderOf = holderOf
+    this.#streams = new SharedLimit(init.streamsMax, () => tooManyStreams(init.streamsMax))
+    this.#shares = new ReadShares(this.#threads, init.readersMax)
     this.#init = init
     this.slow = init.slow ?? new SlowStatements()
   }
@@ -183,12 +190,23 @@ export class ReaderPool implements SqlActivity {
   ): Promise<ReadResults[K]> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
     if (signal?.aborted === true) return Promise.reject(readAbandoned())
-    const pointReads = request.kind === 'query' ? this.#pointReads : undefined
+    const holder = this.#holderFor(request)
+    // Even opening a database takes milliseconds of this thread.
+    const pointReads = request.kind === 'query' && !isUntrusted(holder) ? this.#pointReads : undefined
     const result = pointReads?.answer(request as PointRead)
-    if (result !== undefined) return Promise.resolve(result as ReadResults[K])
+    if (result !== undefined) {
+      holder?.count?.('readTimeMs', 1_000 * (readCostOf(result)?.seconds ?? 0))
+      return Promise.resolve(result as ReadResults[K])
+    }
     const { promise, resolve, reject } = Promise.withResolvers<ReadResults[K]>()
-    this.#ask(request, { signal, pointReads, resolve, reject })
+    this.#ask(request, { holder, signal, pointReads, resolve, reject })
     return promise
+  }
+
+  #holderFor(request: ReadRequest): Holder | undefined {
+    if (request.kind === 'query' && request.options.isOwn === true) return undefined
+    const { caller } = 'read' in request ? request.read : 'options' in request ? request.options : {}
+    return this.#holderOf?.(request.namespace, caller)
   }
 
   /** Also returns the index of the last log entry that the query saw. */
@@ -200,6 +218,7 @@ export class ReaderPool implements SqlActivity {
     if (signal?.aborted === true) return Promise.reject(readAbandoned())
     return new Promise((resolve, reject) => {
       this.#ask<'query'>(request, {
+        holder: this.#holderFor(request),
         signal,
         resolve: (results, index) => resolve({ index, results }),
         reject,
@@ -244,22 +263,27 @@ export class ReaderPool implements SqlActivity {
     const left = new AbortController()
     const leave = (): void => left.abort()
     signal?.addEventListener('abort', leave)
+    const holder = this.#holderFor(request)
+    let release: (() => void) | undefined
     this.#ask<K>(request, {
+      holder,
       signal: left.signal,
       take: (piece, next) => {
-        if (!this.#streams.has(stream) && this.#streams.size >= this.#init.streamsMax) {
-          stream.fail(tooManyStreams(this.#init.streamsMax))
+        try {
+          if (!left.signal.aborted) release ??= this.#streams.take(holder)
+        } catch (error) {
+          stream.fail(toError(error))
           leave()
-        } else this.#streams.add(stream)
+        }
         stream.take(piece, next)
       },
       resolve: (result) => {
-        this.#streams.delete(stream)
+        release?.()
         onResult(result)
         stream.end()
       },
       reject: (error) => {
-        this.#streams.delete(stream)
+        release?.()
         stream.fail(error)
       },
     })
@@ -273,22 +297,37 @@ export class ReaderPool implements SqlActivity {
 
   #ask<K extends ReadRequest['kind']>(
     request: Extract<ReadRequest, { kind: K }>,
-    { signal, pointReads, resolve, reject, take }: Asking<K>,
+    { holder, signal, pointReads, resolve, reject, take }: Asking<K>,
   ): void {
     const flag = signal && this.#flags.follow(signal)
     const { slow } = this
     const wasReady = this.#wasReady
+    let turn: { readonly end: (usedMs: number) => void; readonly beganMs: number } | undefined
+    const endTurn = (usedMs?: number): void => {
+      turn?.end(usedMs ?? performance.now() - turn.beganMs)
+      turn = undefined
+    }
     const read: Read = {
+      holder,
       id: ++this.#lastId,
       request: flag === undefined ? request : { ...request, flag: flag.number },
       askedMs: performance.now(),
       signal,
       isSettled: false,
-      take,
+      // A stream keeps its thread, but no longer its turn: its consumer may take any time.
+      take:
+        take &&
+        ((piece, next) => {
+          endTurn()
+          take(piece, next)
+        }),
       settle(response, index = 0) {
         if (read.isSettled) return // it ran twice, because another thread had started it, too
         read.isSettled = true
         flag?.release()
+        const usedMs = response instanceof Error ? turn && performance.now() - turn.beganMs : response.ms
+        holder?.count?.('readTimeMs', usedMs ?? 0)
+        endTurn(usedMs)
         // The first ones wait for a thread to start.
         if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
         if (response instanceof Error) reject(response)
@@ -299,8 +338,26 @@ export class ReaderPool implements SqlActivity {
         }
       },
     }
-    this.#queue.push(read)
-    this.#schedule()
+    const enqueue = (): void => {
+      this.#queue.push(read)
+      this.#schedule()
+    }
+    if (!isUntrusted(holder)) {
+      enqueue()
+      return
+    }
+    this.#shares.takeTurn(holder, signal).then(
+      (end) => {
+        turn = { end, beganMs: performance.now() }
+        postpone(read)
+        if (this.#stopped === undefined) enqueue()
+        else read.settle(this.#stopped)
+      },
+      (error: unknown) => {
+        if (signal?.aborted !== true) holder.count?.('rejections', 1)
+        read.settle(signal?.aborted === true ? readAbandoned() : toError(error))
+      },
+    )
   }
 
   /** `reason`: the error for pending and later reads. */
@@ -329,24 +386,24 @@ export class ReaderPool implements SqlActivity {
     else queueMicrotask(dispatch)
   }
 
+  /** The first thread without a long read gets the reads. Others get those that it may not take, or has no room for. */
   #dispatch(): void {
-    while (this.#queue.length > 0) {
-      const thread = this.#choose()
-      if (thread === undefined) break
-      const reads = this.#queue.splice(0, thread.room)
+    const now = performance.now()
+    for (const thread of this.#threads) {
+      if (this.#queue.length === 0) return
+      const { room } = thread
+      if (room === 0 || thread.isStreaming || thread.ranForMs(now) >= LONG_MS) continue
+      const admits = this.#shares.admission(thread, now)
+      const reads: Read[] = []
+      const left: Read[] = []
+      for (const read of this.#queue)
+        (reads.length < room && admits(read, reads[0]) ? reads : left).push(read)
+      this.#queue = left
+      if (reads.length === 0) continue
       thread.give(reads, this.#state, () => this.#state.whole())
       this.#checking ??= setTimeout(() => this.#checkBusy(), CHECK_MS)
     }
     if (this.#queue.length > 0 && this.#threads.size === 0) this.#add()
-  }
-
-  /** Returns the first thread without a long read. Others get work when it has too much. */
-  #choose(): ReaderThread | undefined {
-    const now = performance.now()
-    for (const thread of this.#threads) {
-      if (thread.room > 0 && !thread.isStreaming && thread.ranForMs(now) < LONG_MS) return thread
-    }
-    return undefined
   }
 
   #add(): void {
@@ -395,9 +452,9 @@ export class ReaderPool implements SqlActivity {
     this.#checking = undefined
     const now = performance.now()
     for (const thread of [...this.#threads]) {
-      if (thread.ranForMs(now) < LONG_MS) continue
-      this.#queue.unshift(...thread.withdraw())
-      this.#endIfOverdue(thread, now)
+      const isLong = thread.ranForMs(now) >= LONG_MS
+      if (isLong || this.#shares.delaysOthers(thread, now)) this.#queue.unshift(...thread.withdraw())
+      if (isLong) this.#endIfOverdue(thread, now)
     }
     const threads = [...this.#threads]
     // The others wait for whoever reads their results.
@@ -405,6 +462,8 @@ export class ReaderPool implements SqlActivity {
     const areAllAtLongReads = working.every((thread) => thread.ranForMs(now) >= LONG_MS)
     if (areAllAtLongReads && working.length < this.#init.readersMax) this.#add()
     this.#dispatch()
+    if (this.#shares.needsThread(this.#queue, now)) this.#add()
+    this.#shares.throttle(now)
     if (threads.some(({ isBusy }) => isBusy)) this.#checking ??= setTimeout(() => this.#checkBusy(), CHECK_MS)
   }
 
@@ -450,7 +509,7 @@ export class ReaderPool implements SqlActivity {
   }
 }
 
-/** The time limit of a read does not include the start of the first thread. */
+/** The time limit of a read includes neither the start of the first thread nor the wait for a turn. */
 function postpone(read: Read): void {
   const { request } = read
   if (request.kind !== 'query' || request.options.deadlineMs === undefined) return

@@ -26,9 +26,10 @@ export interface ReaderWorkerInit {
  * gets them, from 1 on, in 32 bits that wrap around.
  * - `position`: the place of the current or last read;
  * - `skipThrough`: reads up to this place must not be started;
- * - `taken`: received pieces of results, counted in 32 bits that wrap around.
+ * - `taken`: received pieces of results, counted in 32 bits that wrap around;
+ * - `restPercent`: how long the current read must pause, relative to the time that it runs.
  */
-export const CONTROL = { position: 0, skipThrough: 1, taken: 2, words: 3 } as const
+export const CONTROL = { position: 0, skipThrough: 1, taken: 2, restPercent: 3, words: 4 } as const
 
 /** The most pieces on their way. With more of them, the receiver would have no time for anything else. */
 export const PIECES_MAX = 2
@@ -73,9 +74,11 @@ export interface ReadBatch {
   readonly reads: readonly { readonly id: number; readonly request: ReadRequest }[]
 }
 
-export type ReadResponse =
-  | { readonly id: number; readonly result: ReadResults[keyof ReadResults] }
-  | { readonly id: number; readonly error: CallError }
+/** `ms`: how long the read ran, without pauses. */
+export type ReadResponse = { readonly id: number; readonly ms: number } & (
+  | { readonly result: ReadResults[keyof ReadResults] }
+  | { readonly error: CallError }
+)
 
 /** The first rows of a large result. More rows, or the result with the last ones, follow. */
 export interface ResultPiece {

@@ -1,6 +1,6 @@
 /** A thread for reads, as seen by the pool. It runs its reads in order. */
 import type { Worker } from 'node:worker_threads'
-import { assert, DebrosError, toError } from '../../base/index.ts'
+import { assert, DebrosError, type Holder, toError } from '../../base/index.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlResult, SqlRows, SqlValue } from '../types.ts'
 import {
@@ -18,6 +18,8 @@ import { Backlog } from './version-feed.ts'
 export interface Read {
   readonly id: number
   request: ReadRequest
+  /** Undefined for the node's own reads. */
+  readonly holder: Holder | undefined
   readonly askedMs: number
   readonly signal: AbortSignal | undefined
   /** `index`: that of the last log entry that it saw. */
@@ -33,6 +35,7 @@ interface Given {
   readonly place: number
   readonly version: number
   readonly index: number
+  readonly givenMs: number
   /** The read was taken back, and belongs to another thread now. */
   isWithdrawn: boolean
   /** The first rows of large results, by the position of the result. */
@@ -107,6 +110,25 @@ export class ReaderThread {
     return this.#given.find(({ place }) => place === this.#position)?.read ?? this.#given[0]?.read
   }
 
+  /** The oldest read that it has not responded to. */
+  get owner(): Read | undefined {
+    return this.#given[0]?.read
+  }
+
+  /** How long it has had that read. */
+  behindMs(nowMs: number): number {
+    return nowMs - (this.#given[0]?.givenMs ?? nowMs)
+  }
+
+  has(test: (read: Read) => boolean): boolean {
+    return this.#given.some(({ read, isWithdrawn }) => !isWithdrawn && test(read))
+  }
+
+  /** Makes the current read pause for this many times as long as it runs. */
+  throttle(restFactor: number): void {
+    Atomics.store(this.#control, CONTROL.restPercent, Math.round(100 * restFactor))
+  }
+
   /** `freesMemory`: some memory of the previous version is unused now. */
   publish(publication: Publication, freesMemory: boolean): void {
     this.#backlog.add(publication, freesMemory)
@@ -124,7 +146,8 @@ export class ReaderThread {
     { version, index }: Pick<Publication, 'version' | 'index'>,
     whole: () => Publication,
   ): void {
-    if (!this.isBusy) this.#positionSinceMs = performance.now()
+    const givenMs = performance.now()
+    if (!this.isBusy) this.#positionSinceMs = givenMs
     const publications = this.#backlog.take(whole)
     assert(reads.length <= this.room, 'a reader thread gets no more reads than it has room for')
     const first = this.#lastPlace + 1
@@ -135,6 +158,7 @@ export class ReaderThread {
         place: this.#lastPlace,
         version,
         index,
+        givenMs,
         isWithdrawn: false,
         rows: new Map(),
         untaken: undefined,

@@ -119,6 +119,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   /** Calls the current worker. Closed while there is none, or after its failure. */
   #client = new CallClient(() => {})
   #engine = this.#client.root<EngineCalls>()
+  holderOf: SqlMachine['holderOf']
   onPublished?: SqlMachine['onPublished']
   readonly #slow = new SlowStatements()
   readonly #progress = new ApplyProgress()
@@ -206,7 +207,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       spawnWorker({ role: 'reader', timeBudgetMs, pageFile, ...memory }, worker)
     const disk = pageFile && new PageFile(pageFile)
     return new ReaderPool(
-      { logger: this.#logger, spawn },
+      { logger: this.#logger, spawn, holderOf: (namespace, caller) => this.holderOf?.(namespace, caller) },
       { ...limits, timeBudgetMs, slow: this.#slow, disk, hasPointReads: true },
     )
   }

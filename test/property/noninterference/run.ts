@@ -107,7 +107,7 @@ class Side {
     }
     const schema = new SchemaCache({ sql, applied }, 'n')
     const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
-    const history = new FeedHistory({ source, total: { subscribers: 0 } })
+    const history = new FeedHistory({ source })
     const feed = new AllowedFeed({
       ...{ sql, applied, namespace: 'n', schema, caller: CALLER, log: '0123abcd', named: OPEN_TABLES },
       ...{ wantsState: true, continues: false, check: () => {} },

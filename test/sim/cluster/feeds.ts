@@ -42,12 +42,11 @@ export class SimFeeds {
   constructor(components: SimFeedsComponents) {
     this.#components = components
     const { kv, sql } = components
-    const total = { subscribers: 0 }
     const applied = (): number => this.#applied
     const keys = new KeySource({ kv, appliedIndex: applied }, FOLLOWED_NAMESPACE)
     const rows = new RowSource<RowChange>({ sql, applied, onEnded: () => {} }, FOLLOWED_NAMESPACE, rowEvents)
-    this.#keys = new FeedHistory({ source: keys, total })
-    this.#rows = new FeedHistory({ source: rows, total })
+    this.#keys = new FeedHistory({ source: keys })
+    this.#rows = new FeedHistory({ source: rows })
     this.#topics = new DurablePages(kv, { log: LOG })
   }
 

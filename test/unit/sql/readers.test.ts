@@ -202,7 +202,10 @@ describe('reader thread', () => {
     const host = new ReaderHost(new ReadEngine(binary, init), (message) => messages.push(message), init)
     const place = (2 + 2 ** 31 - 1) | 0
     host.handle({ first: place, publications: [], reads: [{ id: 7, request }] })
-    expect(messages.at(-1)).toEqual({ responses: [{ id: 7, result: [] }], through: place })
+    expect(messages.at(-1)).toEqual({
+      responses: [{ id: 7, result: [], ms: expect.any(Number) }],
+      through: place,
+    })
 
     expect(thread.withdraw()).toHaveLength(0)
     const last = new Int32Array(control)[CONTROL.skipThrough]

@@ -22,6 +22,7 @@ function followedNode() {
           endings.push(ended)
           return () => void endings.splice(endings.indexOf(ended), 1)
         },
+        holderOf: () => ({ share: 'app' }),
         watchRight: () => () => {},
       },
     },

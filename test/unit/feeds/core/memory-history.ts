@@ -7,7 +7,7 @@ export class MemoryHistory {
   reads = 0
   entries = []
   history = new FeedHistory({
-    ...{ source: this, total: { subscribers: 0 } },
+    ...{ source: this },
     keyOf: (number) => Buffer.from(String(number)),
   })
 

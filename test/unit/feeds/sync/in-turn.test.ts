@@ -15,6 +15,7 @@ test('turns - the next copy begins with the first rows of another, or with its e
         begun.push(name)
         yield* pieces
       },
+      { share: 'app', caller: name },
       new AbortController().signal,
       turns,
     )

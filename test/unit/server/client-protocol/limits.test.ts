@@ -106,6 +106,44 @@ test('client limits - connections, from one address and in all', async () => {
   await vi.waitFor(() => connect().call(ping))
 })
 
+test('client limits - an end user gets half of the connections, a share all, and others still get in', async () => {
+  const identity = {
+    authenticate: async ({ text }) => ({ text }),
+    holderOf: ({ text }) => ({ share: text.split('/')[0], caller: text.split('/')[1] }),
+    watch: () => () => {},
+  }
+  const as = async (connect, apiKey) => {
+    const caller = connect({ greeting: { apiKey } })
+    await caller.call(ping)
+    return caller
+  }
+  const refused = { code: 'PEER_UNREACHABLE', retryable: true }
+  const users = await serve({ connectionsMax: 16 }, { identity })
+  const [first] = await Promise.all(Array.from({ length: 8 }, () => as(users.connect, 'app/eve')))
+  await expect(as(users.connect, 'app/eve')).rejects.toMatchObject(refused)
+  first.close()
+  await vi.waitFor(() => as(users.connect, 'app/eve'))
+  await as(users.connect, 'app/anna')
+
+  const { connect } = await serve({ connectionsMax: 16 }, { identity })
+  await Promise.all(Array.from({ length: 16 }, () => as(connect, 'app')))
+  await expect(as(connect, 'app')).rejects.toMatchObject(refused)
+  await as(connect, 'other')
+})
+
+test('client limits - small calls are served while others hold all memory', async () => {
+  const { connect, server } = await serve({})
+  const caller = connect()
+  await caller.call(ping)
+  const counts = new SharedCounts(server.forThread(1).describe().counts, 1)
+  counts.set('requestBytes', CLIENT_LIMITS.allRequestsBytesMax)
+  counts.set('responseBytes', CLIENT_LIMITS.allResponsesBytesMax)
+  await caller.call({ ...ping, request: new Uint8Array(100_000) })
+  await expect(caller.call({ ...ping, request: new Uint8Array(200_000) })).rejects.toMatchObject({
+    code: 'RPC_BUSY',
+  })
+})
+
 test('client limits - nodes that join have room when clients have none left', () => {
   expect(CLIENT_LIMITS.connectionsMax).toBeLessThan(HOST_DEFAULTS.strangersMax)
   expect([500, HOST_DEFAULTS.strangersMax, 1].map(clientsMax)).toEqual([400, 5_000, 1])

@@ -18,7 +18,7 @@ function waitingLeader() {
   const store = { changed: () => {} }
   const handlers = new Map<string, (request: Uint8Array, call: object) => Promise<Uint8Array>>()
   const components = {
-    identity: { sharerOf: () => undefined, admit: () => {} },
+    identity: { holderOf: () => undefined, sharerOf: () => undefined, admit: () => {} },
     consensus: {
       ...{ isLeader: true, inherited: false, readable: false, resumed: true },
       readIndex: () => ready.promise,

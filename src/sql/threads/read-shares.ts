@@ -1,0 +1,99 @@
+/**
+ * Fair shares of the reader threads. The cost of a read is unknown until it has run, so shares are kept apart: a thread
+ * takes the reads of a second share only while it keeps up, and never mixes those of an untrusted caller with any others.
+ *
+ * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get a
+ * fifth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
+ */
+import { availableParallelism } from 'node:os'
+import { FairScheduler, type Holder } from '../../base/index.ts'
+import { tooManyReads } from '../errors.ts'
+import type { Read, ReaderThread } from './reader-thread.ts'
+
+/** A read that has run for this long counts as long. */
+export const LONG_MS = 50
+const CORES = availableParallelism() / 5
+const WAITING_MAX = 16_384
+const WAIT_MS = 60_000
+
+export function isUntrusted(holder: Holder | undefined): holder is Holder & { readonly caller: string } {
+  return holder?.caller !== undefined
+}
+
+export class ReadShares {
+  readonly #readersMax: number
+  readonly #threads: ReadonlySet<ReaderThread>
+  readonly #turns: FairScheduler
+
+  constructor(threads: ReadonlySet<ReaderThread>, readersMax: number) {
+    this.#threads = threads
+    this.#readersMax = readersMax
+    this.#turns = new FairScheduler({
+      capacity: 2 * readersMax,
+      shareCapacity: Math.max(1, readersMax - 1),
+      callerCapacity: 1,
+      dutyCycle: CORES,
+      waitingMax: WAITING_MAX,
+      busy: tooManyReads,
+    })
+  }
+
+  /** See `FairScheduler.take`. */
+  takeTurn(holder: Holder & { readonly caller: string }, signal: AbortSignal | undefined) {
+    if (holder.isContended?.() === true) this.#turns.noteOther()
+    return this.#turns.take(holder, { timeoutMs: WAIT_MS, signal })
+  }
+
+  /** Returns a test for the reads that the thread may get now. `first`: the one that would start its batch. */
+  admission(thread: ReaderThread, nowMs: number): (read: Read, first: Read | undefined) => boolean {
+    const { owner } = thread
+    const isBehind = thread.behindMs(nowMs) >= LONG_MS
+    const slow = this.#slowOwners(nowMs)
+    return (read, first) => {
+      if (slow.filter((other) => isSameGroup(other, read)).length >= this.#readersMax) return false
+      const ahead = owner ?? first
+      if (ahead === undefined || isSameGroup(ahead, read)) return true
+      return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)
+    }
+  }
+
+  /** Whether reads wait in the thread behind those of another share. */
+  delaysOthers(thread: ReaderThread, nowMs: number): boolean {
+    const { owner } = thread
+    return !!owner && thread.behindMs(nowMs) >= LONG_MS && thread.has((read) => !isSameGroup(owner, read))
+  }
+
+  /** Whether a thread should be started, even beyond `readersMax`, because other shares occupy all. */
+  needsThread(waiting: readonly Read[], nowMs: number): boolean {
+    const working = [...this.#threads].filter(({ isStreaming }) => !isStreaming)
+    if (waiting.length === 0 || working.some(({ isBusy }) => !isBusy)) return false
+    return waiting.some((read) => {
+      // The node's own reads always get one.
+      if (read.holder !== undefined && working.length > 3 * this.#readersMax) return false
+      const own = working.filter(({ owner }) => owner !== undefined && isSameGroup(owner, read))
+      return own.length < this.#readersMax && own.every((thread) => thread.ranForMs(nowMs) >= LONG_MS)
+    })
+  }
+
+  /** Call this regularly. Slows down the long reads of untrusted callers. */
+  throttle(nowMs: number): void {
+    const long = [...this.#threads].filter((thread) => {
+      const holder = thread.owner?.holder
+      const isLong = thread.isStreaming ? thread.workedForMs(nowMs) > 0 : thread.ranForMs(nowMs) >= LONG_MS
+      return isLong && isUntrusted(holder) && holder.isContended?.() === true
+    })
+    const restFactor = Math.max(0, long.length / CORES - 1)
+    for (const thread of this.#threads) thread.throttle(long.includes(thread) ? restFactor : 0)
+  }
+
+  #slowOwners(nowMs: number): Read[] {
+    return [...this.#threads].flatMap((thread) =>
+      !thread.isStreaming && thread.ranForMs(nowMs) >= LONG_MS ? (thread.owner ?? []) : [],
+    )
+  }
+}
+
+/** All trusted callers of a share are one group, and so are the node's own reads. */
+function isSameGroup({ holder: a }: Read, { holder: b }: Read): boolean {
+  return a?.share === b?.share && a?.caller === b?.caller
+}
