@@ -118,7 +118,7 @@ export const SQL_LOAD_YIELD_MS = 60_000
 
 /** Settings for reads. */
 export interface SqlReadLimits {
-  /** The most threads for reads. There is one, and more only while reads take long. @default 4 */
+  /** The most threads for the reads of one share. There is one, and more only while reads take long. @default 4 */
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. @default 30_000 */
   readonly readTimeoutMs: number

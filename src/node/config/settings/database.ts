@@ -76,7 +76,7 @@ export const DATABASE_SETTINGS = {
     fallback: 4,
     fills: 'node.reads.readersMax',
     group: 'Database',
-    help: 'Maximum reader threads, about 27 MB each. All but one are reserved for slow reads',
+    help: 'Maximum reader threads per namespace, about 27 MB each. All but one are reserved for slow reads',
     value: 'threads',
     flag: 'readers',
     env: ['DEBROS_READERS'],
