@@ -36,7 +36,10 @@ async function run(bench: Bench): Promise<Findings> {
   const serveAll = async (): Promise<boolean> => {
     clients.stdin.write('\n')
     const served = once(clients.stdout, 'data', { signal }).then(() => true)
-    return await Promise.race([served, once(clients, 'exit')]).then((first) => first === true, () => false)
+    return await Promise.race([served, once(clients, 'exit')]).then(
+      (first) => first === true,
+      () => false,
+    )
   }
   const measure = async (label: string, served: Promise<boolean>, beganMs: number): Promise<Row[]> => {
     const term = await termOf(cluster)

@@ -432,7 +432,10 @@ const OWN_SERVICES = Object.freeze({
   withoutPruner,
 })
 
-/** libp2p's pruner lists all connections whenever one opens. If a later version differs, this has no effect. */
+/**
+ * libp2p's pruner lists all connections whenever one opens. If a later version differs, this has no effect.
+ * Replaced if libp2p counts its connections.
+ */
 function withoutPruner({ connectionManager }: { readonly connectionManager: object }): object {
   const { connectionPruner = {} } = connectionManager as { readonly connectionPruner?: object }
   Object.assign(connectionPruner, { maybePruneConnections: () => {} })

@@ -1,10 +1,10 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
-/** Fair shares of the log. */
+/** Fair shares of the log and of the reader threads. */
 export const SHARES: readonly Bug[] = [
   {
     id: 'R40',
-    title: 'a caller gets more than a fair share of the log, or loses a write to it',
+    title: 'a caller gets more than a fair share, or loses a write to it',
     mutants: [
       {
         what: 'a turn ends when its caller gives up, although the entry is still in the log',
@@ -36,6 +36,19 @@ export const SHARES: readonly Bug[] = [
             'unit/sql/trials',
             'trials - one that is stopped leaves no trace, and the request is then applied once',
           ),
+        ],
+      },
+      {
+        what: "another share's read waits in the thread of an untrusted caller",
+        edits: [
+          edit(
+            'src/sql/threads/read-shares.ts',
+            'return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)',
+            'return !isBehind && !isUntrusted(read.holder)',
+          ),
+        ],
+        caughtBy: [
+          unit('unit/sql/read-shares', 'read shares - no read is queued behind that of an untrusted caller'),
         ],
       },
     ],
