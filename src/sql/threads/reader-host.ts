@@ -40,7 +40,12 @@ interface ReadEngineInit {
   readonly sessionsMax?: number | undefined
 }
 
-type Streaming = Pick<EngineReadOptions, 'isAbandoned'> & Required<Pick<EngineReadOptions, 'handOver'>>
+interface Pausing extends Pick<EngineReadOptions, 'isAbandoned'> {
+  /** How long the read has been throttled or has waited for its consumer. That does not count against `runMs`. */
+  readonly pausedMs?: () => number
+}
+
+type Streaming = Pausing & Required<Pick<EngineReadOptions, 'handOver'>>
 
 /** A database whose session is at an older version. */
 interface Moved {
@@ -132,17 +137,19 @@ export class ReadEngine {
   query(
     namespace: string,
     statements: readonly SqlStatement[],
-    options: EngineReadOptions = {},
+    options: EngineReadOptions & Pausing = {},
   ): SqlResult[] {
     const { deadlineMs = Number.POSITIVE_INFINITY, runMs = Number.POSITIVE_INFINITY, isAbandoned } = options
     if (isAbandoned?.() === true) throw readAbandoned()
     const began = monotonicMs()
     if (began >= deadlineMs) throw tooLate()
+    const isLate = (): boolean => monotonicMs() - (options.pausedMs?.() ?? 0) >= began + runMs
     const budgetEnds = began + this.#timeBudgetMs
     const database = this.#database(namespace, options)
     const results = database.reads.read(statements, {
       ...options,
-      deadlineMs: Math.min(deadlineMs, began + runMs, budgetEnds),
+      deadlineMs: Math.min(deadlineMs, budgetEnds),
+      isAbandoned: () => isAbandoned?.() === true || (runMs !== Number.POSITIVE_INFINITY && isLate()),
     })
     database.trim()
     this.#checkPages(namespace, results)
@@ -168,7 +175,7 @@ export class ReadEngine {
     let waitedMs = 0
     let partBeganMs = began
     const isStuck = (): boolean => monotonicMs() >= partBeganMs + this.#timeBudgetMs
-    const isLate = (): boolean => monotonicMs() - waitedMs >= began + runMs
+    const isLate = (): boolean => monotonicMs() - (options.pausedMs?.() ?? waitedMs) >= began + runMs
     const handOver: Streaming['handOver'] = (...rows) => {
       const readyMs = monotonicMs()
       options.handOver(...rows)
@@ -331,7 +338,8 @@ export class ReaderHost {
       const transfer = transferable([{ result: [{ kind: 'rows', values }] }])
       this.#sendPiece({ id, result, values, columns }, isAbandoned, transfer)
     }
-    return this.#engine[kind](namespace, statements, { ...request.options, isAbandoned, handOver })
+    const pausedMs = (): number => this.#pausedMs
+    return this.#engine[kind](namespace, statements, { ...request.options, isAbandoned, handOver, pausedMs })
   }
 
   #sendPiece(piece: ResultPiece, isAbandoned: (() => boolean) | undefined, transfer: ArrayBuffer[]): void {

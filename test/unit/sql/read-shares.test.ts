@@ -2,9 +2,10 @@
 import { EventEmitter } from 'node:events'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
+import { ReadEngine, ReaderHost } from '../../../src/sql/threads/reader-host.ts'
 import { ReaderPool } from '../../../src/sql/threads/reader-pool.ts'
-import { CONTROL } from '../../../src/sql/threads/reader-protocol.ts'
-import { stmt } from './support.ts'
+import { CONTROL, ReadFlags } from '../../../src/sql/threads/reader-protocol.ts'
+import { binary, stmt } from './support.ts'
 
 vi.mock('node:os', async (original) => ({ ...(await original()), availableParallelism: () => 2 }))
 beforeEach(() => void vi.useFakeTimers())
@@ -87,4 +88,27 @@ test('read shares - long reads of untrusted callers are throttled only while oth
   others.areActive = true
   await running()
   expect(percents()).toEqual([0, 400, 400])
+})
+
+test('read shares - a throttled read pauses, and its pauses count neither as usage nor against its time limit', () => {
+  vi.useRealTimers()
+  const control = new SharedArrayBuffer(CONTROL.words * Int32Array.BYTES_PER_ELEMENT)
+  new Int32Array(control)[CONTROL.restPercent] = 100
+  const wait = vi.spyOn(Atomics, 'wait')
+  onTestFinished(() => wait.mockRestore())
+  const post = vi.fn()
+  const engine = new ReadEngine(binary, { timeBudgetMs: 0 })
+  const host = new ReaderHost(engine, post, { readFlags: new ReadFlags().memory, control })
+  const statements = [
+    stmt('WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x FROM r) SELECT max(x) FROM r'),
+  ]
+  const request = { kind: 'query', namespace: 'n', statements, options: { runMs: 200 } } as const
+  const beganMs = performance.now()
+  host.handle({ first: 1, publications: [], reads: [{ id: 1, request }] })
+  const pausedMs = wait.mock.calls.reduce((sum, [, , , ms]) => sum + ms, 0)
+  const [{ result, ms }] = post.mock.lastCall[0].responses
+  expect(result).toMatchObject([{ message: 'query timeout' }])
+  expect(pausedMs).toBeGreaterThan(0)
+  expect(ms).toBeGreaterThanOrEqual(199)
+  expect(ms + pausedMs).toBeLessThanOrEqual(performance.now() - beganMs + 5)
 })
