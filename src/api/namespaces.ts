@@ -129,6 +129,9 @@ export interface NamespaceInfo {
   readonly deletedMs?: number
 }
 
+/** The default for `erase`, which rewrites files on every member. */
+export const ERASE_TIMEOUT_MS = 10 * 60_000
+
 /** The result of an erasure. */
 export interface Erased {
   /** Backups and archives that may still contain the erased data, each with the reason. */

@@ -1,6 +1,6 @@
 export { AccessCopy, type AccessRow, isAccessTable } from './access-copy.ts'
 export { enforce } from './errors.ts'
-export { CatchUp } from './freshness.ts'
+export { CatchUp, CREDENTIALS } from './freshness.ts'
 export { Identity } from './identity.ts'
 export { NamespaceChanges } from './namespace-changes.ts'
 export { EndUsers } from './oidc/end-users.ts'

@@ -2,7 +2,7 @@
  * Makes deletions permanent (see `NamespaceService.erase`). Log entries first remove all traces from the replicated
  * state. Then each member replaces its own files that were written before, and reports those that it could not.
  */
-import type { CallOptions, DatabaseService, Erased } from '../api/index.ts'
+import { type CallOptions, type DatabaseService, ERASE_TIMEOUT_MS, type Erased } from '../api/index.ts'
 import type { CatchUp, NamespaceChanges, SystemDatabase } from '../auth/index.ts'
 import type { OffSiteWriter } from '../backup/index.ts'
 import { DebrosError, errorMessage } from '../base/index.ts'
@@ -15,7 +15,6 @@ import type { Raft } from './open-raft.ts'
 import type { Outbound } from './outbound.ts'
 
 const METHOD = 'namespaces/erase'
-const TIMEOUT_MS = 10 * 60_000
 /** Members give up after this part of the timeout, so that their reasons arrive in time. */
 const MEMBER_PART = 0.8
 const RETRY_MS = 100
@@ -51,7 +50,7 @@ export class Erasure {
 
   async erase(namespace: string, options: CallOptions): Promise<Erased> {
     const { raft, rpc, namespaceChanges, catchUp } = this.#components
-    const limits = limitsOf({ ...options, timeoutMs: options.timeoutMs ?? TIMEOUT_MS })
+    const limits = limitsOf({ ...options, timeoutMs: options.timeoutMs ?? ERASE_TIMEOUT_MS })
     await this.#vacuum(namespace, limits)
     await namespaceChanges.erase(namespace, limits)
     const index = await catchUp.applied(limits)

@@ -16,6 +16,7 @@ import {
 import {
   addAuditEntry,
   type CatchUp,
+  CREDENTIALS,
   changeLimits,
   exempt,
   type Identity,
@@ -38,6 +39,7 @@ export interface NamespacesComponents {
   readonly featureLevel: Pick<FeatureLevel, 'require'>
 }
 
+const SIZES_WAIT_MS = 500
 const EXEMPTIONS_PER_ENTRY = 2_000
 const NO_BYTES: StoredBytes = { sql: 0, keys: 0, topics: 0 }
 
@@ -151,7 +153,10 @@ export class Namespaces {
   }
 
   async #catchUp(options: CallOptions): Promise<void> {
-    await this.#components.catchUp.applied(limitsOf(options))
+    const [{ catchUp }, limits] = [this.#components, limitsOf(options)]
+    await catchUp.applied(limits, CREDENTIALS)
+    // Operators look here when a long write holds up the log. Sizes are then as of before that write.
+    await catchUp.applied({ ...limits, timeoutMs: SIZES_WAIT_MS }).catch(() => {})
     await this.#components.identity.loaded
   }
 

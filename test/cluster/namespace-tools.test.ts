@@ -152,6 +152,14 @@ test('namespace delete - needs the name, or --yes', async () => {
   expect((await debros('namespace list')).out.match(/^\w+(?= \(deleted\))/gm)).toEqual(['copy', 'queued'])
 })
 
+test('namespace erase - needs confirmation, and says that restore points are gone', async () => {
+  expect(await debros('namespace erase copy')).toMatchObject({ code: 1, out: '' })
+  expect(await debros('namespace erase copy --yes')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('dropped the earlier restore points'),
+  })
+})
+
 test('calls of the client library are counted for the console', async () => {
   const before = follower.counters.get('clients', 'calls')
   await debros('storage put color red')
@@ -178,6 +186,7 @@ test('status, metrics and the console name the entry that keeps the SQL thread b
       debros(`status --api ${leader.apiUrl} --timeout 60s`),
       ...['status', 'metrics'].map((path) => ask(path)),
       ...['activity', 'session', 'health'].map((call) => ask(`console/api/${call}`, 'POST')),
+      leader.namespaces.list(),
     ])
     const wasBusy = leader.activity.applying()?.index === index
     await write

@@ -366,6 +366,16 @@ export const SECURITY: readonly Bug[] = [
           ),
         ],
       },
+      {
+        what: 'the shell sends a namespace such as ".." unchecked, which the URL resolves to default',
+        edits: [edit('src/cli/shell/endpoint.ts', 'checkNamespace(this.namespace)', 'this.namespace')],
+        caughtBy: [
+          unit(
+            'cluster/namespace-tools',
+            'shell - after a failed switch, nothing runs in the wrong namespace',
+          ),
+        ],
+      },
       ...RESTRICTED_CALLERS_LEVEL,
     ],
   },

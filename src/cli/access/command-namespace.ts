@@ -1,6 +1,13 @@
 /** `debros namespace`: usage, limits and deletion of namespaces. */
 import { Option } from 'commander'
-import { formatLimit, LIMIT_NAMES, LIMITS, type LimitName, parseLimit } from '../../api/index.ts'
+import {
+  ERASE_TIMEOUT_MS,
+  formatLimit,
+  LIMIT_NAMES,
+  LIMITS,
+  type LimitName,
+  parseLimit,
+} from '../../api/index.ts'
 import { formatDuration } from '../../base/index.ts'
 import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
@@ -22,7 +29,7 @@ Examples:
   $ debros namespace limit shop --storage 1GB --write-time 100ms --caller-daily-writes none
   $ debros namespace limit _wallets --storage 20GiB
   $ debros namespace delete shop-test
-  $ debros namespace erase shop --timeout 10m      after you have deleted a user's rows
+  $ debros namespace erase shop    after you have deleted a user's rows
 `
 
 const DELETES = 'Deletes the database, keys, topics, API keys and grants, and leaves a tombstone.'
@@ -40,7 +47,9 @@ export function addNamespaceCommand(context: CommandContext): void {
   const limiting = add('limit <name>', 'Changes limits, and prints those in force.', limit)
   for (const name of LIMIT_NAMES) limiting.addOption(limitOption(name))
   add('delete <name>', DELETES, remove).option('--yes', 'skip the confirmation')
-  add('erase <name>', ERASES, erase).option('--yes', 'skip the confirmation')
+  const erasing = add('erase <name>', ERASES, erase).option('--yes', 'skip the confirmation')
+  erasing.options.find(({ long }) => long === '--timeout')?.default(ERASE_TIMEOUT_MS, '10m')
+  erasing.setOptionValueWithSource('timeout', ERASE_TIMEOUT_MS, 'default')
 }
 
 function limitOption(name: LimitName): Option {
@@ -76,7 +85,7 @@ async function remove({ client, options, json, io }: Call, name: string): Promis
 
 async function erase({ client, options, json, io }: Call, name: string): Promise<void> {
   if (options.yes !== true) await confirm(io, ERASES, { name })
-  const erased = await client.namespaces().erase(name)
+  const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
   if (json) return io.out(prettyJson(erased))
   io.out(`Erased what was deleted in ${name}, and dropped the earlier restore points.`)
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])

@@ -1,6 +1,6 @@
 /** Administration of namespaces. The calls are rare, so they are JSON: the name of a method, and its arguments. */
-import type { NamespaceService } from '../../api/index.ts'
-import { DebrosError, decodeText, hasErrorCode } from '../../base/index.ts'
+import { ERASE_TIMEOUT_MS, type NamespaceService } from '../../api/index.ts'
+import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import { type NetworkCallOptions, RemoteService } from './service-call.ts'
 
 export class RemoteNamespaces extends RemoteService implements NamespaceService {
@@ -9,7 +9,8 @@ export class RemoteNamespaces extends RemoteService implements NamespaceService 
   limit: NamespaceService['limit'] = (name, changes, options) =>
     this.#call('change', ['limit', name, changes], options)
   delete: NamespaceService['delete'] = (name, options) => this.#call('change', ['delete', name], options)
-  erase: NamespaceService['erase'] = (name, options) => this.#call('change', ['erase', name], options)
+  erase: NamespaceService['erase'] = (name, options) =>
+    this.#call('change', ['erase', name], { timeoutMs: ERASE_TIMEOUT_MS, ...options })
 
   async #call<Result>(
     kind: 'ask' | 'change',
@@ -21,7 +22,8 @@ export class RemoteNamespaces extends RemoteService implements NamespaceService 
       typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
     const request = new TextEncoder().encode(JSON.stringify(call, exact))
     try {
-      return JSON.parse(decodeText(await this[kind]('namespaces', request, options))).result
+      const response = await this[kind]('namespaces', request, options)
+      return JSON.parse(new TextDecoder().decode(response)).result
     } catch (cause) {
       if (!hasErrorCode(cause, 'RPC_METHOD_UNKNOWN')) throw cause
       throw new DebrosError('RPC_METHOD_UNKNOWN', 'upgrade the node to administer namespaces', { cause })

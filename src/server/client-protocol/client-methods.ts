@@ -57,7 +57,7 @@ const NO_FINDINGS = {
 
 /** A method of `NamespaceService`, and its arguments. The service validates the limits. */
 const NAMESPACE_CALL = z.tuple([
-  z.enum(['list', 'show', 'limit', 'delete']),
+  z.enum(['list', 'show', 'limit', 'delete', 'erase']),
   z.string().optional(),
   z.looseObject({}).optional(),
 ])
