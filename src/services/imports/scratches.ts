@@ -2,8 +2,7 @@
  * Limits how many copies of databases are being worked on, each in its own thread, and makes sure that these
  * threads end.
  */
-import { DebrosError } from '../../base/index.ts'
-import { type CallLimits, Semaphore } from '../../cluster/index.ts'
+import { type CallLimits, DebrosError, FairScheduler } from '../../base/index.ts'
 import { createSqlScratch, type SqlMachine, type SqlScratch } from '../../sql/index.ts'
 
 /** The most database copies in use on one node at a time. Each has its own thread and all its pages in memory. */
@@ -18,9 +17,10 @@ interface LentScratch {
 }
 
 export class Scratches {
-  readonly #slots = new Semaphore({
-    count: SCRATCHES_MAX,
-    waitingMax: SCRATCHES_WAITING_MAX,
+  readonly #slots = new FairScheduler({
+    capacity: SCRATCHES_MAX,
+    shareCapacity: SCRATCHES_MAX,
+    waitingMax: 4 * SCRATCHES_WAITING_MAX, // all are one caller, who gets a quarter
     busy: () =>
       new DebrosError('SCRATCH_BUSY', 'too many backups and loads are in progress; try again later', {
         retryable: true,
@@ -36,18 +36,18 @@ export class Scratches {
 
   /** Waits for its turn, then returns an empty scratch. The scratch ends when the signal aborts. */
   async lend(limits: CallLimits): Promise<LentScratch> {
-    const giveBack = await this.#slots.take(limits)
+    const giveBack = await this.#slots.take({ share: '', caller: '' }, limits)
     if (this.#isClosed) {
-      giveBack()
+      giveBack(0)
       throw new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
     }
     const copy = createSqlScratch({ featureLevel: this.#sql.featureLevel, directory: this.#sql.directory })
     this.#open.add(copy)
     const end = async (): Promise<void> => {
       limits.signal?.removeEventListener('abort', onAbort)
-      this.#open.delete(copy)
+      const wasOpen = this.#open.delete(copy)
       await copy.end()
-      giveBack()
+      if (wasOpen) giveBack(0)
     }
     const onAbort = (): void => void end()
     limits.signal?.addEventListener('abort', onAbort)
