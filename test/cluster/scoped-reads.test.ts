@@ -18,7 +18,10 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Starts a write in namespace a. Until `release`, the SQL threads receive no calls, as if it took that long. */
+/**
+ * Starts a write in namespace a. Until `release`, the SQL threads receive no calls, as if it took that long.
+ * `step` lets only the calls through that are waiting.
+ */
 async function slowWrite(value: string) {
   await cluster.converged()
   const leader = cluster.nodes[await cluster.leader()]!.node
@@ -30,14 +33,17 @@ async function slowWrite(value: string) {
     threads.add(this)
     held.push(() => postMessage.apply(this, args))
   })
+  const step = (): void => {
+    for (const post of held.splice(0)) post()
+  }
   const release = (): void => {
     spy.mockRestore()
-    for (const post of held.splice(0)) post()
+    step()
   }
   onTestFinished(release)
   const written = leader.database.execute([`UPDATE t SET v = '${value}'`], { namespace: 'a' })
   await expect.poll(() => threads.size).toBe(cluster.nodes.length)
-  return { written, release }
+  return { leader, written, step, release }
 }
 
 test('scoped reads - only SQL reads of the same namespace wait for a slow write', async () => {
@@ -63,6 +69,23 @@ test('scoped reads - only SQL reads of the same namespace wait for a slow write'
   release()
   await written
   for (const { results } of await Promise.all(ofA)) expect(results).toMatchObject([{ values: [['new']] }])
+})
+
+test('scoped reads - a key can be read while the batch that wrote it still runs SQL', async () => {
+  const { leader, written, step, release } = await slowWrite('first')
+  const committed = () =>
+    Promise.all(cluster.nodes.map(async ({ node }) => (await node.cluster.status()).raft.commitIndex))
+  const [before = 0] = await committed()
+  const batch = [
+    leader.database.execute(["UPDATE t SET v = 'second'"], { namespace: 'a' }),
+    leader.storage.put(KEY, Buffer.from('new'), { namespace: 'b' }),
+  ]
+  await expect.poll(committed).toEqual(cluster.nodes.map(() => before + batch.length))
+  const reads = cluster.nodes.map(({ node }) => node.storage.get(KEY, { ...LINEARIZABLE, namespace: 'b' }))
+  step()
+  for (const entry of await Promise.all(reads)) expect(Buffer.from(entry!.value).toString()).toBe('new')
+  release()
+  await Promise.all([written, ...batch])
 })
 
 test('scoped reads - authentication does not wait for a slow write', async () => {

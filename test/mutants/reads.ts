@@ -17,7 +17,7 @@ const SCOPES = 'src/cluster/state-machine/scopes.ts'
 const SCOPED_TESTS = 'unit/raft/scoped-reads'
 const TENANTS = unit(
   'sim/tenants',
-  'simulation - reads that only wait for their own namespace are linearizable',
+  'simulation - with limits and deletions, replicas agree and scoped reads are linearizable',
 )
 const delays = (entry: string) => unit(SCOPED_TESTS, `${entry} delays the reads that it affects`)
 
@@ -96,6 +96,11 @@ export const READ_BUGS: readonly Bug[] = [
           ),
         ],
         caughtBy: [delays('a branch'), TENANTS],
+      },
+      {
+        what: 'a read does not wait for the deletion of its namespace',
+        edits: [edit(SCOPES, "    case 'digest':\n", "    case 'namespace':\n    case 'digest':\n")],
+        caughtBy: [delays('a deletion'), TENANTS],
       },
       {
         what: 'a read does not wait for a SQL write that has messages',

@@ -270,7 +270,7 @@ export class Clients {
           note(() => `read at ${process.id} sees ${seen}`, 8, seen)
           happened(node === leader() ? 'read at the leader' : 'read at a follower')
           if (seen < index) happened(`${operation.scope?.machine} read before its index is applied`)
-          // Whether a read with a scope has waited long enough shows in the history.
+          // The workload checks whether a read with a scope has waited long enough.
           if ((operation.scope === undefined ? seen : index) < mustSee) {
             throw new Violation(
               'linearizable read',
@@ -281,7 +281,7 @@ export class Clients {
             reply({ kind: 'ok', value: undefined })
             return
           }
-          const answered = operation.read(process.real).then(
+          const answered = operation.read(process.real, seen).then(
             (value): Outcome<unknown> => ({ kind: 'ok', value }),
             (error: unknown): Outcome<unknown> => {
               // Its machine has failed, and the node is about to stop.

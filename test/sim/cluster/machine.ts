@@ -89,6 +89,10 @@ export class SimMachine implements StateMachine {
     return this.#inner?.featureLevel ?? FIRST_LEVEL
   }
 
+  isDeleted(namespace: string): boolean {
+    return this.#inner?.tombstones.has(namespace) ?? false
+  }
+
   get hasOwnSnapshots(): boolean {
     return this.#inner?.hasOwnSnapshots ?? false
   }

@@ -313,6 +313,7 @@ export class SimProcess {
         database: buffered(() => createSimKvDatabase({ files: node.kvFiles, diskTime, writeError })),
         logger: this.#kvLogger(),
         bootId: async () => node.bootId,
+        isDeleted: (namespace) => this.machine.isDeleted(namespace),
       },
       { location: 'the simulated database' },
     )

@@ -1,6 +1,6 @@
 /** A client's write in transit, with one id for all attempts. */
 
-import { NEWEST_LEVEL, type Prng } from '../../../src/base/index.ts'
+import { NEWEST_LEVEL, type Prng, SYSTEM_NAMESPACE } from '../../../src/base/index.ts'
 import { type CommandResult, encodeCommand } from '../../../src/cluster/index.ts'
 import type { KeysFollowed, KvCommand, KvResult, KvStamp, StreamCommand } from '../../../src/kv/index.ts'
 import { requirementOf } from '../../../src/kv/operations/index.ts'
@@ -8,6 +8,7 @@ import { REQUEST_ID_BYTES, type RequestTag } from '../../../src/raft/dedup/index
 import type { Applied } from '../../../src/raft/index.ts'
 import type { Branch } from '../../../src/sql/engine/request-codec.ts'
 import { encodeBranch, encodeSqlEntry, type SqlCommand, type SqlResult } from '../../../src/sql/index.ts'
+import { NamespaceAction } from '../../../src/wire/index.ts'
 
 /** `since`: a commit index from before the first attempt. The request's entry, if there is one, comes after it. */
 export type Request = Pick<RequestTag, 'id' | 'since'>
@@ -27,6 +28,8 @@ export type WriteBody =
       readonly aheadMs?: number
     }
   | { readonly kind: 'branch'; readonly namespace: string; readonly branch: Branch }
+  /** Deletes a namespace for the first time. */
+  | { readonly kind: 'delete-namespace'; readonly namespace: string }
   /** Makes replicas remember changes of rows. */
   | { readonly kind: 'rows-followed'; readonly namespace: string }
 
@@ -35,6 +38,8 @@ export type WriteResult =
   | { readonly kind: 'kv'; readonly result: KvResult; readonly index: number }
   | { readonly kind: 'sql'; readonly results: readonly SqlResult[]; readonly index: number }
   | { readonly kind: 'kv-followed' | 'changes'; readonly index: number }
+  /** This attempt met a tombstone. */
+  | { readonly kind: 'deleted'; readonly index: number }
   /** The outcome of an earlier attempt has been forgotten, or at least its answer. */
   | { readonly kind: 'forgotten' }
 
@@ -78,6 +83,13 @@ export function encodeRequest(
       }
       return encodeCommand({ kind: 'load', request: tag, load })
     }
+    case 'delete-namespace': {
+      const sql = { namespace: SYSTEM_NAMESPACE, mode: 'execute', transaction: true, statements: [] } as const
+      const command = { ...sql, featureLevel: NEWEST_LEVEL, timeMs, seed }
+      const change = { namespace: body.namespace, action: NamespaceAction.DELETE, seen: 0 }
+      const entry = encodeSqlEntry({ request: tag, command })
+      return encodeCommand({ kind: 'namespace', change, entry, stamp: stamp() })
+    }
     case 'streams':
       return encodeCommand({ ...body, request: tag, stamp: stamp() })
     case 'kv': {
@@ -98,6 +110,7 @@ export function encodeRequest(
 export function readResult({ index: at, result }: Applied): WriteResult | undefined {
   const answer = result as CommandResult | undefined // every command has a result
   if (answer?.kind === 'kv-followed' || answer?.kind === 'changes') return { kind: answer.kind, index: at }
+  if (answer?.kind === 'deleted') return { kind: answer.kind, index: at }
   if (answer?.kind !== 'sql' && answer?.kind !== 'kv') return undefined
   if (answer.outcome.kind !== 'done') return { kind: 'forgotten' }
   const { index } = answer.outcome

@@ -20,7 +20,8 @@ export interface ReadOperation<T = unknown> {
   readonly type: 'read'
   /** @default it waits for all entries */
   readonly scope?: ReadScope
-  read(machines: RealMachines): Promise<T>
+  /** `appliedIndex`: how far the node has applied its log. */
+  read(machines: RealMachines, appliedIndex: number): Promise<T>
   ok(value: T): void
   fail(): void
 }

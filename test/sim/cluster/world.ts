@@ -140,7 +140,7 @@ export class World implements FaultSite {
       crash: (node) => this.crash(node),
       restart: (node) => this.restart(node),
     })
-    this.#workloads = workloadsFor(this.#plan.machines, () => events.now)
+    this.#workloads = workloadsFor(this.#plan.machines, () => events.now, happened)
     if (this.#plan.machines === 'sql') this.#workloads.push(new DeviceWorkload(happened))
     if (this.#plan.machines === 'kv' && init.seed % LEASE_SEEDS === LEASE_SEEDS - 2) {
       this.#workloads.push(new LeaseWorkload(() => events.now, happened))
@@ -483,7 +483,11 @@ export class World implements FaultSite {
   }
 }
 
-function workloadsFor(machines: MachineKind, now: () => number): Workload[] {
+function workloadsFor(
+  machines: MachineKind,
+  now: () => number,
+  happened: (what: string) => void,
+): Workload[] {
   switch (machines) {
     case 'fingerprint':
       return [new LogWorkload()]
@@ -492,6 +496,6 @@ function workloadsFor(machines: MachineKind, now: () => number): Workload[] {
     case 'sql':
       return [new KvWorkload(now), new SqlWorkload(now)]
     case 'tenants':
-      return [new TenantWorkload(now)]
+      return [new TenantWorkload(now, happened)]
   }
 }

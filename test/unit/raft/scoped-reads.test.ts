@@ -75,6 +75,7 @@ describe('scoped reads', () => {
     ['a consistency check', encodeCommand({ kind: 'digest' }), []],
     ['expiry', encodeCommand({ kind: 'kv-expiry', stamp }), ['kv a', 'kv b']],
     ['a write to _system', sql(SYSTEM_NAMESPACE), ALL],
+    ['a deletion', encode({ kind: 'delete-namespace', namespace: 'a' }), ALL],
     ['a new feature level', encodeCommand({ kind: 'rules-raised', featureLevel: NEWEST_LEVEL }), ALL],
     ['an unreadable entry', Uint8Array.of(0xff), ALL],
   ])('%s delays the reads that it affects', (_, data, delayed) => {
