@@ -57,12 +57,8 @@ export class ReadRequests {
 
   /** Call this whenever a waiting read may have become servable. */
   applied(machineIndex: number): void {
-    if (this.#confirmed.length === 0) return
-    const isDue = ({ index, shortcut }: Read & { index: number }) =>
-      index <= machineIndex || shortcut?.(index)
-    const served = new Set(this.#confirmed.filter(isDue))
-    this.#confirmed = this.#confirmed.filter((read) => !served.has(read))
-    for (const read of served) read.done(undefined, read.index)
+    const waiting = this.#confirmed.splice(0)
+    for (const { index, done, shortcut } of waiting) this.serve(index, machineIndex, done, shortcut)
   }
 
   fail(error: Error): void {

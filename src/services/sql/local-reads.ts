@@ -141,11 +141,7 @@ export class LocalReads {
     }
   }
 
-  async #untilFresh(
-    namespace: string,
-    level: Exclude<ReadLevel, 'auto' | 'strong'>,
-    options: ReadOptions,
-  ): Promise<void> {
+  async #untilFresh(namespace: string, level: LookupLevel, options: ReadOptions): Promise<void> {
     if (level === 'none') {
       await this.resumed(namespace, options)
       this.#checkFreshness(options)

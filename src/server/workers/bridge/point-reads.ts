@@ -57,7 +57,10 @@ export class BridgedPointReads {
   lookUp(level: LookupLevel, read: PointRead): Promise<readonly SqlResult[] | undefined> | undefined {
     const reads = this.#opened?.reads
     if (reads?.knows(read) !== true) return undefined
-    const asked = this.#groupOf(level, read.namespace)
+    const wanted = { level, namespace: read.namespace }
+    const key = `${level} ${read.namespace}`
+    const asked: Group = this.#groups.get(key) ?? { wanted, waiting: [], questions: 0, elsewhereUntilMs: 0 }
+    this.#groups.set(key, asked)
     if (performance.now() < asked.elsewhereUntilMs) return undefined
     // All reads of one turn of the event loop share a request.
     if (asked.waiting.length === 0) setImmediate(() => this.#askFor(asked))
@@ -70,16 +73,6 @@ export class BridgedPointReads {
       const { caller } = read.options
       asked.waiting.push({ caller: caller !== undefined && { id: caller.id }, settle })
     })
-  }
-
-  #groupOf(level: LookupLevel, namespace: string): Group {
-    const key = `${level} ${namespace}`
-    let group = this.#groups.get(key)
-    if (group === undefined) {
-      group = { wanted: { level, namespace }, waiting: [], questions: 0, elsewhereUntilMs: 0 }
-      this.#groups.set(key, group)
-    }
-    return group
   }
 
   /** Call this when the main thread has answered a query with rows. */
