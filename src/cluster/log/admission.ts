@@ -27,6 +27,8 @@ const ENTRY_MS = 0.02
 const BYTES_PER_MS = 50_000
 /** A larger write could take long just to parse, and would be replicated twice. */
 const TRIAL_BYTES_MAX = 32 * 1024
+/** Expected of a share's trials until one is measured. */
+const FIRST_TRIAL_MS = 20
 /** Every entry reserves this much more, which bounds their number. */
 const MARGIN_MS = 0.5
 /** A write with its full budget is charged this many times, because all other writers wait for it. */
@@ -55,6 +57,8 @@ export interface Turn extends CallLimits {
 }
 
 export class Admission {
+  /** By share: the slowest recent trial. Opening a database and rolling back take time that no budget bounds. */
+  readonly #trialMs = new Map<string, number>()
   readonly #places = new FairSlots(PLACES_MAX)
   readonly #scheduler = new FairScheduler({
     // One write with its full budget at a time, and trials of other shares beside it.
@@ -105,11 +109,14 @@ export class Admission {
     })
     const entryMs = ENTRY_MS + bytes / BYTES_PER_MS
     const inTurn = async (reservedMs: number, isTrial: boolean): Promise<T> => {
-      const weight = Math.min(MARGIN_MS + entryMs + reservedMs, WORK_MS.full)
+      const recentMs = (): number => this.#trialMs.get(sharer.share) ?? FIRST_TRIAL_MS
+      const expectedMs = isTrial ? Math.max(reservedMs, recentMs()) : reservedMs
+      const weight = Math.min(MARGIN_MS + entryMs + expectedMs, WORK_MS.full)
       const end = await this.#scheduler.take(sharer, left(), weight)
       let usedMs = 0
       const onApplied = (applyMs = reservedMs): void => {
         usedMs = entryMs + applyMs * (reservedMs < WORK_MS.full ? 1 : FULL_FACTOR)
+        if (isTrial) this.#trialMs.set(sharer.share, Math.max(applyMs, recentMs() / 2))
       }
       // The entry stays in the log when its caller gives up, so the turn must not end then.
       const proposing = propose({ timeoutMs: Math.max(timeoutMs, TURN_MS_MAX), isTrial, onApplied })

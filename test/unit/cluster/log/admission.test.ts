@@ -39,6 +39,9 @@ function leader() {
 
 test('admission - cheap writes share a batch, and that does not buy a burst of expensive ones', async () => {
   const { write, applyBatch } = leader()
+  const first = Array.from({ length: 8 }, () => write(anna, 0.05))
+  for (const _ of [1, 2]) expect(await applyBatch()).toHaveLength(4)
+  await Promise.all(first)
   const cheap = Array.from({ length: 64 }, () => write(anna, 0.05))
   expect(await applyBatch()).toHaveLength(64)
   await Promise.all(cheap)
