@@ -262,8 +262,11 @@ export class SqlService implements GuardedDatabase {
     const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
     for (let rest = writes; ; ) {
       const prepared = prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options)
-      const { results } = await this.#throughLog(prepared, remaining())
-      const decided = decidedBy(results, rest)
+      const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => decidedBy(results, rest))
+      const decided = await deciding.catch((error: unknown) => {
+        // Otherwise the client would take the writes of earlier entries for those of a clone.
+        throw rest !== writes && error instanceof DebrosError ? inDoubt(error, error.retryable) : error
+      })
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
     }
@@ -298,7 +301,7 @@ export class SqlService implements GuardedDatabase {
           : this.#atLeader(prepared, true, limits, since))
       } catch (error) {
         if (!(error instanceof DebrosError)) throw error
-        if (mayHaveHappened && error.code === 'REQUEST_FORGOTTEN') throw forgotten(error)
+        if (mayHaveHappened && error.code === 'REQUEST_FORGOTTEN') throw inDoubt(error)
         mayHaveHappened ||= error.outcome === 'unknown'
         throw error
       }
@@ -503,6 +506,6 @@ function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlR
 }
 
 /** The rejected attempt did nothing, but an earlier one may have. */
-function forgotten(cause: DebrosError): DebrosError {
-  return new DebrosError('REQUEST_FORGOTTEN', cause.message, { outcome: 'unknown', cause })
+function inDoubt(cause: DebrosError, retryable = false): DebrosError {
+  return new DebrosError(cause.code, cause.message, { outcome: 'unknown', retryable, cause })
 }

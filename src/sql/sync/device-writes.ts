@@ -74,9 +74,8 @@ export function applyDeviceWrites(
 ): SqlResult[] | undefined {
   try {
     const answer = new DeviceWrites(target, command, recorder).apply()
-    // A trial that has not decided every write is stopped. Those that it has decided are skipped in the next attempt.
-    const isUndecided =
-      answer.problem === undefined && answer.last < (command.device.writes.at(-1)?.number ?? 0)
+    // A stopped trial must leave no trace, so one that has decided some writes responds.
+    const isUndecided = answer.problem === undefined && answer.last < (command.device.writes[0]?.number ?? 0)
     return command.isTrial === true && isUndecided ? undefined : [resultOf(answer)]
   } catch (error) {
     // Somebody has changed the table.

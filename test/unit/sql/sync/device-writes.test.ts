@@ -25,6 +25,7 @@ interface Options {
   readonly caller?: RowCaller
   readonly stepsMax?: number
   readonly countsWork?: boolean
+  readonly isTrial?: boolean
 }
 
 const seedOf = (number: number) => Uint8Array.from({ length: 16 }, (_, i) => number * 31 + i)
@@ -48,11 +49,18 @@ class Cluster extends TestEngine {
     })
     const command = {
       ...({ namespace: NAMESPACE, mode: 'execute', transaction: true, timeMs, seed: 7 } as const),
-      ...{ featureLevel: NEWEST_LEVEL, caller, stepsMax, countsWork: options.countsWork },
+      ...{
+        featureLevel: NEWEST_LEVEL,
+        caller,
+        stepsMax,
+        countsWork: options.countsWork,
+        isTrial: options.isTrial,
+      },
       statements: writes.flatMap(({ statements = [] }) => statementsOf(statements)),
       device: { id: device, owner, known, writes: batch },
     }
     const [outcome] = this.engine.apply([{ index: this.index++, command, wantResults: true }])
+    if (outcome?.kind === 'forgotten') return 'stopped'
     const [result] = resultsOf(outcome)
     return deviceAnswerOf(result) ?? result
   }
@@ -315,4 +323,15 @@ it('device writes - a changed table of devices is an error of its owner, and not
     kind: 'error',
     message: expect.stringContaining('no such column'),
   })
+})
+
+it('a trial is only stopped if it has decided nothing, because its request may then be reported as not applied', () => {
+  const cluster = new Cluster()
+  cluster.register()
+  const endless =
+    'WITH c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) INSERT INTO notes (text) SELECT max(i) FROM c'
+  const slow = { number: 3, statements: [endless] }
+  const trial = { isTrial: true, countsWork: true, stepsMax: 400_000 }
+  expect(cluster.send([add(2), slow], trial)).toMatchObject({ problem: undefined, last: 2 })
+  expect(cluster.send([slow], trial)).toBe('stopped')
 })
