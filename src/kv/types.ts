@@ -117,6 +117,8 @@ export interface KvMachine {
   get(namespace: string, key: Uint8Array): Promise<KvEntry | undefined>
   exists(namespace: string, key: Uint8Array): Promise<boolean>
   list(namespace: string, options?: KvListOptions): Promise<KvPage>
+  /** Whether the outcome of this request is recorded. */
+  hasApplied(requestId: string): boolean
   /** Whether any namespace of callers has keys. */
   hasKeys(): Promise<boolean>
   /**

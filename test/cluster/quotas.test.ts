@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
+import { overShare, Proposer } from '../../src/cluster/index.ts'
 import { encodePlainWrite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
@@ -128,6 +129,37 @@ test('quotas - a namespace above its limit can delete, shrink and release, and t
   await storage.put(key('k'), zeros(100 * KIB), at)
 })
 
+test('quotas - a full namespace can delete even if that takes space, but cannot grow far that way', async () => {
+  const at = await create('search')
+  const { database, namespaces } = node()
+  const words =
+    'WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 5000) SELECT hex(randomblob(16)) FROM c'
+  await database.execute(
+    [
+      "CREATE VIRTUAL TABLE f USING fts5(v, content='t')",
+      `INSERT INTO t ${words}`,
+      "INSERT INTO f (f) VALUES ('rebuild')",
+      'CREATE TABLE trash (v)',
+      `CREATE TRIGGER d AFTER DELETE ON t BEGIN INSERT INTO f (f, rowid, v) VALUES ('delete', old.rowid, old.v);
+        INSERT INTO trash SELECT zeroblob(10000000) WHERE old.rowid = 1; END`,
+    ],
+    at,
+  )
+  await namespaces.limit('search', { storedBytes: await stored('search') })
+  const [deleted] = await database.transaction(['DELETE FROM t WHERE rowid % 10 = 0'], at)
+  expect(deleted).toMatchObject({ rowsAffected: 500 })
+  await expect(database.execute(['DELETE FROM t WHERE rowid = 1'], at)).rejects.toMatchObject(FULL)
+  await expect(database.execute([insert(20 * KIB)], at)).rejects.toMatchObject(FULL)
+})
+
+test('quotas - a retry gets the outcome of the attempt that filled the namespace', async () => {
+  const at = await create('retried', { storedBytes: MIB })
+  const publish = () => leader().pubsub.publish('news', zeros(600 * KIB), { ...at, requestId: 'once' })
+  await Promise.all([publish(), publish()])
+  await publish()
+  expect(await stored('retried')).toBeLessThan(700 * KIB)
+})
+
 test.each([
   ['rows', (at, _) => leader().database.execute([insert(100 * KIB)], at)],
   ['keys', (at, i) => leader().storage.put(key(`k${i}`), zeros(100 * KIB), at)],
@@ -237,6 +269,26 @@ test('quotas - a sync client learns that its write was rejected, and continues',
     message: expect.stringContaining('storedBytes'),
   })
   expect(await deletion.outcome).toEqual({ kind: 'done' })
+})
+
+test('offline writes - are not reported as not applied once an entry has applied some', async () => {
+  const at = await create('partial', { writeTimeMs: 1 })
+  const device = 'd'.repeat(32)
+  const write = (number: number, ...statements: string[]) => ({
+    number,
+    timeMs: 1,
+    seed: zeros(16),
+    statements: statements.map((sql) => ({ sql, positional: [], named: {} })),
+  })
+  const send = (...writes) => leader().database.writeFromDevice({ device, known: 0, writes }, at)
+  await send(write(1))
+  const { write: propose } = Proposer.prototype
+  using spy = vi.spyOn(Proposer.prototype, 'write')
+  spy.mockImplementationOnce(propose).mockRejectedValueOnce(overShare())
+  await expect(send(write(2, insert(1)), write(3, insert(1)))).rejects.toMatchObject({
+    code: 'RAFT_BUSY',
+    outcome: 'unknown',
+  })
 })
 
 test('quotas - do not stop the restore of a backup', async () => {

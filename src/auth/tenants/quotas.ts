@@ -5,7 +5,7 @@
  * and is rolled back beyond it. That size is absolute, so concurrent writes to a database share the free space.
  */
 import { NODE, type Principal, RESTORER, rowCallerOf } from '../../api/access/index.ts'
-import type { StoredBytes } from '../../api/index.ts'
+import type { SqlRequest, StoredBytes } from '../../api/index.ts'
 import { TENANT_LEVEL } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import type { FeatureLevel } from '../../cluster/index.ts'
@@ -18,6 +18,11 @@ import type { Tenant } from './tenants.ts'
 
 /** How often the daily counts are saved, and all namespaces of wallets are added up. */
 const INTERVAL_MS = 1_000
+/**
+ * Deleting can take space first: full-text indexes record deletions, and triggers may. So a request that only deletes may
+ * exceed a quota by this part of its database. That is no way to grow, because the quota stays the base.
+ */
+const DELETION_SLACK = 1 / 4
 
 /** The id of a write's restricted caller, or else the empty string. A write without a payer is exempt from quotas. */
 export type Payer = string | undefined
@@ -37,6 +42,8 @@ export class Quotas extends BackgroundJob {
   readonly #daily: DailyBytes
   /** The bytes of keys and messages in flight, by namespace. */
   readonly #reserved = new Map<string, number>()
+  /** The ids of their requests. */
+  readonly #inFlight = new Set<string>()
   /** The size of the wallets' namespaces as of this interval's first write, without the `active` ones, written to since. */
   #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
 
@@ -81,7 +88,12 @@ export class Quotas extends BackgroundJob {
   }
 
   /** For the leader: calls `propose` if the keys or messages fit, and otherwise rejects with `LIMIT_EXCEEDED`. */
-  async store<T>(command: KvCommand | StreamCommand, payer: Payer, propose: () => Promise<T>): Promise<T> {
+  async store<T>(
+    command: KvCommand | StreamCommand,
+    payer: Payer,
+    id: string,
+    propose: () => Promise<T>,
+  ): Promise<T> {
     const { namespace } = command
     const tenant = this.#tenantOf(namespace, payer)
     let bytes = writtenBy(command)
@@ -90,11 +102,17 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     // Only a write that would not fit pays for looking up the values that it replaces.
     if (bytes > roomNow().bytes) bytes = await growthOf(command, this.#components.kv)
+    // A retry is applied once, and must get its outcome even if the first attempt has taken the last space.
+    if (this.#inFlight.has(id) || this.#components.kv.hasApplied(id)) return await propose()
     const room = roomNow()
     if (bytes > room.bytes) throw room.exceeded()
     if (room.today !== undefined) room.today.added += bytes
     this.#reserve(namespace, bytes)
-    return await propose().finally(() => this.#reserve(namespace, -bytes))
+    this.#inFlight.add(id)
+    return await propose().finally(() => {
+      this.#inFlight.delete(id)
+      this.#reserve(namespace, -bytes)
+    })
   }
 
   #reserve(namespace: string, change: number): void {
@@ -105,14 +123,19 @@ export class Quotas extends BackgroundJob {
 
   /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` if the entry exceeded it. */
   async grow<T extends { readonly result: readonly SqlResult[] }>(
-    namespace: string,
+    request: Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements'>>,
     payer: Payer,
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {
+    const { namespace } = request
     const tenant = this.#tenantOf(namespace, payer)
     if (tenant === undefined) return await propose()
     const { sql } = this.#components
-    const { bytes, exceeded } = (await this.#roomFor(tenant, payer))()
+    const roomNow = await this.#roomFor(tenant, payer)
+    const onlyDeletes = request.statements?.every((statement) => /^\s*DELETE\b/i.test(statement.sql))
+    const { bytes, exceeded } = roomNow(
+      onlyDeletes ? Math.floor(sql.usedBytes(namespace) * DELETION_SLACK) : 0,
+    )
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
     if (isDatabaseFull(outcome.result)) throw exceeded()
     return outcome
@@ -148,13 +171,13 @@ export class Quotas extends BackgroundJob {
       const { keys = 0, topics = 0 } = sizes.get(name) ?? {}
       return sql.usedBytes(name) + keys + topics + (this.#reserved.get(name) ?? 0)
     }
-    return () => {
+    return (slackBytes = 0) => {
       const own = storedBytes - bytesIn(namespace)
       const common = shared < Infinity ? shared - this.#bytesOfWallets(namespace, bytesIn) : Infinity
       const least = Math.min(own, common, perDay - storedToday - (today?.added ?? 0))
       const name = least < Math.min(own, common) ? 'callerWrittenBytesPerDay' : 'storedBytes'
       const exceeded = () => identity.tenants.exceeded(tenant, name, least === common ? 'share' : 'namespace')
-      return { bytes: Math.max(0, least), exceeded, today }
+      return { bytes: Math.max(0, least + slackBytes), exceeded, today }
     }
   }
 

@@ -197,6 +197,10 @@ class LevelKvMachine implements KvMachine {
     })
   }
 
+  hasApplied(id: string): boolean {
+    return this.#state.history.lookup({ id, since: 0, timeMs: 0 }).kind === 'known'
+  }
+
   async sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
     return await this.#database.read((db) => this.#state.sizes.all(db, maySave))
   }

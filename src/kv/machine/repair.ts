@@ -77,6 +77,10 @@ export class RepairingKvMachine implements KvMachine {
     return this.#machine.nextExpiryMs
   }
 
+  hasApplied(requestId: string): boolean {
+    return this.#machine.hasApplied(requestId)
+  }
+
   watch(namespace: string, key: Uint8Array, wake: () => void): () => void {
     return this.#machine.watch(namespace, key, wake)
   }

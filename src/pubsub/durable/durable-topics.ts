@@ -290,7 +290,7 @@ export class DurableTopics {
   ): Promise<KvAnswer> {
     const { consensus, logTime, quotas } = this.#components
     const tag = { ...request, timeMs: publishedMs }
-    const { result } = await quotas.store(streams, payer, () =>
+    const { result } = await quotas.store(streams, payer, request.id, () =>
       commit<KvResult>(consensus, { kind: 'streams', streams, stamp: logTime.stamp(), request: tag }, limits),
     )
     if (result.kind === 'invalid') throw new DebrosError(result.code, result.message)

@@ -251,7 +251,7 @@ export class KvService implements GuardedStorage {
 
   async #propose(kv: Write, request: RequestName, limits: CallLimits): Promise<KvAnswer> {
     const { consensus, logTime, quotas } = this.#components
-    const { result } = await quotas.store(kv, kv.payer, () => {
+    const { result } = await quotas.store(kv, kv.payer, request.id, () => {
       const stamp = requirementOf(kv.operations) === undefined ? undefined : logTime.stamp()
       const command = { kind: 'kv', request: { ...request, timeMs: Date.now() }, kv, stamp } as const
       return commit<KvResult>(consensus, command, limits)

@@ -98,7 +98,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
-      quotas.grow(request.namespace, payer, (databaseBytesMax) => {
+      quotas.grow(request, payer, (databaseBytesMax) => {
         const entry = encodeSqlEntry({
           request: { id, since, timeMs },
           command: Object.assign(command, { databaseBytesMax }),
@@ -108,7 +108,9 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
         return commit<readonly SqlResult[]>(consensus, both ?? entry, limits, countTime)
       })
-    const { result, index } = await (messages === undefined ? write() : quotas.store(messages, payer, write))
+    const { result, index } = await (messages === undefined
+      ? write()
+      : quotas.store(messages, payer, id, write))
     sql.activity.slow.note('write', request, timeOf(result))
     return { results: timeLimits.explained(request, result), raftIndex: index, servedBy: servedBy() }
   }

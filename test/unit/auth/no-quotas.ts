@@ -1,6 +1,6 @@
 /** For services that are tested without a node. */
 export const NO_QUOTAS = {
   check: () => undefined,
-  store: (_command, _payer, propose) => propose(),
+  store: (_command, _payer, _id, propose) => propose(),
   grow: (_namespace, _payer, propose) => propose(),
 }
