@@ -8,9 +8,14 @@ export const PROTOCOL_VERSION = 1
 export const HOST_DEFAULTS = Object.freeze({
   /** For connecting peers that are not members. Otherwise they could use up all connections, and lock members out. */
   strangersMax: 6_250,
-  /** Inbound handshakes in progress on one port: the most that start without waiting, and the most in total. */
+  /**
+   * Inbound handshakes in progress on one port: the most that start without waiting, and the most in total, whose
+   * messages may all arrive in one turn of the event loop.
+   */
   handshakesUnpaced: 8,
-  handshakesMax: 200,
+  handshakesMax: 32,
+  /** A handshake stops counting after this time, so that silent peers cannot block the port. */
+  handshakeSlotMs: 1_000,
   /** The pause between the starts of waiting handshakes. */
   handshakeGapMs: 5,
   parallelDialsMax: 100,

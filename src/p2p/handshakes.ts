@@ -54,11 +54,14 @@ export class HandshakeQueue {
   async run(socket: MultiaddrConnection, handshake: () => Promise<void>): Promise<void> {
     if (this.#waiting > 0 || this.#running >= handshakesUnpaced) await this.#untilTurn(socket)
     this.#running++
-    try {
-      await handshake()
-    } finally {
+    const done = handshake()
+    const slot = Promise.withResolvers<void>()
+    const timer = setTimeout(slot.resolve, HOST_DEFAULTS.handshakeSlotMs)
+    await Promise.race([done, slot.promise]).finally(() => {
+      clearTimeout(timer)
       this.#running--
-    }
+    })
+    await done
   }
 
   async #untilTurn(socket: MultiaddrConnection): Promise<void> {

@@ -37,7 +37,6 @@ test('handshakes - start one at a time: addresses take turns, and the newest con
   expect(started).toEqual(['a3', 'member', 'a2', 'a1'])
   expect(failed).toEqual(['gone'])
   expect(oldest.maxReadBufferLength).toBe(1e6)
-  expect(vi.getTimerCount()).toBe(0)
 })
 
 test('handshakes - running and waiting ones are bounded, and one address cannot fill the queue', async () => {
@@ -47,7 +46,9 @@ test('handshakes - running and waiting ones are bounded, and one address cannot 
   await vi.advanceTimersByTimeAsync(2 * handshakeGapMs)
   expect(failed).toContain(1_999)
   expect(started).toContain('member')
+  await vi.advanceTimersByTimeAsync(HOST_DEFAULTS.handshakeSlotMs / 2)
+  expect(started.length + handshakesUnpaced).toBe(handshakesMax)
   await vi.advanceTimersByTimeAsync(handshakeTimeoutMs)
-  expect(started.length + handshakesUnpaced).toBeLessThanOrEqual(handshakesMax)
+  expect(started.length).toBeGreaterThan(handshakesMax)
   expect(started.length + failed.length).toBe(2_001)
 })
