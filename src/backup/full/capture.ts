@@ -1,6 +1,6 @@
 /** Copies everything that callers have stored, as of one log entry. The copies share memory until something changes. */
 import type { AccessCopy, AccessRow } from '../../auth/index.ts'
-import { SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
 import type { NodeStateMachine } from '../../cluster/index.ts'
 import type { KvContent, KvMachine, KvSnapshot } from '../../kv/index.ts'
 import { topicOf } from '../../pubsub/index.ts'
@@ -8,7 +8,7 @@ import { type SqlMachine, type SqlSnapshot, withJournalMode } from '../../sql/in
 import { type BackupFile, type BackupLine, bytesToJson, listFiles } from '../format/index.ts'
 
 export interface CaptureComponents {
-  readonly stateMachine: Pick<NodeStateMachine, 'withApplyPaused' | 'tombstones'>
+  readonly stateMachine: Pick<NodeStateMachine, 'withApplyPaused' | 'tombstones' | 'featureLevel'>
   readonly sql: Pick<SqlMachine, 'stats' | 'snapshotDatabase'>
   readonly kv: Pick<KvMachine, 'snapshot'>
   readonly access: Pick<AccessCopy, 'read'>
@@ -49,7 +49,9 @@ export async function capture(
         databases.push({ namespace: name, bytes, snapshot: await sql.snapshotDatabase(name) })
       }
       keys = await kv.snapshot()
-      const rows = await access.read(namespace)
+      // A failed `finalize` may have stored limits, and the previous version must still be able to restore this.
+      const hasLimits = stateMachine.featureLevel >= TENANT_LEVEL
+      const rows = (await access.read(namespace)).filter(({ table }) => hasLimits || table !== 'limits')
       // The keys of a deleted namespace may not be purged yet.
       const records = new Map(stateMachine.tombstones.records)
       const isWanted = (name: string) =>
