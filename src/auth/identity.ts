@@ -341,8 +341,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /** The same for `Tenants.sharerOf`. */
-  sharerOf(options: CallOptions): LogSharer | undefined {
-    const { principal = NODE, namespace = DEFAULT_NAMESPACE } = options
+  sharerOf({ principal = NODE, namespace: asked = DEFAULT_NAMESPACE }: CallOptions): LogSharer | undefined {
+    const namespace = isBound(principal) ? principal.namespace : asked
     return this.tenants.sharerOf(principal, namespace, this.isRestricted(principal, namespace))
   }
 

@@ -4,6 +4,7 @@ import {
   type Authenticated,
   checkRight,
   type Decider,
+  isBound,
   type KvAccessOptions,
   requirePrincipal,
 } from '../../api/access/index.ts'
@@ -245,8 +246,9 @@ export class KvService implements GuardedStorage {
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }
-    // An empty batch needs no right, so anybody could use up the rate with it.
-    if (operations.length > 0) this.#components.identity.admit(principal, namespace)
+    // An empty batch needs no right, so outsiders could use up the rate with it. Those with a namespace use their own.
+    if (isBound(principal)) this.#components.identity.admit(principal, principal.namespace)
+    else if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }
 
   async #propose(kv: Write, request: RequestName, limits: CallLimits): Promise<KvAnswer> {
