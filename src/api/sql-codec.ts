@@ -28,6 +28,8 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly qualifyColumns?: boolean
   /** See `SqlCommand`. */
   readonly caller?: RowCaller | undefined
+  /** See `SqlQueryOptions`. Each node derives it from the principal. */
+  readonly publicCaller?: RowCaller | undefined
   /** See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined
   /** See `SqlCommand`. Set by the leader. */

@@ -9,7 +9,12 @@ export {
   streamsFromWire,
   streamsToWire,
 } from './codec/command-codec.ts'
-export { holderToWire, type PrincipalFields, principalToWire } from './codec/principal-codec.ts'
+export {
+  holderToWire,
+  type PrincipalFields,
+  principalFromWire,
+  principalToWire,
+} from './codec/principal-codec.ts'
 export { responseFromWire, responseToWire } from './codec/response-codec.ts'
 export { type CallLimits, Consensus, callAborted, callTimeout, limitsOf } from './consensus.ts'
 export { type DataDir, GROUP, MemoryDataDir, openDataDir } from './data-dir.ts'

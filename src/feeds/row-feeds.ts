@@ -39,12 +39,12 @@ export class RowFeeds implements DatabaseFeeds {
   /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
   constructor(
     components: RowFeedsComponents,
-    limitsOf: (namespace: string, caller: SqlQueryOptions['caller']) => SqlQueryOptions,
+    limitsOf: (read: SqlQueryOptions & { readonly namespace: string }) => SqlQueryOptions,
   ) {
     this.#components = components
     const { feeds, sql } = components
     const queryAt: SqlMachine['queryAt'] = (namespace, statements, options) =>
-      sql.queryAt(namespace, statements, { ...options, ...limitsOf(namespace, options?.caller) })
+      sql.queryAt(namespace, statements, { ...options, ...limitsOf({ ...options, namespace }) })
     const limited = { queryAt, rowHistory: sql.rowHistory.bind(sql) }
     this.#live = new LiveQueries({ sql: limited, log: feeds.log, applied: () => feeds.appliedIndex })
   }
@@ -120,6 +120,7 @@ export class RowFeeds implements DatabaseFeeds {
       namespace,
       statement,
       caller: access.caller,
+      publicCaller: access.publicCaller,
       holder: feeds.holderOf(access, options),
       since,
       from,

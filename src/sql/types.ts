@@ -211,6 +211,8 @@ export interface SqlQueryOptions extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   readonly qualifyColumns?: boolean
   /** As in {@link SqlCommand}. */
   readonly caller?: RowCaller | undefined
+  /** A caller who may see all rows, but has the limits and the fair share of a restricted one. */
+  readonly publicCaller?: RowCaller | undefined
   /**
    * When statements are stopped with the error `query timeout`, in milliseconds on the clock of
    * `process.hrtime`. If that is before the first one starts, `query` rejects with `SQL_TIMEOUT`. @default

@@ -1,8 +1,10 @@
 /** The limits of namespaces: who sees and changes them, where they travel, and request rates on every route. */
+import { gunzipSync } from 'node:zlib'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { diagnose } from '../../src/server/console/index.ts'
+import { encodePlainWrite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
@@ -142,6 +144,47 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
   })
 })
 
+test('limits - for callers apply to wallets that may do everything only because all wallets may', async () => {
+  await using cluster = await startCluster({ nodes: 2 })
+  const leading = await cluster.leader()
+  const [leader, follower] = [cluster.nodes[leading]!.node, cluster.nodes[1 - leading]!.node]
+  const wallet = await claim('default', follower)
+  await follower.database.execute(['CREATE TABLE t (x)'], wallet)
+  await follower.namespaces.limit('default', {
+    callerValueBytes: 1_000,
+    callerWriteTimeMs: 10,
+    callerReadTimeMs: 20,
+  })
+  const endless = 'WITH c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT max(i) FROM c'
+  const slow =
+    'WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 300000) INSERT INTO t SELECT max(i) FROM c'
+  const statements = [{ sql: slow, positional: [], named: {} }]
+  const encoded = { namespace: 'default', mode: 'execute' } as const
+  const content = encodePlainWrite({ ...encoded, transaction: false, statements })!
+  const failure = (call: Promise<unknown>) => call.then(JSON.stringify, String)
+  for (const { database, encodedWrites, storage } of [leader, follower]) {
+    for (const call of [
+      () => database.execute([slow], { ...wallet, executionTimeoutMs: 3_600_000 }),
+      () => encodedWrites.execute({ ...encoded, content }, wallet),
+      () => database.query([endless], wallet),
+      () => Array.fromAsync(database.rows(endless, [], wallet)),
+      () => database.live(endless, wallet),
+      () => storage.put(BYTES, new Uint8Array(2_000), wallet),
+    ])
+      expect(await failure(call()), String(call)).toMatch(/the limit caller|query timeout/)
+  }
+  await leader.database.transaction([slow])
+  await follower.login.grant(wallet.principal.wallet, ['read', 'write'])
+  await follower.database.transaction([slow], wallet)
+})
+
+test('request rates - count empty batches, which need no right, in the namespace of their caller', async () => {
+  const outsider = { ...(await keyOf('idle', ['read'])), namespace: 'shop' }
+  await node(1).namespaces.limit('idle', { requestsPerSecond: 1 })
+  const batches = [1, 2].map(() => node(1).storage.batch([], outsider))
+  await expect(Promise.all(batches)).rejects.toThrow('of the namespace "idle"')
+})
+
 test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
   const { database, queuedWrites, storage, pubsub, copies } = node(1)
   await database.transaction(RULED, { namespace: 'slow' })
@@ -209,6 +252,11 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
     await using upgraded = await start(NEWEST_LEVEL)
     await expect(upgraded.namespaces.limit('app', { storedBytes: 1 })).rejects.toThrow('finalize')
     expect((await upgraded.namespaces.show('claimed')).limits).toEqual({})
+    // If finalizing fails after this step, the previous version must still be able to restore backups.
+    await upgraded.namespaces.exemptExisting({ timeoutMs: 10_000 })
+    const file = Buffer.concat(await Array.fromAsync((await upgraded.cluster.backup()).chunks))
+    const backup = String(file[0] === 0x1f ? gunzipSync(file) : file)
+    expect(['"owners"', '"limits"'].map((table) => backup.includes(table))).toEqual([true, false])
     await upgraded.cluster.finalize()
     await claim('later', upgraded)
     await upgraded.cluster.snapshot({ trailingEntries: 0 })

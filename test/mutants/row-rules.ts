@@ -27,7 +27,7 @@ export const RESTRICTED_CALLERS_LEVEL: readonly Mutant[] = [
     edits: [
       edit(
         'src/feeds/queries/live-queries.ts',
-        'JSON.stringify([namespace, statement, caller]',
+        'JSON.stringify([namespace, statement, caller, !publicCaller]',
         'JSON.stringify([namespace, statement]',
       ),
     ],

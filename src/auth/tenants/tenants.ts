@@ -47,7 +47,7 @@ export interface Tenant {
   readonly share: string
   /** Unique within the share. Empty for the node itself, and for anonymous callers. */
   readonly caller: string
-  /** Whether row-level security applies to the request. */
+  /** Whether row-level security applies to the request, or its caller is public (see `LoginRights`). */
   readonly isRestricted: boolean
   /** Includes the limits for callers only if the caller is restricted. */
   readonly limits: NamespaceLimits
@@ -66,7 +66,7 @@ const UNLIMITED: Resolved = { limits: {}, shareLimits: {}, withCallerLimits: {} 
 export class Tenants {
   readonly usage = new UsageCounts()
   readonly stored = new StoredLimits()
-  readonly #logins: Pick<LoginRights, 'claimIn'>
+  readonly #logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>
   readonly #isInForce: () => boolean
   /** Namespaces without a claim or stored limits have the key ``, so callers cannot fill this with invented names. */
   readonly #resolved = new Map<string, Resolved>()
@@ -77,7 +77,7 @@ export class Tenants {
   readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
   /** `isInForce`: whether the feature level has limits, and the stored ones are known. */
-  constructor(logins: Pick<LoginRights, 'claimIn'>, isInForce: () => boolean) {
+  constructor(logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>, isInForce: () => boolean) {
     this.#logins = logins
     this.#isInForce = isInForce
   }
@@ -92,7 +92,8 @@ export class Tenants {
    * Synchronous and cheap, because every request needs it. Pass the request's `RowCaller` as `restricted` if there is one,
    * so that the end users for whom a backend acts count separately.
    */
-  of(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): Tenant {
+  of(principal: Principal, namespace: string, given: boolean | RowCaller = false): Tenant {
+    const restricted = given || (this.#logins.publicCaller(principal, namespace) ?? false)
     const isClaimed = this.#logins.claimIn(namespace) !== undefined
     const { limits, withCallerLimits, shareLimits } = this.#resolve(namespace, isClaimed)
     const isRestricted = restricted !== false
@@ -112,18 +113,18 @@ export class Tenants {
    */
   sharerOf(principal: Principal, namespace: string, restricted: boolean | RowCaller): LogSharer | undefined {
     if ((principal.kind === 'node' && restricted === false) || !this.#isInForce()) return undefined
-    const { share, caller, isRestricted, limits } = this.of(principal, namespace, restricted)
-    const isEndUser = isRestricted || principal.kind === 'wallet' || principal.kind === 'person'
-    if (!isEndUser && share !== WALLETS_SHARE && limits.writeTimeMs === undefined) return undefined
+    const { share, caller, limits } = this.of(principal, namespace, restricted)
+    if (!isEndUser(principal, restricted) && share !== WALLETS_SHARE && limits.writeTimeMs === undefined)
+      return undefined
     return { share, caller, onRejected: () => this.usage.add(namespace, 'rejections') }
   }
 
   /** Trusted callers have a share apart from the end users of their namespace, who could otherwise lock them out. */
   holderOf(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): Holder {
     const count: Holder['count'] = (counter, amount) => this.usage.add(namespace, counter, amount)
-    const { share, caller, isRestricted } = this.of(principal, namespace, restricted)
-    const isEndUser = isRestricted || principal.kind === 'wallet' || principal.kind === 'person'
-    if (!isEndUser && share !== WALLETS_SHARE) return { share: `${share} trusted`, count }
+    const { share, caller } = this.of(principal, namespace, restricted)
+    if (!isEndUser(principal, restricted) && share !== WALLETS_SHARE)
+      return { share: `${share} trusted`, count }
     const last = this.#last
     const isContended = () =>
       performance.now() - (share === last.share ? last.otherAtMs : last.atMs) < ACTIVE_MS
@@ -180,7 +181,7 @@ export class Tenants {
     if (share !== last.share) last.otherAtMs = last.atMs
     last.share = share
     last.atMs = performance.now()
-    const isLimited = restricted !== false || (hasRate && principal.kind !== 'node')
+    const isLimited = isEndUser(principal, restricted) || (hasRate && principal.kind !== 'node')
     const rejection = isLimited ? this.#takeTokens(this.of(principal, namespace, restricted)) : undefined
     if (rejection === undefined) this.usage.add(namespace, 'requests')
     return rejection
@@ -219,6 +220,10 @@ export class Tenants {
       `"debros namespace limit ${tenant[of]} --${flag} VALUE"`
     return new DebrosError('LIMIT_EXCEEDED', message, { retryable: unit === 'perSecond' })
   }
+}
+
+function isEndUser({ kind }: Principal, restricted: boolean | RowCaller): boolean {
+  return restricted !== false || kind === 'wallet' || kind === 'person'
 }
 
 /** A restricted caller has the same name whether or not the service has its `RowCaller`. */

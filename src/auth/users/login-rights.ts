@@ -3,11 +3,11 @@
  * protects the namespace with rules or a login provider.
  */
 
-import { isVisitor, ownerName, type Policy, type Principal } from '../../api/access/index.ts'
+import { isVisitor, ownerName, type Policy, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { CheckupFindings, SqlRequest } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { RULES_TABLE } from '../../sql/index.ts'
-import { VISITOR } from '../../sql/portable/index.ts'
+import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import { EVERY_WALLET, type Grant, type KeyRing } from '../keys/key-ring.ts'
 import type { EndUsers } from '../oidc/end-users.ts'
 import type { RuledNamespaces } from '../ruled-namespaces.ts'
@@ -45,6 +45,16 @@ export class LoginRights {
     if (principal.kind === 'key') return ring.get(principal.id)?.isByLogin === true
     if (principal.kind === 'wallet' && this.isClaimant(principal.wallet, namespace)) return true
     return this.#grantOf(principal, namespace)?.isByLogin === true
+  }
+
+  /** Set for an end user who has only the rights of everybody who logs in. Anybody can become one, so it is not trusted. */
+  publicCaller(principal: Principal, namespace: string): RowCaller | undefined {
+    if (principal.kind !== 'wallet' && principal.kind !== 'person') return undefined
+    const { ring } = this.#components
+    const own = ring.grantTo(namespace, principal.kind === 'wallet' ? principal.wallet : principal.name)
+    return own?.isByLogin === false || ring.owner(namespace) === ownerName(principal)
+      ? undefined
+      : rowCallerOf(principal)
   }
 
   policyFor(principal: Principal, namespace: string): Pick<Policy, 'owner' | 'granted' | 'isSuspended'> {

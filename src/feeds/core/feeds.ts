@@ -18,7 +18,7 @@ import type { FeedSource, FeedState } from './source.ts'
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
   readonly router: Pick<Router, 'attempt'>
-  readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'tenants' | 'watch' | 'watchRight'>
+  readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'logins' | 'tenants' | 'watch' | 'watchRight'>
 }
 
 /** A node applies entries without delay only while it has readers, which expire after a second. */
@@ -31,6 +31,7 @@ interface FeedAccess {
 
 export interface RowFeedAccess extends FeedAccess {
   readonly caller: RowCaller | undefined
+  readonly publicCaller: RowCaller | undefined
 }
 
 /** Describes the feed that a caller subscribes to. */
@@ -180,7 +181,7 @@ export class Feeds {
     const access = { right: caller === undefined ? 'read' : 'rows', resource, caller } as const
     this.authorize(access, options)
     identity.tenants.admit(principal, namespace, caller)
-    return access
+    return { ...access, publicCaller: identity.logins.publicCaller(principal, namespace) }
   }
 
   /** Fails the feed when the caller aborts, or loses its credential or right. */

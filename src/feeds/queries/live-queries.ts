@@ -24,6 +24,7 @@ export interface LiveSubscription {
   readonly namespace: string
   readonly statement: StatementInput
   readonly caller: RowCaller | undefined
+  readonly publicCaller?: RowCaller | undefined
   /** Pays for the query if it is the first to subscribe. */
   readonly holder?: Holder
   readonly changes: LiveQueryInit['changes']
@@ -44,7 +45,7 @@ export class LiveQueries {
 
   /** Rejects with `FEED_CURSOR_INVALID`, `FEED_QUERY_FAILED`, `RPC_BUSY`, or as a read does. */
   async subscribe(init: LiveSubscription): Promise<LiveFeed> {
-    const { namespace, caller, changes, since, check } = init
+    const { namespace, caller, publicCaller, changes, since, check } = init
     const from = init.from === undefined ? undefined : parseCursor(init.from)
     const statement = toStatement(init.statement)
     checkParameters([statement])
@@ -54,7 +55,7 @@ export class LiveQueries {
     }
     const refusal = caller && inspectCallerRequest([statement]).refusal
     if (refusal !== undefined) throw new DebrosError('FEED_QUERY_FAILED', refusal)
-    const key = JSON.stringify([namespace, statement, caller], (_, value: unknown) =>
+    const key = JSON.stringify([namespace, statement, caller, !publicCaller], (_, value: unknown) =>
       typeof value === 'bigint' ? [`${value}`] : value instanceof Uint8Array ? [[...value]] : value,
     )
     let query = this.#queries.get(key)
@@ -68,7 +69,7 @@ export class LiveQueries {
             if (this.#queries.get(key) === created) this.#queries.delete(key)
           },
         },
-        { namespace, statement, caller, changes },
+        { namespace, statement, caller, publicCaller, changes },
       )
       query = created
       this.#queries.set(key, created)

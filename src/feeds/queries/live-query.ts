@@ -56,6 +56,8 @@ export interface LiveQueryInit {
   readonly statement: SqlStatement
   /** Set if row-level security restricts the caller. */
   readonly caller: RowCaller | undefined
+  /** See `SqlQueryOptions`. */
+  readonly publicCaller?: RowCaller | undefined
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (
     select: (entry: FeedEntry<RowChange>) => readonly RowChange[],
@@ -243,7 +245,7 @@ export class LiveQuery {
 
   async #run(timeMs: number): Promise<void> {
     const { sql, applied } = this.#components
-    const { namespace, statement, caller } = this.#init
+    const { namespace, statement, caller, publicCaller } = this.#init
     const asksTables = !this.#knowsTables
     // If the schema changes during the run, this is reset.
     this.#knowsTables = true
@@ -256,7 +258,7 @@ export class LiveQuery {
     const { index, results } = await sql.queryAt(
       namespace,
       asksTables && !isLimited ? [statement, ...TABLES_QUESTIONS] : [statement],
-      { ...options, ...(isLimited && { caller }) },
+      { ...options, publicCaller, ...(isLimited && { caller }) },
     )
     const [result, ...answers] = results
     if (asksTables) this.#tables = tablesRead(statement.sql, early?.results ?? answers)

@@ -87,7 +87,12 @@ export class LargeRequests {
     if (last === undefined) return undefined
     const { mode, namespace } = request
     const load = { loadId: freshRequestId(), namespace }
-    const options: StepOptions = { principal, requestMode: mode, payer: payerFor(request.caller), sharer }
+    const options: StepOptions = {
+      principal,
+      requestMode: mode,
+      payer: payerFor(request.caller ?? request.publicCaller),
+      sharer,
+    }
     let offset = 0
     try {
       for (const data of pieces) {

@@ -85,6 +85,7 @@ import {
   SqlLeader,
   type SqlLeaderComponents,
   untilSessions,
+  withPublicCaller,
 } from './sql-leader.ts'
 import type { TimeLimits } from './time-limits.ts'
 
@@ -175,12 +176,15 @@ export class SqlService implements GuardedDatabase {
     // The entry is final, so its own namespace counts, and it has no caller for row-level security.
     this.authorizeWrite(options, encoded.namespace)
     const { shedders, featureLevel } = this.#components
-    const request = new EncodedRequest(encoded)
+    const principal = principalIn(options)
+    const request = new EncodedRequest(
+      encoded,
+      this.#components.identity.logins.publicCaller(principal, encoded.namespace),
+    )
     const write = { request, logged: true, executionTimeoutMs: 0, usesSession: false }
     const { requestId: name } = options
     const requestId =
       name === undefined ? undefined : namedRequestId(name, encoded.namespace, encoded.content)
-    const principal = principalIn(options)
     this.#components.identity.logins.checkWrite(principal, request)
     const caller = () => principalToWire(principal, featureLevel)
     const sharer = this.#components.identity.tenants.sharerOf(principal, encoded.namespace, false)
@@ -256,12 +260,15 @@ export class SqlService implements GuardedDatabase {
     const deadlineMs = performance.now() + timeoutMs
     const remaining = (): CallLimits => ({ timeoutMs: Math.max(1, deadlineMs - performance.now()), signal })
     const { featureLevel } = this.#components
-    const first = prepareDeviceWrites(writes, options)
+    const first = withPublicCaller(this.#components, prepareDeviceWrites(writes, options))
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
     const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
     for (let rest = writes; ; ) {
-      const prepared = prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options)
+      const prepared = withPublicCaller(
+        this.#components,
+        prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options),
+      )
       const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => decidedBy(results, rest))
       const decided = await deciding.catch((error: unknown) => {
         // Otherwise the client would take the writes of earlier entries for those of a clone.
@@ -337,8 +344,9 @@ export class SqlService implements GuardedDatabase {
     const allowed = access === 'read-only' ? 'query' : mode
     const { namespace = DEFAULT_NAMESPACE } = options
     const caller = callerFor(access, options)
-    this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller }, inputs)
-    return prepare(allowed, inputs, { ...options, caller, foreignKeys })
+    const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
+    this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller, publicCaller }, inputs)
+    return withPublicCaller(this.#components, prepare(allowed, inputs, { ...options, caller, foreignKeys }))
   }
 
   /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */

@@ -119,7 +119,7 @@ export class LocalReads {
     const { caller, namespace, statements, transaction, qualifyColumns } = request
     const [statement] = statements
     if (statement === undefined) return
-    const { runMs = Number.POSITIVE_INFINITY, valueBytesMax } = this.#timeLimits.ofRead(namespace, caller)
+    const { runMs = Number.POSITIVE_INFINITY, ...limits } = this.#timeLimits.ofRead(request)
     const rows = this.#components.sql
       .stream(namespace, statement, {
         caller,
@@ -127,7 +127,7 @@ export class LocalReads {
         qualifyColumns,
         signal: options.signal,
         runMs: Math.min(runMs, executionTimeoutMs || runMs),
-        valueBytesMax,
+        ...limits,
       })
       [Symbol.asyncIterator]()
     try {
@@ -185,8 +185,13 @@ export class LocalReads {
   }
 
   /** Limits the number of reads in the engine. Throws `RAFT_BUSY`. */
-  async counted<T>(of: Pick<SqlRequest, 'namespace' | 'caller'>, ask: () => Promise<T>): Promise<T> {
-    const release = this.#inFlight.take(this.#components.sql.holderOf?.(of.namespace, of.caller))
+  async counted<T>(
+    of: Pick<SqlRequest, 'namespace' | 'caller' | 'publicCaller'>,
+    ask: () => Promise<T>,
+  ): Promise<T> {
+    const release = this.#inFlight.take(
+      this.#components.sql.holderOf?.(of.namespace, of.caller ?? of.publicCaller),
+    )
     try {
       return await ask()
     } finally {
@@ -208,7 +213,7 @@ export class LocalReads {
       signal,
       ...deadline,
       ...foretold,
-      ...this.#timeLimits.ofRead(namespace, caller),
+      ...this.#timeLimits.ofRead(request),
     }
     const results = await this.counted(request, () =>
       this.#components.sql.query(namespace, statements, options),

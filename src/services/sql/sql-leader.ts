@@ -22,6 +22,7 @@ import {
   type LoadShedders,
   NEEDED,
   type Prepared,
+  principalFromWire,
   type RequestName,
   responseFromWire,
   responseToWire,
@@ -53,7 +54,7 @@ export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' 
 }
 
 export interface SqlLeaderComponents extends CallerChecks {
-  readonly identity: CallerChecks['identity'] & Pick<Identity, 'tenants'>
+  readonly identity: CallerChecks['identity'] & Pick<Identity, 'logins' | 'tenants'>
   readonly consensus: Consensus
   readonly featureLevel: FeatureLevel
   readonly sql: SqlMachine
@@ -94,7 +95,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const asked = { ...content, ...timeLimits.ofWrite(request) }
     const trial = limits.isTrial === true && trialOf(asked.stepsMax)
     const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
-    const payer = payerFor(request.caller)
+    const payer = payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
@@ -147,7 +148,15 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     // The statements of sync clients are validated when they are applied.
     const usesSession = request.device === undefined ? inspect(request.statements).usesSession : false
     const messages = wireMessages && streamsFromWire(wireMessages)
-    return { write: { request, logged, executionTimeoutMs, usesSession, messages }, head }
+    const write = {
+      request,
+      logged,
+      executionTimeoutMs,
+      usesSession,
+      messages,
+      principal: principalFromWire(head),
+    }
+    return { write: withPublicCaller(this.#components, write), head }
   }
 
   /** A strong read only puts its position into the log. */
@@ -166,6 +175,14 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     if (!logged || request.mode === 'query') checkForwardable(response.results)
     return responseToWire(response)
   }
+}
+
+export function withPublicCaller<Write extends Pick<Prepared, 'request' | 'principal'>>(
+  { identity }: SqlLeaderComponents,
+  write: Write,
+): Write {
+  const publicCaller = identity.logins.publicCaller(write.principal, write.request.namespace)
+  return publicCaller === undefined ? write : { ...write, request: { ...write.request, publicCaller } }
 }
 
 /** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */
@@ -211,9 +228,11 @@ export class EncodedRequest implements SqlRequest {
   readonly stepsMax = 0
   readonly qualifyColumns = false
   readonly content: Uint8Array
+  readonly publicCaller: SqlRequest['publicCaller']
   #decoded: SqlRequest | undefined
 
-  constructor({ content, namespace, mode }: EncodedWrite) {
+  constructor({ content, namespace, mode }: EncodedWrite, publicCaller?: SqlRequest['publicCaller']) {
+    this.publicCaller = publicCaller
     this.namespace = namespace
     this.mode = mode
     this.content = content

@@ -10,7 +10,7 @@ import { TENANT_LEVEL } from '../../base/index.ts'
 import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
 import { type SqlResult, type SqlStreamOptions, stepsOfTexts } from '../../sql/index.ts'
 
-type Target = Pick<SqlRequest, 'namespace' | 'mode' | 'caller' | 'stepsMax'>
+type Target = Pick<SqlRequest, 'namespace' | 'mode' | 'caller' | 'publicCaller' | 'stepsMax'>
 
 interface TimeLimitsComponents {
   readonly identity: Pick<Identity, 'tenants'>
@@ -43,9 +43,10 @@ export class TimeLimits {
     return { stepsMax: stepsMax || Number.MAX_SAFE_INTEGER, countsWork: true, valueBytesMax }
   }
 
-  readonly ofRead = (namespace: string, caller: Target['caller']): SqlStreamOptions => {
-    const tenant = this.#tenantOf({ namespace, caller })
+  readonly ofRead = (request: Omit<Target, 'mode'>): SqlStreamOptions => {
+    const tenant = this.#tenantOf(request)
     return {
+      publicCaller: request.publicCaller,
       runMs: tenant.limits[timeLimit(tenant, 'query')],
       valueBytesMax: tenant.limits[valueLimit(tenant)],
     }
@@ -99,8 +100,8 @@ export class TimeLimits {
   }
 
   /** Limits do not depend on the principal. */
-  #tenantOf({ namespace, caller }: Omit<Target, 'mode'>): Tenant {
-    return this.#components.identity.tenants.of(NODE, namespace, caller ?? false)
+  #tenantOf({ namespace, caller, publicCaller }: Omit<Target, 'mode'>): Tenant {
+    return this.#components.identity.tenants.of(NODE, namespace, caller ?? publicCaller ?? false)
   }
 }
 

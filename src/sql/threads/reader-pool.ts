@@ -26,7 +26,7 @@ import { readCostOf } from '../portable/index.ts'
 import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { CopyPiece } from '../sync/copy-read.ts'
-import type { RunningRead, SqlActivity, SqlMachine, SqlResult, SqlRows } from '../types.ts'
+import type { RunningRead, SqlActivity, SqlMachine, SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
 import { type PointRead, PointReads } from './point-reads.ts'
 import { isUntrusted, LONG_MS, ReadShares } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
@@ -205,8 +205,8 @@ export class ReaderPool implements SqlActivity {
 
   #holderFor(request: ReadRequest): Holder | undefined {
     if (request.kind === 'query' && request.options.isOwn === true) return undefined
-    const { caller } = 'read' in request ? request.read : 'options' in request ? request.options : {}
-    return this.#holderOf?.(request.namespace, caller)
+    const of: SqlQueryOptions = 'read' in request ? request.read : 'options' in request ? request.options : {}
+    return this.#holderOf?.(request.namespace, of.caller ?? of.publicCaller)
   }
 
   /** Also returns the index of the last log entry that the query saw. */

@@ -11,7 +11,7 @@ function setUp(isInForce = true) {
   vi.spyOn(performance, 'now').mockImplementation(() => clock.nowMs)
   const claim = { rights: [], isByLogin: true, version: 1 }
   const tenants = new Tenants(
-    { claimIn: (name) => (name.startsWith('w') ? claim : undefined) },
+    { claimIn: (name) => (name.startsWith('w') ? claim : undefined), publicCaller: () => undefined },
     () => isInForce,
   )
   const store = (namespace: string, name: string, amount: number | string, version = 1) => {
