@@ -271,6 +271,15 @@ test('quotas - a sync client learns that its write was rejected, and continues',
   expect(await deletion.outcome).toEqual({ kind: 'done' })
 })
 
+test('quotas - sync clients cannot keep growing a full database by registering', async () => {
+  const at = await create('devices')
+  await node().database.execute([insert(2 * MIB)], at)
+  await node().namespaces.limit('devices', { storedBytes: 1 })
+  const writes = [{ number: 1, timeMs: 1, seed: zeros(16), statements: [] }]
+  const registering = node().database.writeFromDevice({ device: 'd'.repeat(32), known: 0, writes }, at)
+  await expect(registering).rejects.toMatchObject({ ...FULL, retryable: true })
+})
+
 test('offline writes - are not reported as not applied once an entry has applied some', async () => {
   const at = await create('partial', { writeTimeMs: 1 })
   const device = 'd'.repeat(32)

@@ -6,7 +6,7 @@
  */
 import { NODE, type Principal, RESTORER, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
-import { TENANT_LEVEL } from '../../base/index.ts'
+import { DebrosError, TENANT_LEVEL } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import type { FeatureLevel } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
@@ -23,6 +23,7 @@ const INTERVAL_MS = 1_000
  * exceed a quota by this part of its database. That is no way to grow, because the quota stays the base.
  */
 const DELETION_SLACK = 1 / 4
+const DEVICES_SLACK_BYTES = 1024 * 1024
 
 /** The id of a write's restricted caller, or else the empty string. A write without a payer is exempt from quotas. */
 export type Payer = string | undefined
@@ -123,7 +124,7 @@ export class Quotas extends BackgroundJob {
 
   /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` if the entry exceeded it. */
   async grow<T extends { readonly result: readonly SqlResult[] }>(
-    request: Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements'>>,
+    request: Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>,
     payer: Payer,
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {
@@ -133,9 +134,11 @@ export class Quotas extends BackgroundJob {
     const { sql } = this.#components
     const roomNow = await this.#roomFor(tenant, payer)
     const onlyDeletes = request.statements?.every((statement) => /^\s*DELETE\b/i.test(statement.sql))
-    const { bytes, exceeded } = roomNow(
-      onlyDeletes ? Math.floor(sql.usedBytes(namespace) * DELETION_SLACK) : 0,
-    )
+    const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
+    const { bytes, exceeded } = roomNow(onlyDeletes ? slackBytes : 0)
+    // Sync clients and their rejected writes are recorded even in a full database, so far beyond the quota they must wait.
+    if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
+      throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
     if (isDatabaseFull(outcome.result)) throw exceeded()
     return outcome
