@@ -84,5 +84,6 @@ static int meterPage(unsigned pgno, int isTemporary, int isWrite);
 static void meterStartCompile(struct sqlite3*, int isOwn);
 static int meterFollowsCommit(const struct VdbeOp *aOp, const struct VdbeOp *pOp);
 static void meterRun(struct Vdbe*);
+static void meterLimitValues(struct sqlite3*);
 static void meterStored(struct sqlite3*, long long nByte);
 static int meterResultRow(struct Vdbe*, const struct sqlite3_value*, int);

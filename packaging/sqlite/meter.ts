@@ -87,6 +87,10 @@ const INSTRUCTIONS: readonly Change[] = [
   ),
   // SQLite would make it NULL.
   opcode('Blob', 'if( meter.isOn && pOp->p1>db->aLimit[SQLITE_LIMIT_LENGTH] ) goto too_big;'),
+  // String8 turns into String when it first runs, and only it checks the length. A cached statement must fail like a new one.
+  opcode('String8', 'if( meter.isOn ) db->aLimit[SQLITE_LIMIT_LENGTH] = meter.lengthBefore;'),
+  after('  pOp->opcode = OP_String;', 'if( meter.isOn && meter.valueMax ) meterLimitValues(db);'),
+  opcode('String', 'if( meter.isOn && pOp->p1>db->aLimit[SQLITE_LIMIT_LENGTH] ) goto too_big;'),
   opcode('Null', add('pOp->p3>pOp->p2 ? (pOp->p3 - pOp->p2)/4 : 0')),
   opcode('Move', orAbort('meterRegisters(&aMem[pOp->p1], pOp->p3)')),
   opcode('Copy', orAbort('meterRegisters(&aMem[pOp->p1], pOp->p3+1)')),

@@ -29,7 +29,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-5': {
-    sha256: '3e8a779cf70786f9620d45cc13d8a3442f9197ac013057ef4d520c6333806576',
+    sha256: '0af9800148b73fd5110bf5e3b6d5a19ad25bff602243f3b43689c3ebe34dbaa4',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -52,6 +52,14 @@ describe('valueBytesMax', () => {
     expect(db.apply(['DELETE FROM t WHERE n > 0'], LIMITS)).toMatchObject([{ rowsAffected: 2 }])
   })
 
+  it.each([true, false])('rejects a long literal of a view - cached statement: %s', (isCached) => {
+    const insert = 'INSERT INTO t (v) SELECT length(text) FROM long'
+    db.execute(`CREATE VIEW long AS SELECT '${'x'.repeat(valueBytesMax + 1)}' AS text`)
+    if (isCached) db.execute(insert)
+    expect(db.apply([insert], LIMITS)).toEqual([TOO_BIG])
+    expect(db.execute(insert)).toMatchObject([{ rowsAffected: 1 }])
+  })
+
   it('bounds the values, the results and the memory of a read', () => {
     const rows =
       'WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 200) SELECT zeroblob(99000) FROM c'
