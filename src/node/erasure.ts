@@ -18,8 +18,9 @@ const METHOD = 'namespaces/erase'
 /** Members give up after this part of the timeout, so that their reasons arrive in time. */
 const MEMBER_PART = 0.8
 const RETRY_MS = 100
-const FTS_TABLES =
-  "SELECT name FROM sqlite_schema WHERE rootpage = 0 AND sql LIKE '%USING%fts5%' AND type = 'table'"
+/** Each FTS5 table has a shadow table `NAME_config`, and each FTS3 or FTS4 table `NAME_segdir`. */
+const FTS_TABLES = `SELECT substr(name, 1, length(name) - 7) FROM pragma_table_list
+  WHERE type = 'shadow' AND substr(name, -7) IN ('_config', '_segdir')`
 
 type Deadline = CallLimits & { readonly signal: AbortSignal }
 
@@ -92,7 +93,8 @@ export class Erasure {
       'VACUUM',
     ]
     const options = { namespace, timeoutMs, executionTimeoutMs: timeoutMs, ...(signal && { signal }) }
-    const failure = (await database.execute(statements, options)).results.find((one) => one.kind === 'error')
+    const { results } = await database.execute(statements, options)
+    const failure = [found, ...results].find((one) => one?.kind === 'error')
     if (failure)
       throw new DebrosError('SQL_FAILED', `nothing was erased, because VACUUM failed: ${failure.message}`)
   }

@@ -78,6 +78,8 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   const markers = [row!, term!, key!, value!, message!, table!]
   const run = (...statements: string[]) => node(1).database.execute(statements, { namespace })
   await run('CREATE TABLE notes (text TEXT UNIQUE)', 'CREATE VIRTUAL TABLE words USING fts5(text)')
+  await run('CREATE VIRTUAL TABLE older USING fts4(text)', 'CREATE VIRTUAL TABLE terms USING fts5vocab(words, row)')
+  await run(`INSERT INTO older VALUES ('${term}'), ('other')`)
   await using _rows = await node().database.changes({}, { namespace })
   await using _keys = await node().storage.watch(bytes(''), { namespace })
   const named = () =>
@@ -104,6 +106,7 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   const { raftIndex } = await run(
     `DELETE FROM notes WHERE text = '${row}'`,
     'DELETE FROM words WHERE rowid = 1',
+    'DELETE FROM older WHERE rowid = 1',
   )
   await node().storage.delete(bytes(`z${key}`), { namespace })
   await node().namespaces.delete('gone')
