@@ -103,6 +103,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #freshness: RevocationFreshness
   #loading: Promise<void> = Promise.resolve()
   #loadsPending = 0
+  /** Rows that were read or written before such a change may be those of a deleted namespace. */
+  #tombstoneChanges = 0
   #hasLimits = false
   #isStopped = false
 
@@ -174,8 +176,9 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#loading = this.#loading.then(() => this.#load())
   }
 
-  /** Call this when a namespace was deleted or reopened. Both, because a late response may bring back old rows. */
+  /** Call this when a namespace was deleted or reopened. */
   tombstoneChanged(namespace: string): void {
+    this.#tombstoneChanges++
     this.ring.forget(namespace)
     this.tenants.stored.forget(namespace)
     this.applied([]) // drops what was derived from them
@@ -198,7 +201,10 @@ export class Identity extends KeyAdministration implements IdentityService {
   async #load(): Promise<void> {
     while (!this.#isStopped) {
       try {
-        this.applied((await this.#components.system.read(READ_ALL)) ?? [])
+        const changes = this.#tombstoneChanges
+        const results = await this.#components.system.read(READ_ALL)
+        if (changes !== this.#tombstoneChanges) continue
+        this.applied(results ?? [])
         await this.ruled.settle()
         this.#loadsPending--
         return
@@ -484,8 +490,9 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   /** When this resolves, this node knows what the write changed, even if the log is applied later. */
   async write(statements: readonly SystemStatement[], limits: CallLimits): Promise<readonly SqlResult[]> {
+    const changes = this.#tombstoneChanges
     const results = await this.#components.system.write(statements, limits)
-    this.applied(results)
+    if (changes === this.#tombstoneChanges) this.applied(results) // otherwise the log brings them, in order
     await this.ruled.settle()
     return results
   }

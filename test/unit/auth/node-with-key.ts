@@ -52,12 +52,13 @@ export async function nodeWithKey() {
       return { cancel: () => void looks.splice(looks.indexOf(look), 1) }
     },
   }
+  const system = {
+    read: async () => [{ kind: 'rows', columns, types: [], values: [stored], time: 0 }],
+    write: async () => [],
+  }
   const identity = new Identity({
     featureLevel: { inForce: 5 },
-    system: {
-      read: async () => [{ kind: 'rows', columns, types: [], values: [stored], time: 0 }],
-      write: async () => [],
-    },
+    system,
     consensus: {
       readable: true,
       get status() {
@@ -85,5 +86,5 @@ export async function nodeWithKey() {
   const key: Credential = { kind: 'key', text: made.text }
   const ends: unknown[] = []
   const follow = (principal: Principal) => identity.watch(principal, (reason) => ends.push(reason))
-  return { identity, around, key, ends, follow }
+  return { identity, system, around, key, ends, follow }
 }
