@@ -78,7 +78,10 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   const markers = [row!, term!, key!, value!, message!, table!]
   const run = (...statements: string[]) => node(1).database.execute(statements, { namespace })
   await run('CREATE TABLE notes (text TEXT UNIQUE)', 'CREATE VIRTUAL TABLE words USING fts5(text)')
-  await run('CREATE VIRTUAL TABLE older USING fts4(text)', 'CREATE VIRTUAL TABLE terms USING fts5vocab(words, row)')
+  await run(
+    'CREATE VIRTUAL TABLE older USING fts4(text)',
+    'CREATE VIRTUAL TABLE terms USING fts5vocab(words, row)',
+  )
   await run(`INSERT INTO older VALUES ('${term}'), ('other')`)
   await using _rows = await node().database.changes({}, { namespace })
   await using _keys = await node().storage.watch(bytes(''), { namespace })
