@@ -171,6 +171,7 @@ describe('this tree', () => {
       'src/pubsub/durable/durable-topics.ts: result.code',
       'src/raft/state-loss.ts: code',
       'src/server/client-protocol/client-session.ts: doubt.code',
+      'src/services/sql/database-service.ts: cause.code',
       'src/wire/errors.ts: code',
     ])
   })
