@@ -270,9 +270,14 @@ export class SqlService implements GuardedDatabase {
         prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options),
       )
       const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => decidedBy(results, rest))
-      const decided = await deciding.catch((error: unknown) => {
+      const decided = await deciding.catch((cause: unknown) => {
+        if (rest === writes || !(cause instanceof DebrosError)) throw cause
         // Otherwise the client would take the writes of earlier entries for those of a clone.
-        throw rest !== writes && error instanceof DebrosError ? inDoubt(error, error.retryable) : error
+        throw new DebrosError(cause.code, cause.message, {
+          outcome: 'unknown',
+          retryable: cause.retryable,
+          cause,
+        })
       })
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
@@ -308,7 +313,7 @@ export class SqlService implements GuardedDatabase {
           : this.#atLeader(prepared, true, limits, since))
       } catch (error) {
         if (!(error instanceof DebrosError)) throw error
-        if (mayHaveHappened && error.code === 'REQUEST_FORGOTTEN') throw inDoubt(error)
+        if (mayHaveHappened && error.code === 'REQUEST_FORGOTTEN') throw forgotten(error)
         mayHaveHappened ||= error.outcome === 'unknown'
         throw error
       }
@@ -514,6 +519,6 @@ function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlR
 }
 
 /** The rejected attempt did nothing, but an earlier one may have. */
-function inDoubt(cause: DebrosError, retryable = false): DebrosError {
-  return new DebrosError(cause.code, cause.message, { outcome: 'unknown', retryable, cause })
+function forgotten(cause: DebrosError): DebrosError {
+  return new DebrosError('REQUEST_FORGOTTEN', cause.message, { outcome: 'unknown', cause })
 }
