@@ -297,10 +297,10 @@ export class NodeStateMachine implements StateMachine {
       // The outcome was forgotten before the entry was replayed. No caller in this process waits for it.
       if (step.kv?.request !== undefined && outcome !== undefined) step.result = { kind: 'kv', outcome }
     }
-    for (const { sql, result } of inDatabases) {
-      if (sql?.isSystem && result?.kind === 'sql' && result.outcome.kind === 'done') {
-        this.#init.onSystemApplied?.(result.outcome.result)
-      }
+    for (const { entry, sql, result } of inDatabases) {
+      if (!sql?.isSystem || result?.kind !== 'sql' || result.outcome.kind !== 'done') continue
+      // A retry has the rows of its first attempt, and their namespace may have been deleted since.
+      if (result.outcome.index === entry.index) this.#init.onSystemApplied?.(result.outcome.result)
     }
     const settling = this.#init.beforeApplied?.()
     if (settling !== undefined) await settling

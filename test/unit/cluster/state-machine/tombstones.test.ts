@@ -1,5 +1,5 @@
 /** The same log of deletions must give the same state, however a replica comes by it. */
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { SYSTEM_NAMESPACE, silentLogger, TENANT_LEVEL } from '../../../../src/base/index.ts'
 import { type Command, encodeCommand, findKvOrigin, NodeStateMachine } from '../../../../src/cluster/index.ts'
 import { createKvMachine, type KvMachine, PURGING } from '../../../../src/kv/index.ts'
@@ -81,13 +81,15 @@ async function replica(kv: KvMachine, snapshot?: StateSnapshot) {
   await sql.start()
   onTestFinished(() => sql.died())
   const changed: string[] = []
+  const onSystemApplied = vi.fn()
   const machine = new NodeStateMachine(
     { kv, sql, openSnapshot: async () => snapshot! },
-    { awaited: () => true, onTombstoneChanged: (namespace) => changed.push(namespace) },
+    { awaited: () => true, onSystemApplied, onTombstoneChanged: (namespace) => changed.push(namespace) },
   )
   return {
     machine,
     changed,
+    onSystemApplied,
     sql,
     apply: (after: number, through = log.length) =>
       promised<readonly unknown[]>((done) => machine.apply(log.slice(after, through), done)),
@@ -146,4 +148,12 @@ test('a deletion - has the same effect after a snapshot, a restart and a repair'
   await repaired.restore(origin.snapshot!.chunks, origin.snapshot!.appliedIndex)
   await repaired.apply([...origin.items(log.length)])
   expect((await repaired.digest()).digest).toBe(expected[1])
+})
+
+test('a retried write to _system - does not announce its rows again, which a deletion may have removed', async () => {
+  const { machine, onSystemApplied } = await replica(await startedKv())
+  const data = encodeCommand(sql(SYSTEM_NAMESPACE, 'SELECT 1'))
+  const entries = [log[0]!, { ...log[0]!, index: 2, data }, { ...log[0]!, index: 3, data }]
+  await promised((done) => machine.apply(entries, done))
+  expect(onSystemApplied).toHaveBeenCalledOnce()
 })
