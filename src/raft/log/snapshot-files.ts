@@ -92,6 +92,7 @@ class SnapshotDirectory implements Snapshots {
   readonly #condemned = new Set<string>()
   /** Deletions and snapshot writes in progress. */
   readonly #tasks = new Set<Promise<unknown>>()
+  #reaping: Promise<unknown> = Promise.resolve()
   #lifetime = new AbortController()
   #temporaries = 0
   /** Write the current snapshot without pauses. */
@@ -210,9 +211,16 @@ class SnapshotDirectory implements Snapshots {
     })
   }
 
+  /** One at a time, because two would list the same file, and one of them would fail to delete it. */
   async reap(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): Promise<number> {
     if (snapshot.index >= (this.#retained?.index ?? 0)) this.#retained = snapshot
     const used = new Set(inUse.map(nameOf))
+    const reaping = this.#reaping.then(() => this.#reap(snapshot, used))
+    this.#reaping = reaping.catch(() => {})
+    return await reaping
+  }
+
+  async #reap(snapshot: SnapshotMeta, used: ReadonlySet<string>): Promise<number> {
     let deleted = 0
     for (const name of await readdir(this.#dir)) {
       if (!isSuperseded(name, snapshot) || used.has(name) || name === this.#receiving) continue

@@ -212,6 +212,13 @@ describe('snapshots in files', () => {
   const meta = snapshotAt(8, 2)
   const path = () => join(root, 'snapshots', '8-2.snap')
 
+  it('reap - concurrent calls delete a large snapshot once, and none fails', async () => {
+    const snapshots = await files()
+    for (const index of [1, 2]) await saveBytes(snapshots, snapshotAt(index, 2), new Uint8Array(5 * 2 ** 20))
+    const reaps = [1, 2, 3].map(() => snapshots.reap(snapshotAt(2, 2), []))
+    expect(await Promise.all(reaps)).toEqual([1, 0, 0])
+  })
+
   it('start - files that a crash left incomplete are removed, the rest stays', async () => {
     const snapshots = await files()
     await saveBytes(snapshots, meta, randomBytes(100))
