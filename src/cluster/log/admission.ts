@@ -64,7 +64,7 @@ export class Admission {
     // One write with its full budget at a time, and trials of other shares beside it.
     capacity: 1.8 * WORK_MS.full,
     shareCapacity: WORK_MS.full,
-    dutyCycle: 0.2,
+    dutyCycle: 1 / 8,
     waitingMax: 4 * PLACES_MAX,
     busy: overShare,
   })

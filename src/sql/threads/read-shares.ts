@@ -2,8 +2,8 @@
  * Fair shares of the reader threads. The cost of a read is unknown until it has run, so shares are kept apart: a thread
  * takes the reads of a second share only while it keeps up, and never mixes those of an untrusted caller with any others.
  *
- * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get a
- * fifth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
+ * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get an
+ * eighth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
  */
 import { availableParallelism } from 'node:os'
 import { FairScheduler, type Holder } from '../../base/index.ts'
@@ -12,7 +12,7 @@ import type { Read, ReaderThread } from './reader-thread.ts'
 
 /** A read that has run for this long counts as long. */
 export const LONG_MS = 50
-const CORES = availableParallelism() / 5
+const CORES = availableParallelism() / 8
 const WAITING_MAX = 16_384
 const WAIT_MS = 60_000
 

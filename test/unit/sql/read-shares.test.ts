@@ -87,7 +87,7 @@ test('read shares - long reads of untrusted callers are throttled only while oth
   expect(percents()).toEqual([0, 0, 0])
   others.areActive = true
   await running()
-  expect(percents()).toEqual([0, 400, 400])
+  expect(percents()).toEqual([0, 700, 700])
 })
 
 test('read shares - a throttled read pauses, and its pauses count neither as usage nor against its time limit', () => {

@@ -73,7 +73,7 @@ test('admission - an expensive write is followed by a pause while others write, 
   const [paused, other] = [write(anna, 0.05), write({ share: 'shop', caller: 'anna' }, 0.05)]
   expect(await applyBatch()).toHaveLength(1)
   await other
-  await vi.advanceTimersByTimeAsync(500)
+  await vi.advanceTimersByTimeAsync(1_000)
   await applyBatch()
   await paused
 })
