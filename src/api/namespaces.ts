@@ -79,7 +79,10 @@ export function parseLimit(name: LimitName, typed: string): number | null {
   const bytes = Math.round(Number(digits) * size)
   const amount = { ms: parseDuration(text), bytes, perSecond: Number(text) }[unit]
   if (amount !== undefined && Number.isSafeInteger(amount) && amount > 0) return amount
-  throw new DebrosError('REQUEST_INVALID', `${flag} takes a value such as ${EXAMPLES[unit]}, or none`)
+  throw new DebrosError(
+    'REQUEST_INVALID',
+    `--${flag} takes a value above 0, such as ${EXAMPLES[unit]}, or none`,
+  )
 }
 
 /** The exact amount as the command line takes it: `100ms`, `16MiB`, `1000`, or `none`. */

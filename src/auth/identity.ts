@@ -116,11 +116,12 @@ export class Identity extends KeyAdministration implements IdentityService {
       this.#rights.changed(namespace)
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
-    this.tenants = new Tenants(this.logins, () => {
+    const hasLimits = (): boolean => {
       // A snapshot can bring the feature level together with exemptions, which count once they are loaded.
       this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
       return this.#hasLimits
-    })
+    }
+    this.tenants = new Tenants(this.logins, hasLimits, (namespace) => this.#isDeleted({ namespace }))
     this.#uses = new KeyUses({
       stored: (id) => this.ring.get(id)?.lastUsedMs,
       write: async (uses, signal) => {
@@ -181,6 +182,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#tombstoneChanges++
     this.ring.forget(namespace)
     this.tenants.stored.forget(namespace)
+    this.tenants.usage.forget(namespace)
     this.applied([]) // drops what was derived from them
     this.#rights.changed(namespace)
   }

@@ -119,6 +119,8 @@ test('namespace limit - takes amounts as people type them, and prints them so', 
     await expect(namespaces.limit('shop', { storedBytes })).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
   expect((await namespaces.show('shop')).limits).toEqual(limits)
   expect((await debros('namespace show _wallets')).code).toBe(0)
+  expect(set.error).toBe('')
+  expect((await debros('namespace limit shpo --rate 5')).error).toContain('shpo did not exist')
 })
 
 test('namespace list - adds up the nodes, and shows a key only its own namespace', async () => {
@@ -150,6 +152,19 @@ test('namespace delete - needs the name, or --yes', async () => {
   expect(await typing('copy')).toBe(0)
   expect((await debros('namespace delete queued --yes')).code).toBe(0)
   expect((await debros('namespace list')).out.match(/^\w+(?= \(deleted\))/gm)).toEqual(['copy', 'queued'])
+})
+
+test('a deleted namespace - rejects queued writes and messages, and forgets its usage', async () => {
+  await cluster.converged()
+  const body = '["CREATE TABLE late (a)"]'
+  const queued = await fetch(`${leader.apiUrl}/namespaces/queued/db/execute?queue`, { method: 'POST', body })
+  expect(queued.status).toBe(410)
+  await expect(
+    leader.pubsub.publish('news', new Uint8Array(1), { namespace: 'queued' }),
+  ).rejects.toMatchObject({
+    code: 'NAMESPACE_DELETED',
+  })
+  expect((await leader.namespaces.show('queued')).usage.requests).toBe(0)
 })
 
 test('namespace erase - needs confirmation, and says that restore points are gone', async () => {

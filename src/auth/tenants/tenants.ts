@@ -9,7 +9,7 @@ import {
   WALLETS_SHARE,
 } from '../../api/index.ts'
 import { DebrosError, type Holder } from '../../base/index.ts'
-import type { LogSharer } from '../../cluster/index.ts'
+import { type LogSharer, namespaceDeleted } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { LoginRights } from '../users/login-rights.ts'
@@ -68,6 +68,7 @@ export class Tenants {
   readonly stored = new StoredLimits()
   readonly #logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>
   readonly #isInForce: () => boolean
+  readonly #isDeleted: (namespace: string) => boolean
   /** Namespaces without a claim or stored limits have the key ``, so callers cannot fill this with invented names. */
   readonly #resolved = new Map<string, Resolved>()
   /** Separate, so that many callers cannot evict the bucket of a namespace. */
@@ -77,9 +78,14 @@ export class Tenants {
   readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
   /** `isInForce`: whether the feature level has limits, and the stored ones are known. */
-  constructor(logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>, isInForce: () => boolean) {
+  constructor(
+    logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>,
+    isInForce: () => boolean,
+    isDeleted: (namespace: string) => boolean = () => false,
+  ) {
     this.#logins = logins
     this.#isInForce = isInForce
+    this.#isDeleted = isDeleted
   }
 
   /** Call this with the results of every log entry for `_system`. */
@@ -164,10 +170,11 @@ export class Tenants {
   }
 
   /**
-   * Counts a request, or throws `LIMIT_EXCEEDED`. Authorize it first, so that outsiders cannot use up a namespace's rate.
-   * The node's own requests have no rate limit, because restores and maintenance must not fail.
+   * Counts a request, or throws `LIMIT_EXCEEDED` or `NAMESPACE_DELETED`. Authorize it first, so that outsiders cannot use up a
+   * namespace's rate. The node's own requests have no rate limit, because restores and maintenance must not fail.
    */
   admit(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): void {
+    if (this.#isDeleted(namespace)) throw namespaceDeleted()
     const reject = this.tryAdmit(principal, namespace, restricted)
     if (reject !== undefined) throw reject()
   }

@@ -47,6 +47,11 @@ export class UsageCounts {
     return [...listed.sort((a, b) => weight(b) - weight(a)), { namespace: '_other', ...this.#other }]
   }
 
+  /** The next tenant of a deleted name must not see its predecessor's usage. */
+  forget(namespace: string): void {
+    this.#counts.delete(namespace)
+  }
+
   #evict(): void {
     const sorted = [...this.#counts].sort(([, a], [, b]) => a.requests - b.requests)
     for (const [namespace] of sorted.slice(0, NAMESPACES_MAX / 2)) this.#counts.delete(namespace)

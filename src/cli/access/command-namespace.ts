@@ -8,7 +8,7 @@ import {
   type LimitName,
   parseLimit,
 } from '../../api/index.ts'
-import { formatDuration } from '../../base/index.ts'
+import { formatDuration, hasErrorCode } from '../../base/index.ts'
 import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
@@ -72,7 +72,13 @@ async function limit({ client, options, json, io }: Call, name: string): Promise
     const text = options[limitOption(one).attributeName()]
     return typeof text === 'string' ? [[one, parseLimit(one, text)] as const] : []
   })
-  const limits = await client.namespaces().limit(name, Object.fromEntries(changes))
+  const namespaces = client.namespaces()
+  const isNew = await namespaces.show(name).then(
+    () => false,
+    (error: unknown) => hasErrorCode(error, 'NAMESPACE_NOT_FOUND'),
+  )
+  const limits = await namespaces.limit(name, Object.fromEntries(changes))
+  if (isNew) io.error(`Note: the namespace ${name} did not exist. "debros namespace list" shows the others.`)
   io.out(json ? prettyJson(limits) : formatLimits(limits))
 }
 
@@ -87,9 +93,10 @@ async function erase({ client, options, json, io }: Call, name: string): Promise
   if (options.yes !== true) await confirm(io, ERASES, { name })
   const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
   if (json) return io.out(prettyJson(erased))
-  io.out(`Erased what was deleted in ${name}, and dropped the earlier restore points.`)
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
-  if (rows.length > 0) io.out(`\n${formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)}`)
+  const done = `Erased what was deleted in ${name}, and dropped the earlier restore points`
+  const table = formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)
+  io.out(rows.length === 0 ? `${done}.` : `${done}, EXCEPT in these places:\n\n${table}`)
 }
 
 function rowOf({ name, owner = '-', deletedMs, storedBytes, usage }: NamespaceInfo): string[] {
