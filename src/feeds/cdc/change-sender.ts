@@ -154,7 +154,7 @@ export class ChangeSender extends BackgroundJob {
         continue
       }
       const last = (messages.at(-1) as ChangeMessage).index // there is one
-      const sending = this.#deliver(messages, signal)
+      const sending = this.#deliver(messages, after, signal)
       this.#sending = sending
       if (!(await sending)) continue
       after = last
@@ -195,12 +195,13 @@ export class ChangeSender extends BackgroundJob {
   }
 
   /** Returns true once the batch is delivered or dropped, and false if another node has to deliver it. */
-  async #deliver(messages: readonly ChangeMessage[], signal: AbortSignal): Promise<boolean> {
+  async #deliver(batch: readonly ChangeMessage[], after: number, signal: AbortSignal): Promise<boolean> {
     const { config, nodeId } = this.#init
     const { endpoint, logger } = this.#components
-    const body = encodeEnvelope({ serviceId: config.serviceId ?? '', nodeId }, messages)
     let delayMs = config.backoffMinMs
     for (let attempt = 0; ; attempt++) {
+      const messages = attempt === 0 ? batch : await this.#reread(batch, after)
+      const body = encodeEnvelope({ serviceId: config.serviceId ?? '', nodeId }, messages)
       try {
         await endpoint.send(body, AbortSignal.any([signal, AbortSignal.timeout(config.transmitTimeoutMs)]))
         this.#noteSent(messages)
@@ -221,6 +222,14 @@ export class ChangeSender extends BackgroundJob {
       if (until.aborted) return false
       if (config.backoffGrows === true) delayMs = Math.min(delayMs * 2, config.backoffMaxMs)
     }
+  }
+
+  /** An erasure may have redacted the batch while the endpoint was down. */
+  async #reread(batch: readonly ChangeMessage[], after: number): Promise<readonly ChangeMessage[]> {
+    const limits = { messagesMax: batch.length, bytesMax: Number.MAX_SAFE_INTEGER }
+    const { messages } = await this.#components.sql.changes(after, limits)
+    const current = new Map(messages.map((message) => [message.index, message]))
+    return batch.map((message) => current.get(message.index) ?? message)
   }
 
   #noteSent(messages: readonly ChangeMessage[]): void {

@@ -25,6 +25,7 @@ class World {
   readonly log = new ChangeLog()
   readonly received: { nodeId: string; indexes: number[] }[] = []
   readonly commands: Command[] = []
+  lastBody = ''
   index = 0
   leader: string | undefined
   readonly nodes = new Map<string, ChangeSender>()
@@ -58,6 +59,7 @@ class World {
         name: 'a test',
         send: async (body: Uint8Array, signal: AbortSignal) => {
           await this.endpoint(signal)
+          this.lastBody = Buffer.from(body).toString()
           const { node_id: nodeId, payload } = JSON.parse(Buffer.from(body).toString()) as {
             node_id: string
             payload: { index: number }[]
@@ -256,6 +258,21 @@ describe('change sender', () => {
     await vi.waitFor(() => expect(world.delivered).toBe(second))
     expect(world.indexes).toEqual([first, second])
     expect(a.failure).toBeUndefined()
+  })
+
+  test('change sender - a batch that is erased between two attempts is sent redacted', async () => {
+    const world = new World()
+    world.sender('a')
+    world.endpoint = async () => {
+      world.endpoint = async () => {}
+      world.log.redact('default')
+      throw new Error('connection refused')
+    }
+    world.leads('a')
+    await world.capturing()
+    const index = world.write()
+    await vi.waitFor(() => expect(world.delivered).toBe(index))
+    expect(world.lastBody).toContain('these changes were erased')
   })
 
   test('change sender - an endpoint that does not answer in time is tried again', async () => {
