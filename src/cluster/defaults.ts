@@ -16,10 +16,10 @@ export const DEFAULT_SHEDDING = Object.freeze({
 
 /**
  * Places for the requests of fair shares on a node, see admission.ts. A request takes one, and one more for every
- * `PLACE_BYTES`. No share gets more than half, which leaves room in what one member may forward to the leader.
+ * {@link BYTES_PER_PLACE}. No share gets more than half, which leaves room in what one member may forward to the leader.
  */
 export const PLACES_MAX = 4_096
-export const PLACE_BYTES = 16 * 1024
+export const BYTES_PER_PLACE = 16 * 1024
 
 /**
  * The most that one request may take in the log, split if it does not fit in one entry. Until it is applied, every node

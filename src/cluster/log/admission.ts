@@ -17,7 +17,7 @@ import {
   type Sharer,
   withinLimits,
 } from '../../base/index.ts'
-import { PLACE_BYTES, PLACES_MAX } from '../defaults.ts'
+import { BYTES_PER_PLACE, PLACES_MAX } from '../defaults.ts'
 import type { LoadShedder } from './load-shedder.ts'
 
 /** The apply time that is reserved for a write: the budget of a trial, and the default limit of a restricted write. */
@@ -71,7 +71,7 @@ export class Admission {
 
   /** Bounds a share's requests in progress on the node that received them, in place of the load shedder. */
   async hold<T>(sharer: LogSharer, bytes: number, work: () => Promise<T>): Promise<T> {
-    const release = this.#places.take(sharer, 1 + Math.floor(bytes / PLACE_BYTES))
+    const release = this.#places.take(sharer, 1 + Math.floor(bytes / BYTES_PER_PLACE))
     try {
       if (release !== undefined) return await work()
       await sleep(REJECTION_DELAY_MS)

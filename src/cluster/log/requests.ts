@@ -102,7 +102,7 @@ function answerLost(index: number): DebrosError {
   return new DebrosError(
     'REQUEST_ANSWER_LOST',
     `the request was applied at log index ${index} by an earlier attempt whose response was lost; ` +
-      'the response was too large to retain',
+      'the response was too large to retain, or has been erased',
     { outcome: 'applied' },
   )
 }

@@ -38,7 +38,7 @@ export class LargeRequests {
   readonly #steps: LoadSteps
   /** Room for the request in an entry. */
   readonly #roomBytes: number
-  /** Few requests can be staged at a time (`SQL_LOADS_MAX`), and a share that waits for the log must not hold them all. */
+  /** Few requests can be staged at a time, and a share that waits for the log must not hold them all. */
   readonly #turns = new FairScheduler({
     capacity: 2,
     shareCapacity: 1,
