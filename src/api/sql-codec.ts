@@ -30,6 +30,8 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly caller?: RowCaller | undefined
   /** See `SqlQueryOptions`. Each node derives it from the principal. */
   readonly publicCaller?: RowCaller | undefined
+  /** The node's own VACUUM, which is exempt from the namespace's limits. Not sent either. */
+  readonly isMaintenance?: boolean
   /** See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined
   /** See `SqlCommand`. Set by the leader. */

@@ -159,6 +159,20 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   }
 })
 
+test('erasing - is exempt from the limits of the namespace, through every node', async () => {
+  const namespace = 'limited'
+  const fill =
+    'CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) SELECT i, zeroblob(100) FROM n'
+  await node().database.execute([fill], { namespace })
+  await node().namespaces.limit(namespace, { writeTimeMs: 1, valueBytes: 50, storedBytes: 1_000 })
+  await cluster.converged()
+  const leader = await cluster.leader()
+  for (const position of [leader, (leader + 1) % 3]) {
+    const { remaining } = await node(position).namespaces.erase(namespace)
+    expect(remaining.filter(({ location }) => !location.includes('backups'))).toEqual([])
+  }
+})
+
 test('erasing - is for operators, and reports branches and silent members', async () => {
   await node().database.execute(['CREATE TABLE t (a)'], { namespace: 'shop' })
   await node().cluster.branch('shop', 'copy')

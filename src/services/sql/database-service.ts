@@ -80,12 +80,12 @@ import { decidedBy, prepareDeviceWrites } from './device-writes.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
 import {
+  classified,
   EncodedRequest,
   type LeaderRequest,
   SqlLeader,
   type SqlLeaderComponents,
   untilSessions,
-  withPublicCaller,
 } from './sql-leader.ts'
 import type { TimeLimits } from './time-limits.ts'
 
@@ -260,12 +260,12 @@ export class SqlService implements GuardedDatabase {
     const deadlineMs = performance.now() + timeoutMs
     const remaining = (): CallLimits => ({ timeoutMs: Math.max(1, deadlineMs - performance.now()), signal })
     const { featureLevel } = this.#components
-    const first = withPublicCaller(this.#components, prepareDeviceWrites(writes, options))
+    const first = classified(this.#components, prepareDeviceWrites(writes, options))
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
     const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
     for (let rest = writes; ; ) {
-      const prepared = withPublicCaller(
+      const prepared = classified(
         this.#components,
         prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options),
       )
@@ -351,7 +351,7 @@ export class SqlService implements GuardedDatabase {
     const caller = callerFor(access, options)
     const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
     this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller, publicCaller }, inputs)
-    return withPublicCaller(this.#components, prepare(allowed, inputs, { ...options, caller, foreignKeys }))
+    return classified(this.#components, prepare(allowed, inputs, { ...options, caller, foreignKeys }))
   }
 
   /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */

@@ -95,7 +95,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const asked = { ...content, ...timeLimits.ofWrite(request) }
     const trial = limits.isTrial === true && trialOf(asked.stepsMax)
     const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
-    const payer = payerFor(request.caller ?? request.publicCaller)
+    const payer = request.isMaintenance ? undefined : payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
@@ -156,7 +156,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
       messages,
       principal: principalFromWire(head),
     }
-    return { write: withPublicCaller(this.#components, write), head }
+    return { write: classified(this.#components, write), head }
   }
 
   /** A strong read only puts its position into the log. */
@@ -177,12 +177,17 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
   }
 }
 
-export function withPublicCaller<Write extends Pick<Prepared, 'request' | 'principal'>>(
+/** Adds what decides about a request's limits. Each node derives that from the principal. */
+export function classified<Write extends Pick<Prepared, 'request' | 'principal'>>(
   { identity }: SqlLeaderComponents,
   write: Write,
 ): Write {
-  const publicCaller = identity.logins.publicCaller(write.principal, write.request.namespace)
-  return publicCaller === undefined ? write : { ...write, request: { ...write.request, publicCaller } }
+  const { principal, request } = write
+  // Otherwise a namespace could only be erased by lifting its limits, also for its tenant.
+  if (principal.kind === 'node' && !request.caller && request.statements.at(-1)?.sql === 'VACUUM')
+    return { ...write, request: { ...request, isMaintenance: true } }
+  const publicCaller = identity.logins.publicCaller(principal, request.namespace)
+  return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
 }
 
 /** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */

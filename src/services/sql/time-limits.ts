@@ -6,11 +6,14 @@
 import { NODE } from '../../api/access/index.ts'
 import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
 import type { Identity, Tenant } from '../../auth/index.ts'
-import { TENANT_LEVEL } from '../../base/index.ts'
+import { SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
 import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
 import { type SqlResult, type SqlStreamOptions, stepsOfTexts } from '../../sql/index.ts'
 
-type Target = Pick<SqlRequest, 'namespace' | 'mode' | 'caller' | 'publicCaller' | 'stepsMax'>
+type Target = Pick<
+  SqlRequest,
+  'namespace' | 'mode' | 'caller' | 'publicCaller' | 'isMaintenance' | 'stepsMax'
+>
 
 interface TimeLimitsComponents {
   readonly identity: Pick<Identity, 'tenants'>
@@ -100,8 +103,9 @@ export class TimeLimits {
   }
 
   /** Limits do not depend on the principal. */
-  #tenantOf({ namespace, caller, publicCaller }: Omit<Target, 'mode'>): Tenant {
-    return this.#components.identity.tenants.of(NODE, namespace, caller ?? publicCaller ?? false)
+  #tenantOf({ namespace, caller, publicCaller, isMaintenance }: Omit<Target, 'mode'>): Tenant {
+    const limited = isMaintenance ? SYSTEM_NAMESPACE : namespace
+    return this.#components.identity.tenants.of(NODE, limited, caller ?? publicCaller ?? false)
   }
 }
 
