@@ -29,9 +29,12 @@ const RESERVE = `INSERT INTO grants (namespace, grantee, granted) VALUES (:names
 const DELETE = [
   `UPDATE keys SET revoked = ifnull(revoked, ${NOW}), name = '', version = version + 1
     WHERE namespace = :namespace RETURNING ${KEY_COLUMNS}`,
-  // A wallet's API key is derived, not stored. Without a new number, it would be valid again when the owner is restored.
-  `INSERT INTO wallet_keys SELECT namespace, substr(owner, 8), 2 FROM owners WHERE namespace = :namespace
-    AND owner GLOB 'wallet:*' ON CONFLICT DO UPDATE SET key_number = key_number + 1 RETURNING *`,
+  // A wallet's API key is derived, not stored. Without a new number, it would be valid again when the wallet regains rights.
+  `INSERT INTO wallet_keys SELECT :namespace, wallet, 2 FROM (
+      SELECT substr(owner, 8) AS wallet FROM owners WHERE namespace = :namespace AND owner GLOB 'wallet:*'
+      UNION SELECT wallet FROM refresh_tokens WHERE namespace = :namespace
+      UNION SELECT wallet FROM wallet_keys WHERE namespace = :namespace
+    ) WHERE true ON CONFLICT DO UPDATE SET key_number = key_number + 1 RETURNING *`,
   ...[...EMPTIED, 'deeds'].map((table) => `DELETE FROM ${table} WHERE namespace = :namespace`),
   RESERVE,
   'INSERT INTO tombstones VALUES (:namespace)',

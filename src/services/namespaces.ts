@@ -57,6 +57,7 @@ export class Namespaces {
       identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed
     // End users must not be able to make the node look at every namespace.
     if (isBound(principal) && !administers(principal.namespace)) return []
+    this.#admit(principal)
     await this.#catchUp(options)
     const stored = await this.#components.quotas.storedBytes()
     const names = [...this.#names(stored)].filter(administers).sort()
@@ -66,7 +67,7 @@ export class Namespaces {
 
   async show(name: string, options: CallOptions = {}): Promise<NamespaceInfo> {
     const { identity } = this.#components
-    this.#authorize(name, options)
+    this.#admit(this.#authorize(name, options))
     await this.#catchUp(options)
     const stored = await this.#components.quotas.storedBytes()
     const names = this.#names(stored)
@@ -146,6 +147,13 @@ export class Namespaces {
     const principal = principalIn(options)
     if (this.#isOperator(principal)) return principal
     throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)
+  }
+
+  /** Usage comes from every member, so a wallet must not ask for it without limit. */
+  #admit(principal: Principal): void {
+    const { identity } = this.#components
+    if (isBound(principal) && identity.logins.claimIn(principal.namespace))
+      identity.admit(principal, principal.namespace)
   }
 
   #isOperator(principal: Principal): boolean {

@@ -144,6 +144,14 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
   })
 })
 
+test('request rates - count the lists of a wallet, because they ask every member', async () => {
+  const { namespaces } = node()
+  const owner = await claim('asking', node())
+  await namespaces.limit('asking', { requestsPerSecond: 1 })
+  const calls = await Promise.allSettled([1, 2, 3].map(() => namespaces.list(owner)))
+  expect(calls.at(-1)).toMatchObject({ reason: { code: 'LIMIT_EXCEEDED' } })
+})
+
 test('limits - for callers apply to wallets that may do everything only because all wallets may', async () => {
   await using cluster = await startCluster({ nodes: 2 })
   const leading = await cluster.leader()

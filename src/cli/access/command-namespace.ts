@@ -13,12 +13,14 @@ import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 import { formatBytes } from '../shell/progress.ts'
 import { formatTable } from '../table.ts'
 
 type Call = CommandCall<Readonly<Record<string, unknown>>>
+type Action = (call: Call, name: string) => Promise<number> | Promise<void>
 
 const HELP = `
 Usage is the sum over the nodes that respond, since each started. The name _wallets stands for all namespaces that
@@ -41,7 +43,7 @@ const COLUMNS = ['NAME', 'STORED', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITT
 export function addNamespaceCommand(context: CommandContext): void {
   const parent = context.program.command('namespace').summary('list, limit and delete namespaces')
   parent.description('Administers namespaces: the tenants of a cluster.').addHelpText('afterAll', HELP)
-  const add = (usage: string, description: string, act: (call: Call, name: string) => Promise<void>) =>
+  const add = (usage: string, description: string, act: Action) =>
     onCluster(parent.command(usage).description(description), context, act)
   add('list', 'Lists the namespaces that you administer, with their usage.', list)
   add('show <name>', 'Shows the usage and limits of a namespace.', show)
@@ -90,14 +92,15 @@ async function remove({ client, options, json, io }: Call, name: string): Promis
   io.out(json ? prettyJson({ deleted: name }) : done)
 }
 
-async function erase({ client, options, json, io }: Call, name: string): Promise<void> {
+async function erase({ client, options, json, io }: Call, name: string): Promise<number> {
   if (options.yes !== true) await confirm(io, ERASES, { name })
   const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
-  if (json) return io.out(prettyJson(erased))
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
   const done = `Erased what was deleted in ${name}, and dropped the earlier restore points`
   const table = formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)
-  io.out(rows.length === 0 ? `${done}.` : `${done}, EXCEPT in these places:\n\n${table}`)
+  const text = rows.length === 0 ? `${done}.` : `${done}, EXCEPT in these places:\n\n${table}`
+  io.out(json ? prettyJson(erased) : text)
+  return rows.length === 0 ? EXIT_OK : EXIT_NO
 }
 
 function rowOf({ name, owner = '-', deletedMs, storedBytes, usage }: NamespaceInfo): string[] {
