@@ -116,9 +116,11 @@ export class Namespaces {
     await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
   }
 
+  /** The namespace need not exist: it no longer does once its last key is deleted. */
   async erase(name: string, options: CallOptions = {}): Promise<Erased> {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
-    await this.show(checkNamespace(name), options)
+    checkNamespace(name)
+    await this.#catchUp(options)
     await this.#components.featureLevel.require(TENANT_LEVEL, limitsOf(options), 'erasing')
     return await this.#components.erase(name, options)
   }

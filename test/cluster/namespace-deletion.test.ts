@@ -106,6 +106,9 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
   await node(2).namespaces.delete(namespace)
 
   expect(await Promise.all(ended)).toMatchObject([DELETED, DELETED, DELETED])
+  await expect(contents(namespace, 1)).rejects.toMatchObject(DELETED)
+  // As for requests that were admitted before the deletion.
+  const admits = [0, 1, 2].map((at) => vi.spyOn(node(at).identity.tenants, 'admit').mockReturnValue())
   for (const position of [0, 1, 2])
     expect(await contents(namespace, position)).toEqual({ rows: undefined, keys: 0 })
   expect(await contents('shop-copy')).toEqual({ rows: ['tea'], keys: 0 })
@@ -115,7 +118,6 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
   await expect(node().login.refresh(login.refreshToken)).rejects.toMatchObject({
     code: 'REFRESH_TOKEN_INVALID',
   })
-  // The node's own calls are always authorized, so only the log can reject them.
   for (const write of [
     () => run(namespace, 'CREATE TABLE notes (text)'),
     () => node(2).storage.put(bytes('a'), bytes('b'), { namespace }),
@@ -125,6 +127,7 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
     () => logIn(namespace),
   ])
     await expect(write()).rejects.toMatchObject(DELETED)
+  for (const admit of admits) admit.mockRestore()
 
   const restore = `restore --at ${raftIndex} --namespace shop --yes --api ${node().apiUrl}`
   expect(await debros(restore.split(' '))).toMatchObject({ code: 0, error: '' })

@@ -122,7 +122,7 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
   expect(shown).toMatchObject({ isClaimedByLogin: true, limits: { storedBytes: 256 * 2 ** 20 } })
   expect(await namespaces.show('_wallets')).toMatchObject({
     storedBytes: shown.storedBytes,
-    usage: { requests: 1 },
+    usage: { requests: 2 },
   })
   for (const caller of [owner, await keyOf('mine', ['admin'], owner)]) {
     for (const changes of [{ callerWriteTimeMs: 101 }, { callerWriteTimeMs: null }, { storedBytes: 2 ** 40 }])

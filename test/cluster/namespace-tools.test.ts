@@ -120,7 +120,7 @@ test('namespace limit - takes amounts as people type them, and prints them so', 
   expect((await namespaces.show('shop')).limits).toEqual(limits)
   expect((await debros('namespace show _wallets')).code).toBe(0)
   expect(set.error).toBe('')
-  expect((await debros('namespace limit shpo --rate 5')).error).toContain('shpo did not exist')
+  expect((await debros('namespace limit shpo --rate 5')).error).toContain('shpo is empty or does not exist')
 })
 
 test('namespace list - adds up the nodes, and shows a key only its own namespace', async () => {
@@ -172,6 +172,15 @@ test('namespace erase - needs confirmation, and says that restore points are gon
   expect(await debros('namespace erase copy --yes')).toMatchObject({
     code: 0,
     out: expect.stringContaining('dropped the earlier restore points'),
+  })
+})
+
+test('namespace erase - works after the last key of a namespace was deleted', async () => {
+  await debros('storage put --namespace emptied key value')
+  await debros('storage delete --namespace emptied key')
+  expect(await debros('namespace erase emptied --yes')).toMatchObject({
+    code: 0,
+    error: expect.stringContaining('emptied is empty'),
   })
 })
 

@@ -75,14 +75,19 @@ async function limit({ client, options, json, io }: Call, name: string): Promise
     const text = options[limitOption(one).attributeName()]
     return typeof text === 'string' ? [[one, parseLimit(one, text)] as const] : []
   })
-  const namespaces = client.namespaces()
-  const isNew = await namespaces.show(name).then(
-    () => false,
-    (error: unknown) => hasErrorCode(error, 'NAMESPACE_NOT_FOUND'),
-  )
-  const limits = await namespaces.limit(name, Object.fromEntries(changes))
-  if (isNew) io.error(`Note: the namespace ${name} did not exist. "debros namespace list" shows the others.`)
+  await noteIfUnknown({ client, io }, name)
+  const limits = await client.namespaces().limit(name, Object.fromEntries(changes))
   io.out(json ? prettyJson(limits) : formatLimits(limits))
+}
+
+/** An empty namespace can be limited and erased, but its name may also be a typo. */
+async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: string): Promise<void> {
+  try {
+    await client.namespaces().show(name)
+  } catch (error) {
+    if (!hasErrorCode(error, 'NAMESPACE_NOT_FOUND')) throw error
+    io.error(`Note: ${name} is empty or does not exist. Check the name with "debros namespace list".`)
+  }
 }
 
 async function remove({ client, options, json, io }: Call, name: string): Promise<void> {
@@ -93,6 +98,7 @@ async function remove({ client, options, json, io }: Call, name: string): Promis
 }
 
 async function erase({ client, options, json, io }: Call, name: string): Promise<number> {
+  await noteIfUnknown({ client, io }, name)
   if (options.yes !== true) await confirm(io, ERASES, { name })
   const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
