@@ -306,8 +306,8 @@ export const RULES: readonly Bug[] = [
         edits: [
           edit(
             SENDER,
-            '      const sending = this.#deliver(messages, signal)\n',
-            '      this.#cursor.advance(last)\n      const sending = this.#deliver(messages, signal)\n',
+            '      const sending = this.#deliver(messages, after, signal)\n',
+            '      this.#cursor.advance(last)\n      const sending = this.#deliver(messages, after, signal)\n',
           ),
         ],
         caughtBy: [
@@ -668,7 +668,15 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'a checkpoint has later content of its pages',
-        edits: [edit(PAGE_STORE, '(this.#born[slot] as number) <= version', 'true || slot > version')],
+        // Either guard alone prevents the loss.
+        edits: [
+          edit(PAGE_STORE, '(this.#born[slot] as number) <= version', 'true || slot > version'),
+          edit(
+            PAGE_WRITER,
+            'if (this.#marks[slot] === from) this.#marks[slot] = to',
+            'this.#marks[slot] = to',
+          ),
+        ],
         caughtBy: [
           unit(
             CHECKPOINT_TESTS,

@@ -326,7 +326,7 @@ describe('sql machine - lifecycle', () => {
     const pending = [
       machine.apply([item(1, sql)]),
       machine.query('default', [stmt('SELECT 1')]),
-      machine.stats(),
+      machine.digest(),
     ]
     for (const result of await Promise.allSettled(pending)) {
       expect(result).toMatchObject({

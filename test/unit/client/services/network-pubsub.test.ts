@@ -59,12 +59,14 @@ test('client topics - a request whose answer is missing stays as it is, however 
   const { pubsub, answers, requests } = publisher()
   const first = pubsub.publish('news', 'first')
   await turn()
+  const asSent = requests[0].slice()
   for (let round = 0; round < 50; round++) {
     const others = [1, 2, 3].map(() => pubsub.publish('news', new Uint8Array(10_000)))
     await turn()
     for (const answer of answers.splice(1)) answer()
     await Promise.all(others)
   }
+  expect(requests[0]).toEqual(asSent)
   expect(ClientPublishAll.decode(requests[0]).data.map((one) => new TextDecoder().decode(one))).toEqual([
     'first',
   ])
