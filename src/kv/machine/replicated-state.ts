@@ -1,7 +1,6 @@
 /** The replicated state in the database: applies log entries to it, and caches what applying needs. */
 import { assert } from '../../base/index.ts'
 import { DedupTable, type OutcomeLimits, type RequestOutcome } from '../../raft/dedup/index.ts'
-import { NamespaceAction } from '../../wire/index.ts'
 import type { KvDatabase, KvDatabaseOperation } from '../leveldb/database.ts'
 import { StoredStreams } from '../streams/stored-streams.ts'
 import type { KvApplyItem, KvResult } from '../types.ts'
@@ -92,9 +91,8 @@ export class KvState {
     const batch = new CommandBatch([], clock)
     const expiry = batch.expire(due)
     const purges = step ? [batch.purge(step)] : []
-    if (change?.action === NamespaceAction.DELETE)
-      purges.push(batch.purge({ namespace: change.namespace, keys: [] }))
-    if (change?.action === NamespaceAction.ERASE) purges.push(batch.emptyHistory(change.namespace))
+    if (change?.action === 'DELETE') purges.push(batch.purge({ namespace: change.namespace, keys: [] }))
+    if (change?.action === 'ERASE') purges.push(batch.emptyHistory(change.namespace))
     await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
     for (const purge of purges) purge({ index, nowMs: clock.timeMs })
@@ -102,7 +100,7 @@ export class KvState {
     this.#nextExpiryMs = first[due.length]?.deadlineMs
     await this.#write(db, batch, {
       index,
-      operations: change?.action === NamespaceAction.ERASE ? this.#redact() : [],
+      operations: change?.action === 'ERASE' ? this.#redact() : [],
     })
   }
 

@@ -127,9 +127,9 @@ export const PROOFS: readonly Proof[] = [
         edits: [
           edit(
             'src/services/sql/local-reads.ts',
-            "await router.attempt((remaining) => consensus.readIndex(remaining), { ...limits, timeoutMs }, 'read')",
+            "await router.attempt((left) => consensus.readIndex(left, scope), { ...limits, timeoutMs }, 'read')",
             `if (consensus.isLeader)
-      await router.attempt((remaining) => consensus.readIndex(remaining), { ...limits, timeoutMs }, 'read')`,
+      await router.attempt((left) => consensus.readIndex(left, scope), { ...limits, timeoutMs }, 'read')`,
           ),
         ],
       },

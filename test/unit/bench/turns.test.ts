@@ -58,10 +58,10 @@ test('turns - one after the other while the rest stand still; a missing system i
   const turn = (system: string) => [`${system} resumed`, `${system} measured`, `${system} paused`]
   expect(happened).toEqual([
     ...['debros paused', 'etcd paused'],
-    ...[turn('debros'), turn('etcd'), turn('debros'), turn('etcd')].flat(),
+    ...[turn('debros'), turn('etcd'), turn('etcd'), turn('debros')].flat(),
     ...['debros resumed', 'etcd resumed', 'debros closed', 'etcd closed'],
   ])
-  expect(report.rows[0]?.samples).toEqual({ debros: [10, 30], etcd: [20, 40] })
+  expect(report.rows[0]?.samples).toEqual({ debros: [10, 40], etcd: [20, 30] })
   expect(report.versions).toEqual({ debros: 'debros 1', etcd: 'etcd 1' })
   expect(report.missing).toEqual({ rqlite: 'not given' })
   expect(report.failure).toBeUndefined()
