@@ -1,6 +1,6 @@
 /** What nodes report to operators: their status, the checkups of all members, and their current work. */
 import type { ApplyingEntry } from '../sql/index.ts'
-import type { NamespaceUsage } from './namespaces.ts'
+import type { NamespaceUsage } from './namespaces/index.ts'
 
 /** Why a running node is no longer part of its cluster. */
 export interface Detached {

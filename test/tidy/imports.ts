@@ -35,6 +35,7 @@ const SEPARATE = [
   'sql/portable',
   'kv/operations',
   'api/access',
+  'api/namespaces',
   'backup/format',
   'server/http',
   'server/rqlite',
@@ -50,7 +51,16 @@ const SEPARATE = [
 const WITHOUT_ENTRY = ['server', 'cli', 'index.ts']
 
 /** These also run in browsers, so they load neither Node's modules nor any other unit. */
-const PORTABLE = ['base', 'wire', 'wire/rpc', 'sql/portable', 'kv/operations', 'api', 'client']
+const PORTABLE = [
+  'base',
+  'wire',
+  'wire/rpc',
+  'sql/portable',
+  'kv/operations',
+  'api',
+  'api/namespaces',
+  'client',
+]
 
 /** Only Node loads these files of the client library. */
 const FOR_NODE = /^src\/client\/replica\/.*\/node-[\w-]+\.ts$/

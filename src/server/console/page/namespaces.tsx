@@ -8,7 +8,7 @@ import {
   type LimitName,
   type NamespaceInfo,
   parseLimit,
-} from '../../../api/namespaces.ts'
+} from '../../../api/namespaces/index.ts'
 import { bytesText, Dialog, Field, Form, Input, Listing, msText, Problem, Title } from './parts.tsx'
 import { useAction, useAnswer, useShared } from './state.tsx'
 import { Text } from './values.tsx'

@@ -1,6 +1,6 @@
 /** Namespaces as an operator sees them: their limits, their usage, and their deletion. */
-import { DebrosError, formatDuration, parseDuration } from '../base/index.ts'
-import type { CallOptions } from './options.ts'
+import { DebrosError, formatDuration, parseDuration } from '../../base/index.ts'
+import type { CallOptions } from '../options.ts'
 
 /**
  * Stands for all namespaces that wallets have claimed by logging in. No namespace can have this name. Operators pass it to
