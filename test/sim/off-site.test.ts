@@ -236,6 +236,6 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
 
 test('off-site archive - every catalog restores one true history, whoever writes and whatever fails', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
-  const happened = await simulate(seedsOf(runs(24)), simulateOffSite)
+  const happened = await simulate(seedsOf(runs(24, 12)), simulateOffSite)
   if (process.env.SEEDS === undefined) expect(happened).toHaveProperty('several timelines')
 })
