@@ -32,17 +32,21 @@ function cpuMs(run: () => void): number {
 
 describe('CPU time per unit', () => {
   const db = database()
-  const plainMs = cpuMs(() => db.apply([endless('i')], { ...LIMITS, stepsMax: 40e6 })) / 40e6
+  const plainMs = () => cpuMs(() => db.apply([endless('i')], { ...LIMITS, stepsMax: 2e6 })) / 2e6
 
-  /** Garbage collection and compiling WebAssembly only ever add time, so a slow run is repeated. */
+  /**
+   * Garbage collection and compiling WebAssembly only ever add time, so a slow run is repeated. A busy machine slows down
+   * plain instructions, too, so those are measured next to it.
+   */
   function expectBounded(statements: readonly Statement[], stepsMax: number) {
-    const boundMs = FACTOR * Math.max(plainMs, 1 / SQL_STEPS_PER_MILLISECOND / 2) * stepsMax
     let results = []
-    let tookMs = Infinity
-    for (let tries = 0; tries < 3 && tookMs > boundMs; tries++) {
-      tookMs = cpuMs(() => (results = db.apply(statements, { ...LIMITS, stepsMax })))
+    let factor = Infinity
+    for (let tries = 0; tries < 5 && factor > FACTOR; tries++) {
+      const tookMs = cpuMs(() => (results = db.apply(statements, { ...LIMITS, stepsMax })))
+      const unitMs = Math.max(tries === 0 ? 0 : plainMs(), 1 / SQL_STEPS_PER_MILLISECOND / 2)
+      factor = tookMs / stepsMax / unitMs
     }
-    expect(tookMs, JSON.stringify(statements[0]).slice(0, 200)).toBeLessThanOrEqual(boundMs)
+    expect(factor, JSON.stringify(statements[0]).slice(0, 200)).toBeLessThanOrEqual(FACTOR)
     return results
   }
 
