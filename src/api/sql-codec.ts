@@ -30,7 +30,7 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly caller?: RowCaller | undefined
   /** See `SqlQueryOptions`. Each node derives it from the principal. */
   readonly publicCaller?: RowCaller | undefined
-  /** The node's own VACUUM, which is exempt from the namespace's limits. Not sent either. */
+  /** Exempt from the namespace's limits. Also derived from the principal, see `MAINTAINER`. */
   readonly isMaintenance?: boolean
   /** See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined

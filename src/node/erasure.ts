@@ -2,7 +2,8 @@
  * Makes deletions permanent (see `NamespaceService.erase`). Log entries first remove all traces from the replicated
  * state. Then each member replaces its own files that were written before, and reports those that it could not.
  */
-import { type CallOptions, type DatabaseService, ERASE_TIMEOUT_MS, type Erased } from '../api/index.ts'
+import { MAINTAINER } from '../api/access/index.ts'
+import { type CallOptions, ERASE_TIMEOUT_MS, type Erased, type GuardedDatabase } from '../api/index.ts'
 import type { CatchUp, NamespaceChanges, SystemDatabase } from '../auth/index.ts'
 import type { OffSiteWriter } from '../backup/index.ts'
 import { DebrosError, errorMessage } from '../base/index.ts'
@@ -28,7 +29,7 @@ interface ErasureComponents {
   readonly raft: Raft
   readonly rpc: Rpc
   readonly dataDir: Pick<DataDir, 'snapshots'>
-  readonly database: Pick<DatabaseService, 'execute'>
+  readonly database: Pick<GuardedDatabase, 'execute'>
   readonly system: Pick<SystemDatabase, 'write'>
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly namespaceChanges: Pick<NamespaceChanges, 'erase'>
@@ -93,7 +94,7 @@ export class Erasure {
       'VACUUM',
     ]
     const options = { namespace, timeoutMs, executionTimeoutMs: timeoutMs, ...(signal && { signal }) }
-    const { results } = await database.execute(statements, options)
+    const { results } = await database.execute(statements, { ...options, principal: MAINTAINER })
     const failure = [found, ...results].find((one) => one?.kind === 'error')
     if (failure)
       throw new DebrosError('SQL_FAILED', `nothing was erased, because VACUUM failed: ${failure.message}`)

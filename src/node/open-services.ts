@@ -341,10 +341,7 @@ function createCluster(
     { ...core, logger, reach, checkLeaving: (id, limits) => changes.checkLeaving(id, limits) },
     { clusterId, ancestors, olderForeignKeys: raft.olderForeignKeys },
   )
-  const erasure = new Erasure(
-    { ...parts, raft, rpc: core.rpc, dataDir, database, archiveCopy, outbound },
-    selfId,
-  )
+  const erasure = new Erasure({ ...parts, raft, rpc: core.rpc, dataDir, archiveCopy, outbound }, selfId)
   const usage = clusterUsage(core.rpc, consensus, identity, selfId)
   const namespaces = new Namespaces({ ...core, ...parts, usage, erase: (...call) => erasure.erase(...call) })
   return { namespaces, outbound, archiveCopy, cluster, maintenance, reaper, reach, joinResponder }

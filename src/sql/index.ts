@@ -41,6 +41,7 @@ export {
   inspectRequest,
   isQuery,
   isScript,
+  onlyDeletes,
   type RequestInspection,
   withOwnCounts,
 } from './text/inspect-request.ts'

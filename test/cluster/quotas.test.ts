@@ -146,7 +146,10 @@ test('quotas - a full namespace can delete even if that takes space, but cannot 
     at,
   )
   await namespaces.limit('search', { storedBytes: await stored('search') })
-  const [deleted] = await database.transaction(['DELETE FROM t WHERE rowid % 10 = 0'], at)
+  await expect(database.execute([`DELETE FROM t WHERE 0; ${insert(20 * KIB)}`], at)).rejects.toMatchObject(
+    FULL,
+  )
+  const [deleted] = await database.transaction(['/* tidy */ DELETE FROM t WHERE rowid % 10 = 0'], at)
   expect(deleted).toMatchObject({ rowsAffected: 500 })
   await expect(database.execute(['DELETE FROM t WHERE rowid = 1'], at)).rejects.toMatchObject(FULL)
   await expect(database.execute([insert(20 * KIB)], at)).rejects.toMatchObject(FULL)

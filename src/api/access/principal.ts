@@ -87,8 +87,8 @@ export interface PersonPrincipal {
 }
 
 export const NODE: NodePrincipal = Object.freeze({ kind: 'node' })
-/** The node while it restores a backup, which quotas must not stop halfway. Recognized by its identity. */
-export const RESTORER: NodePrincipal = Object.freeze({ kind: 'node' })
+/** The node while it restores a backup or erases, which a namespace's limits must not stop. Recognized by its identity. */
+export const MAINTAINER: NodePrincipal = Object.freeze({ kind: 'node' })
 export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' })
 
 /**

@@ -4,13 +4,19 @@
  * for those in flight. The growth of a database is only known afterwards, so a SQL entry carries the largest allowed size,
  * and is rolled back beyond it. That size is absolute, so concurrent writes to a database share the free space.
  */
-import { NODE, type Principal, RESTORER, rowCallerOf } from '../../api/access/index.ts'
+import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
 import { DebrosError, TENANT_LEVEL } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import type { FeatureLevel } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
-import { isDatabaseFull, type PublishedSchemas, type SqlMachine, type SqlResult } from '../../sql/index.ts'
+import {
+  isDatabaseFull,
+  onlyDeletes,
+  type PublishedSchemas,
+  type SqlMachine,
+  type SqlResult,
+} from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { Identity } from '../identity.ts'
 import { DailyBytes, type DailyBytesComponents } from './daily-bytes.ts'
@@ -79,7 +85,7 @@ export class Quotas extends BackgroundJob {
   /** For the node that receives a write. Throws `LIMIT_EXCEEDED` if a value or message is too large. */
   check(principal: Principal, namespace: string, values: readonly Uint8Array[] = []): Payer {
     const { identity } = this.#components
-    if (principal === RESTORER || !this.#isInForce) return undefined
+    if (principal === MAINTAINER || !this.#isInForce) return undefined
     const tenant = identity.tenants.of(principal, namespace, identity.isRestricted(principal, namespace))
     for (const name of ['valueBytes', 'callerValueBytes'] as const) {
       const max = tenant.limits[name] ?? Infinity
@@ -133,9 +139,8 @@ export class Quotas extends BackgroundJob {
     if (tenant === undefined) return await propose()
     const { sql } = this.#components
     const roomNow = await this.#roomFor(tenant, payer)
-    const onlyDeletes = request.statements?.every((statement) => /^\s*DELETE\b/i.test(statement.sql))
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
-    const { bytes, exceeded } = roomNow(onlyDeletes ? slackBytes : 0)
+    const { bytes, exceeded } = roomNow(request.statements?.every(onlyDeletes) ? slackBytes : 0)
     // Sync clients and their rejected writes are recorded even in a full database, so far beyond the quota they must wait.
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })

@@ -1,5 +1,5 @@
 /** Restores a checked backup. Each namespace is replaced part by part: its database atomically, then keys and topics. */
-import { RESTORER } from '../../api/access/index.ts'
+import { MAINTAINER } from '../../api/access/index.ts'
 import type { DatabaseService, StorageService } from '../../api/index.ts'
 import type { AccessCopy, NamespaceChanges } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -108,7 +108,13 @@ export class Restoration {
 
   async #load(namespace: string, chunks: BackupFile['chunks'], bytes: number): Promise<void> {
     const { timeoutMs, signal } = this.#limits
-    const options = { namespace, timeoutMs, principal: RESTORER, bytesMax: bytes, ...(signal && { signal }) }
+    const options = {
+      namespace,
+      timeoutMs,
+      principal: MAINTAINER,
+      bytesMax: bytes,
+      ...(signal && { signal }),
+    }
     const { results } = await this.#components.database.load(asAsync(chunks), options)
     const failure = results.find((result) => result.kind === 'error')
     if (failure !== undefined) throw new DebrosError('LOAD_FAILED', failure.message)
@@ -229,7 +235,7 @@ async function replaceKeys(
   { namespace, puts }: { readonly namespace: string; readonly puts: AsyncIterable<Put> },
   { timeoutMs, signal }: CallLimits,
 ): Promise<number> {
-  const options = { namespace, timeoutMs, principal: RESTORER, ...(signal && { signal }) }
+  const options = { namespace, timeoutMs, principal: MAINTAINER, ...(signal && { signal }) }
   const existing = keysOf(storage, options)
   let batch: KvOperation[] = []
   let batchBytes = 0

@@ -4,7 +4,7 @@
  * then, no database changes, so a load that fails halfway is simply abandoned.
  */
 
-import { type Principal, RESTORER } from '../../api/access/index.ts'
+import { MAINTAINER, type Principal } from '../../api/access/index.ts'
 import type { BranchOptions, DatabaseResponse, FileContents, LoadOptions } from '../../api/index.ts'
 import {
   type Counters,
@@ -204,7 +204,7 @@ export class Loads {
   async #commit(load: Load, step: Extract<Step, { step: 'commit' }>): Promise<DatabaseResponse> {
     const { principal, limits } = load
     const timeoutMs = Math.max(limits.timeoutMs, LOAD_COMMIT_TIMEOUT_MS)
-    const payer = principal === RESTORER ? undefined : ''
+    const payer = principal === MAINTAINER ? undefined : ''
     try {
       return await this.#components.steps.send(step, { principal, payer }, { ...limits, timeoutMs })
     } catch (error) {

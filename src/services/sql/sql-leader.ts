@@ -1,5 +1,6 @@
 /** The leader's side of a SQL request: it adds the time, seed and time limit, and proposes the entry or serves the read. */
 
+import { MAINTAINER } from '../../api/access/index.ts'
 import {
   type DatabaseResponse,
   type EncodedWrite,
@@ -133,13 +134,15 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
       sql,
       logged,
       executionTimeoutMs,
+      isMaintenance: request.isMaintenance,
       messages: messages && streamsToWire(messages),
     })
   }
 
   /** The member's service has authorized the request, and set its restricted caller. */
   async receive(bytes: Uint8Array): Promise<{ readonly write: LeaderRequest; readonly head: WriteHead }> {
-    const { sql, logged, executionTimeoutMs, messages: wireMessages, ...head } = WireRequest.decode(bytes)
+    const { sql, logged, executionTimeoutMs, isMaintenance, ...rest } = WireRequest.decode(bytes)
+    const { messages: wireMessages, ...head } = rest
     if (sql === undefined) throw new DebrosError('REQUEST_INVALID', 'a database request without statements')
     const request = sqlRequestFromWire(sql)
     checkNamespace(request.namespace)
@@ -154,7 +157,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
       executionTimeoutMs,
       usesSession,
       messages,
-      principal: principalFromWire(head),
+      principal: isMaintenance ? MAINTAINER : principalFromWire(head),
     }
     return { write: classified(this.#components, write), head }
   }
@@ -183,9 +186,7 @@ export function classified<Write extends Pick<Prepared, 'request' | 'principal'>
   write: Write,
 ): Write {
   const { principal, request } = write
-  // Otherwise a namespace could only be erased by lifting its limits, also for its tenant.
-  if (principal.kind === 'node' && !request.caller && request.statements.at(-1)?.sql === 'VACUUM')
-    return { ...write, request: { ...request, isMaintenance: true } }
+  if (principal === MAINTAINER) return { ...write, request: { ...request, isMaintenance: true } }
   const publicCaller = identity.logins.publicCaller(principal, request.namespace)
   return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
 }

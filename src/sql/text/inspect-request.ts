@@ -102,6 +102,12 @@ export function isScript(sql: string): boolean {
   return segments.length > 1 && !usesSession && !segments.some(({ verb }) => verb === 'vacuum')
 }
 
+/** Whether all statements in the text are DELETEs. */
+export function onlyDeletes({ sql }: { readonly sql: string }): boolean {
+  if (sql.length > INSPECTED_MAX || !/delete/i.test(sql)) return false
+  return analyses.get(sql).segments.every(({ verb }) => verb === 'delete')
+}
+
 const ROW_WRITE = /^\s*(?:insert|update|delete|replace)\b/i
 
 /** Recognizes most writes quickly, by how they begin. If it returns false, the database has to be asked. */
