@@ -1,7 +1,7 @@
 /** A backup is the SQL database of one namespace. Every way to make one says what else the cluster holds. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { startCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
@@ -27,7 +27,13 @@ test('backups - say what they leave out, once there is something', async () => {
   await node.database.execute(['CREATE TABLE t (v)'])
   expect(await header()).toBeNull()
   expect(await debros(['backup', file, '--api', url])).toMatchObject({ code: 0, error: '' })
-  expect((await debros(doctor)).out).toMatch(/^Nothing is wrong\.(\n[^\n]*backup of the database[^\n]+)?$/)
+  // On a busy machine, the doctor rightly finds a slow node.
+  const healthy = (...args: string[]) =>
+    vi.waitUntil(async () => {
+      const examined = await debros([...doctor, ...args])
+      return !/takes \d+ ms/.test(examined.out) && examined
+    }, Number(process.env.PATIENCE_MS))
+  expect((await healthy()).out).toMatch(/^Nothing is wrong\.(\n[^\n]*backup of the database[^\n]+)?$/)
 
   await node.database.execute(['CREATE TABLE orders (v)'], { namespace: 'shop' })
   expect(await header()).toBe('the SQL data of the namespace shop')
@@ -49,13 +55,13 @@ test('backups - say what they leave out, once there is something', async () => {
   const said = `not in the backup: ${leftOut}\n"debros backup --all" has everything`
   expect(await debros(['backup', file, '--api', url])).toMatchObject({ code: 0, error: said })
   expect(await debros(['backup', '--sql', file, '--api', url])).toMatchObject({ code: 0, error: said })
-  const examined = await debros(doctor)
+  const examined = await healthy()
   expect(examined).toMatchObject({ code: 0, error: '' })
   // Any caller may ask the doctor, so names of namespaces are not shown.
   expect(examined.out).toMatch(
     /^Nothing is wrong\.\n[^\n]*backup of the database [^\n]+\nWithout "--all", backups do not contain: the SQL data of another namespace, the key/,
   )
-  expect(JSON.parse((await debros([...doctor, '--json'])).out)).toEqual([])
+  expect(JSON.parse((await healthy('--json')).out)).toEqual([])
 
   const status = async () => {
     const response = await fetch(`${url}/status?key=auto_backups`)

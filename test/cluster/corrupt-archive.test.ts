@@ -158,7 +158,7 @@ test('a flipped bit in the archive of one node - another one serves the restore,
   await node.database.execute(['DELETE FROM t'])
   expect(await run(node, `restore --at ${raftIndex} --as old`)).toMatchObject({ code: 0 })
   expect(await valuesOf(node, 'old')).toEqual(['first'])
-  const findings = diagnose(await node.cluster.checkups())
+  const findings = diagnose(await node.cluster.checkups()).filter(({ kind }) => kind === 'archive')
   expect(findings).toMatchObject([
     { problem: expect.stringMatching(/archive of node1 is incomplete: .* was corrupt/) },
   ])
