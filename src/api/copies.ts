@@ -4,7 +4,7 @@
  * follows.
  */
 import type { Events } from '../base/index.ts'
-import { decodeRows, RowEncoder, type RowValue } from '../sql/portable/index.ts'
+import { decodeRows, type RowCaller, RowEncoder, type RowValue } from '../sql/portable/index.ts'
 import {
   ClientCopyEvent,
   ClientCopyRequest,
@@ -120,7 +120,17 @@ export type CopyEvent =
       readonly rows: readonly (readonly RowValue[])[]
     }
   /** The replica now equals the cluster's state at `cursor`. Resent with a newer cursor while the feed is idle. */
-  | { readonly type: 'live'; readonly cursor: Cursor; readonly device: DeviceState }
+  | {
+      readonly type: 'live'
+      readonly cursor: Cursor
+      readonly device: DeviceState
+      /** What `caller()` and `claim()` return in the client's writes. Undefined for unrestricted callers. */
+      readonly caller?: RowCaller | undefined
+      /** All requested tables that cannot be synced now. @default none */
+      readonly closed?: readonly ClosedTable[] | undefined
+    }
+  /** About this many rows follow before the next `live`. */
+  | { readonly type: 'size'; readonly rows: number }
   /** The changes of one transaction, one for each table. `device`: only if it has changed. */
   | {
       readonly type: 'changes'
@@ -145,6 +155,12 @@ export interface CopyChange {
   readonly rows: readonly (readonly RowValue[])[]
 }
 
+/** A table that was dropped, or that the caller may no longer read. */
+export interface ClosedTable {
+  readonly table: string
+  readonly reason: string
+}
+
 /** The outcomes of a sync client's writes. */
 export interface DeviceState {
   /** Number of the last write that was applied or rejected. 0: none. */
@@ -157,6 +173,8 @@ export interface DeviceState {
     readonly code: string
     readonly message: string
   }[]
+  /** The last applied writes whose statements changed other numbers of rows than on the device. */
+  readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }
 
 // The wire form of requests and events.
@@ -206,13 +224,18 @@ export function copyMessageToWire(message: CopyMessage): Uint8Array {
       return ClientCopyEvent.encode({ rows: { table, columns, rows: bytes } })
     }
     case 'live': {
-      const { cursor, device } = message
-      return ClientCopyEvent.encode({ live: { cursor, device } })
+      const { cursor, device, caller, closed = [] } = message
+      const live = { cursor, device: { counts: [], ...device }, caller: JSON.stringify(caller), closed }
+      return ClientCopyEvent.encode({ live })
     }
+    case 'size':
+      return ClientCopyEvent.encode({ size: message.rows })
     case 'changes': {
       const { cursor, timeMs, changes, device } = message
       const tables = changes.map(changeToWire)
-      return ClientCopyEvent.encode({ changes: { cursor, timeMs, tables, ...(device && { device }) } })
+      return ClientCopyEvent.encode({
+        changes: { cursor, timeMs, tables, device: device && { counts: [], ...device } },
+      })
     }
     case 'reset':
       return ClientCopyEvent.encode({ reset: message.reason })
@@ -221,7 +244,7 @@ export function copyMessageToWire(message: CopyMessage): Uint8Array {
 
 /** Undefined for an event that only later versions know. */
 export function copyEventFromWire(bytes: Uint8Array): CopyEvent | undefined {
-  const { schema, parts, rows, live, changes, reset } = ClientCopyEvent.decode(bytes)
+  const { schema, parts, rows, live, changes, reset, size } = ClientCopyEvent.decode(bytes)
   if (rows !== undefined) {
     const { table, columns } = rows
     return { type: 'rows', table, columns, rows: decodeRows(rows.rows, columns.length) }
@@ -243,7 +266,12 @@ export function copyEventFromWire(bytes: Uint8Array): CopyEvent | undefined {
       ...(device !== undefined && { device: ownState(device) }),
     }
   }
-  if (live !== undefined) return { type: 'live', cursor: live.cursor, device: ownState(live.device) }
+  if (live !== undefined) {
+    const { cursor, device, closed } = live
+    const caller = live.caller === undefined ? undefined : (JSON.parse(live.caller) as RowCaller) // a node wrote it
+    return { type: 'live', cursor, device: ownState(device), caller, closed }
+  }
+  if (size !== undefined) return { type: 'size', rows: size }
   if (parts !== undefined) {
     const { table, differing } = parts
     const isSet = (part: number): boolean => (((differing[part >>> 3] ?? 0) >>> (part & 7)) & 1) === 1

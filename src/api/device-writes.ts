@@ -2,7 +2,7 @@
  * Writes that a device made while it was offline. On their way to the cluster, they are one request with all of their
  * statements, which says how many belong to each.
  */
-import type { DeviceBatch, SqlStatement } from '../sql/index.ts'
+import type { DeviceBatch, SqlStatement, WriteEffects } from '../sql/index.ts'
 
 /** A sync client's writes, in order. Each write is a transaction with its own outcome. */
 export interface DeviceWrites {
@@ -29,6 +29,8 @@ export interface DeviceWrite {
   readonly seed: Uint8Array
   /** SELECT, INSERT, UPDATE and DELETE only. */
   readonly statements: readonly SqlStatement[]
+  /** What the write did on the device, and to which part of the tables. @default it is applied unchecked */
+  readonly effects?: WriteEffects | undefined
 }
 
 interface DeviceRequest {

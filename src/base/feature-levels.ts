@@ -22,7 +22,8 @@
  *   5        The entry that puts the level into force also says whether foreign keys are enforced, and is repeated to
  *            change that. The off-site archive has timelines. Another build of SQLite enforces row-level security
  *            itself, and schema changes rewrite rules. It also charges work to a budget. Namespaces have limits, and can
- *            be deleted. Not frozen, see `REVISION`.
+ *            be deleted. Offline writes are checked against what they did on the device.
+ *            Not frozen, see `REVISION`.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -35,7 +36,7 @@ export const NEWEST_LEVEL = 5
  * entries do. A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 3
+export const REVISION = 4
 
 /** A feature level as entries, snapshots and members report it. Only the newest level has revisions. */
 interface RevisedLevel {

@@ -70,4 +70,5 @@ export type {
   SqlStreamOptions,
   SqlValue,
   SqlWriteLimits,
+  WriteEffects,
 } from './types.ts'

@@ -122,6 +122,12 @@ interface DeviceSeed {
   readonly isForAll?: boolean
 }
 
+/** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
+export interface WriteEffects {
+  /** The number of rows that each statement changed. */
+  readonly counts: readonly number[]
+}
+
 /** Writes of one device. Their statements are those of the command, one after the other. */
 export interface DeviceBatch {
   /** 128 random bits in hex. */

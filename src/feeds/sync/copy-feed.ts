@@ -125,7 +125,7 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
 
   protected live(index: number): CopyMessage {
     this.index = index
-    return { type: 'live', cursor: this.cursorAt(index), device: this.device }
+    return { type: 'live', cursor: this.cursorAt(index), device: this.device, caller: this.init.caller }
   }
 
   /** Sends the rows that differ from the client's. `tell` is called with each piece. */
@@ -184,8 +184,8 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
 
   #stateOf(device: CopyDevice | undefined): DeviceState {
     if (device === undefined || device.owner !== this.init.owner) return UNKNOWN
-    const { last, mark, refused } = device
-    return { last, mark, refused }
+    const { last, mark, refused, counts } = device
+    return { last, mark, refused, ...(counts && { counts }) }
   }
 
   protected release(): void {

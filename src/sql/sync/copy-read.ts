@@ -109,4 +109,6 @@ export interface DeviceRow {
   readonly mark: string
   /** Refused writes of which the device may not know yet. */
   readonly refused: readonly RefusalRecord[]
+  /** See `DeviceState.counts`. */
+  readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }

@@ -290,6 +290,8 @@ export class ReplicaState {
       case 'rows':
         this.#staging().tables.insert(event.table, event.columns, event.rows)
         return NOTHING
+      case 'size':
+        return NOTHING
       case 'live':
         return this.#reach(event, [])
       case 'changes':
