@@ -58,6 +58,7 @@ export {
   SYSTEM_DATABASE_LEVEL,
   TENANT_LEVEL,
   TIMELINE_LEVEL,
+  UNDONE_WRITES_LEVEL,
 } from './feature-levels.ts'
 export {
   CONNECTING,

@@ -1,11 +1,12 @@
 /** Applies log entries to the replicated state: each request once, and several in one transaction where possible. */
-import { assert, DebrosError, FIRST_LEVEL, SALT_LEVEL } from '../../base/index.ts'
+import { assert, DebrosError, FIRST_LEVEL, SALT_LEVEL, UNDONE_WRITES_LEVEL } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
+import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
 import type { SqlApplyItem, SqlLoad, SqlResult } from '../types.ts'
 import { DATABASE_FULL, type Database, TRIAL_STOPPED } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
@@ -19,6 +20,7 @@ import type { Sharing, SharingItem } from './sharing.ts'
 export type EngineItem = SqlApplyItem & Pick<EngineReadOptions, 'isAbandoned'>
 
 export type SqlOutcome = RequestOutcome<readonly SqlResult[]>
+type LoadCommit = Extract<SqlLoad, { step: 'commit' }>
 type Run<T> = (keeper: RowKeeper) => T
 
 export class SqlApplier {
@@ -139,7 +141,7 @@ export class SqlApplier {
   }
 
   /** A request that came in pieces is applied like any other. If a piece is missing, it is not remembered. */
-  #applyStaged(item: EngineItem, load: Extract<SqlLoad, { step: 'commit' }>): SqlOutcome {
+  #applyStaged(item: EngineItem, load: LoadCommit): SqlOutcome {
     const { timeMs, seed, featureLevel = FIRST_LEVEL, databaseBytesMax } = load
     this.#state.loads.forget(timeMs)
     const content = this.#state.loads.finish(load)
@@ -197,16 +199,28 @@ export class SqlApplier {
       case 'commit': {
         const content = this.#state.loads.finish(load)
         if (typeof content === 'string') return errorOrNothing(content)
-        return this.#state.captures.during(load, index, (recorder) => {
-          const target = { ...load, databases: this.#state.databases, recorder }
-          if (load.content === 'file') return errorOrNothing(replaceDatabase(target, content))
-          if (load.content === 'branch') return errorOrNothing(branchDatabase(target, content))
-          const results = this.#state.databases.obtain(load.namespace).load(content, load, recorder)
-          content.discard()
-          return results
-        })
+        return this.#state.captures.during(load, index, (recorder) => this.#commit(load, content, recorder))
       }
     }
+  }
+
+  /** Any load can set the rows of sync clients back, see `restored-devices.ts`. */
+  #commit(load: LoadCommit, content: BlockFile, recorder: ChangeRecorder | undefined): SqlResult[] {
+    const { databases } = this.#state
+    const { namespace, timeMs, seed, featureLevel = FIRST_LEVEL } = load
+    const present = featureLevel >= UNDONE_WRITES_LEVEL ? databases.get(namespace) : undefined
+    const devices = present === undefined ? [] : devicesIn(present.open().connection)
+    const results = loadContent({ ...load, databases, recorder }, content)
+    if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results
+    const database = databases.obtain(namespace)
+    // A text that only deletes a client's row is no restore. Subscribers reread everything after a file.
+    const isText = load.content === 'text'
+    const undone = recordingUndone(database.open().connection, devices, { timeMs, registers: !isText })
+    if (undone.statements.length === 0) return results
+    // This fails only if the loaded table is not ours, and then no client can write.
+    const command = { ...undone, namespace, mode: 'execute', timeMs, seed, featureLevel } as const
+    database.apply(command, new RowKeeper({ isWanted: false }), isText ? recorder : undefined)
+    return results
   }
 
   /** An error here fails the engine: the entry may be half applied. */
@@ -223,9 +237,17 @@ function errorOrNothing(message: string | undefined): SqlResult[] {
   return message === undefined ? [] : [{ kind: 'error', message }]
 }
 
-interface Target extends Pick<SqlLoad, 'namespace' | 'databaseBytesMax'> {
+interface Target extends LoadCommit {
   readonly databases: Databases
   readonly recorder: ChangeRecorder | undefined
+}
+
+function loadContent(target: Target, content: BlockFile): SqlResult[] {
+  if (target.content === 'file') return errorOrNothing(replaceDatabase(target, content))
+  if (target.content === 'branch') return errorOrNothing(branchDatabase(target, content))
+  const results = target.databases.obtain(target.namespace).load(content, target, target.recorder)
+  content.discard()
+  return results
 }
 
 /** Replaces a namespace's database with a file. Returns the reason if the file is rejected. */
