@@ -4,14 +4,21 @@
  * follows.
  */
 import type { Events } from '../base/index.ts'
-import { decodeRows, type RowCaller, RowEncoder, type RowValue } from '../sql/portable/index.ts'
+import {
+  conditionsFromWire,
+  conditionsToWire,
+  decodeRows,
+  type RowCaller,
+  type RowCondition,
+  RowEncoder,
+  type RowValue,
+} from '../sql/portable/index.ts'
 import {
   ClientCopyEvent,
   ClientCopyRequest,
   type ClientDeviceState,
   type ClientTableDigests,
 } from '../wire/index.ts'
-import type { ColumnCondition } from './database.ts'
 import type { DeviceWrites } from './device-writes.ts'
 import type { Cursor } from './feed.ts'
 import type { CallOptions } from './options.ts'
@@ -58,7 +65,9 @@ export type CopyMessage =
 export interface CopiedTable {
   readonly name: string
   /** Sync only rows that meet all of these conditions. @default all rows that the caller may read */
-  readonly where?: readonly ColumnCondition[]
+  readonly where?: readonly RowCondition[]
+  /** Sync only these columns and the primary key. The others can be written, but not read. @default all */
+  readonly columns?: readonly string[]
   /** The table definition that the local replica has, as received in {@link CopiedSchema}. @default none */
   readonly schema?: Uint8Array
 }
@@ -74,6 +83,8 @@ export interface CopyRequest {
   readonly from?: Cursor
   /** Digests of the replica's rows. @default none: all rows are sent, unless `from` is set */
   readonly have?: CopyDigests
+  /** Report tables that cannot be synced in `live.closed`, and sync the others. @default false: the feed fails */
+  readonly acceptsClosed?: boolean
 }
 
 export interface CopyDigests {
@@ -92,6 +103,8 @@ export interface CopiedSchema {
   readonly sql: readonly string[]
   /** The columns of the primary key. */
   readonly key: readonly string[]
+  /** Columns that are not synced, and generated columns that depend on them. `sql` lets them be NULL. @default none */
+  readonly omitted?: readonly string[]
   /** Identifies this definition. Send it back as `schema` of {@link CopiedTable}. */
   readonly digest: Uint8Array
   /** True: only indexes have changed, so replace them and keep the rows. False: the table is new and empty. */
@@ -115,7 +128,7 @@ export type CopyEvent =
   | {
       readonly type: 'rows'
       readonly table: string
-      /** All columns except generated columns. */
+      /** All columns except generated and omitted columns. */
       readonly columns: readonly string[]
       readonly rows: readonly (readonly RowValue[])[]
     }
@@ -179,12 +192,20 @@ export interface DeviceState {
 
 // The wire form of requests and events.
 
-export function copyRequestToWire({ device, tables, from, have }: CopyRequest): Uint8Array {
+export function copyRequestToWire({
+  device,
+  tables,
+  from,
+  have,
+  acceptsClosed = false,
+}: CopyRequest): Uint8Array {
   return ClientCopyRequest.encode({
     device,
-    tables: tables.map(({ name, where = [], schema }) => ({
+    acceptsClosed,
+    tables: tables.map(({ name, where = [], columns, schema }) => ({
       name,
-      where: where.map(({ column, is, value }) => ({ column, is, value: rowsToWire([[value]]) })),
+      where: conditionsToWire(where),
+      ...(columns !== undefined && { columns: { names: columns } }),
       ...(schema !== undefined && { schema }),
     })),
     ...(from !== undefined && { from }),
@@ -193,15 +214,14 @@ export function copyRequestToWire({ device, tables, from, have }: CopyRequest): 
 }
 
 export function copyRequestFromWire(bytes: Uint8Array): CopyRequest {
-  const { device, tables, from, have } = ClientCopyRequest.decode(bytes)
+  const { device, tables, from, have, acceptsClosed } = ClientCopyRequest.decode(bytes)
   return {
     device,
-    tables: tables.map(({ name, where, schema }) => ({
+    ...(acceptsClosed && { acceptsClosed }),
+    tables: tables.map(({ name, where, columns, schema }) => ({
       name,
-      where: where.map(({ column, is, value }) => {
-        // The service rejects unknown operators.
-        return { column, is: is as ColumnCondition['is'], value: valueFromWire(value) }
-      }),
+      where: conditionsFromWire(where),
+      ...(columns !== undefined && { columns: columns.names }),
       ...(schema !== undefined && { schema }),
     })),
     ...(from !== undefined && { from }),
@@ -212,7 +232,9 @@ export function copyRequestFromWire(bytes: Uint8Array): CopyRequest {
 export function copyMessageToWire(message: CopyMessage): Uint8Array {
   switch (message.type) {
     case 'schema':
-      return ClientCopyEvent.encode({ schema: { tables: message.tables } })
+      return ClientCopyEvent.encode({
+        schema: { tables: message.tables.map((table) => ({ omitted: [], ...table })) },
+      })
     case 'parts': {
       const { table, parts, differing } = message
       const bits = new Uint8Array(Math.ceil(parts / 8))
@@ -299,11 +321,6 @@ function rowsToWire(rows: readonly (readonly RowValue[])[]): Uint8Array {
   const encoder = new RowEncoder()
   for (const row of rows) encoder.addRow(row)
   return encoder.take()
-}
-
-function valueFromWire(bytes: Uint8Array): ColumnCondition['value'] {
-  const [value = null] = decodeRows(bytes, 1)[0] ?? []
-  return value !== null && typeof value === 'object' && 'real' in value ? value.real : value
 }
 
 function ownState(state: ClientDeviceState | undefined): DeviceState {

@@ -1,8 +1,8 @@
 /** Selects the changes of rows that concern a subscriber. Conditions mean what they mean in SQLite's WHERE. */
-import type { ColumnCondition, RowChange, RowFilter, RowValues } from '../../api/index.ts'
+import type { RowChange, RowFilter, RowValues } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import type { SqlValue } from '../../sql/index.ts'
-import { COMPARISONS, convert, isMet } from './column-comparison.ts'
+import { checkConditions, type RowCondition } from '../../sql/portable/index.ts'
+import { convert, isMet } from './column-comparison.ts'
 import {
   type ColumnComparison,
   type DescribedTable,
@@ -12,7 +12,6 @@ import {
   type SchemaDescription,
 } from './schema-cache.ts'
 
-const CONDITIONS_MAX = 100
 const TABLES_MAX = 1_000
 
 type RowId = number | bigint | undefined
@@ -31,10 +30,11 @@ type Condition = (values: RowValues, rowId: RowId) => boolean
 
 /** Throws `FEED_FILTER_INVALID`. `schema` returns the present tables. */
 export function selectionOf(
-  { tables, where = [] }: RowFilter,
+  { tables, where = [] }: Pick<RowFilter, 'tables'> & { readonly where?: readonly RowCondition[] },
   schema: () => SchemaDescription = () => NO_SCHEMA,
 ): RowSelection {
-  check(tables, where)
+  checkNames(tables)
+  const columns = checkConditions(where)
   const names = tables && new Set(tables.map((table) => table.toLowerCase()))
   const hasTable = (table: string): boolean => names?.has(table.toLowerCase()) ?? true
   let known: SchemaDescription | undefined
@@ -58,7 +58,7 @@ export function selectionOf(
     const found = new Set(named.map(({ name }) => name.toLowerCase()))
     // A table that does not exist yet may be created with any columns.
     if (names === undefined || names.isSubsetOf(found))
-      checkTables(named, { where, isNamed: names !== undefined })
+      checkTables(named, { columns, isNamed: names !== undefined })
   }
   if (names === undefined && where.length === 0) {
     return { hasTable, meets, select: (events) => events, check: () => {} }
@@ -94,7 +94,7 @@ export function selectedTables({ tables }: SchemaDescription, { hasTable }: RowS
 /** Throws if these tables, which are all that the filter selects, never report a row that meets the conditions. */
 function checkTables(
   tables: readonly DescribedTable[],
-  { where, isNamed }: { readonly where: readonly ColumnCondition[]; readonly isNamed: boolean },
+  { columns, isNamed }: { readonly columns: readonly string[]; readonly isNamed: boolean },
 ): void {
   const reporting = tables.filter(({ type }) => type === 'table')
   const [other] = tables
@@ -106,8 +106,8 @@ function checkTables(
       `${other.name} is ${what}, whose changes are not reported; subscribe to a query that reads it (\`live\`)`,
     )
   }
-  if (reporting.some((table) => where.every(({ column }) => hasColumn(table, column)))) return
-  const { column } = where.find((one) => !reporting.some((table) => hasColumn(table, one.column))) ?? {}
+  if (reporting.some((table) => columns.every((column) => hasColumn(table, column)))) return
+  const column = columns.find((one) => !reporting.some((table) => hasColumn(table, one)))
   if (column === undefined) throw invalid('no watched table has all columns of the conditions')
   const generating = reporting.find(({ generated }) => generated.has(column.toLowerCase()))
   if (generating === undefined) throw invalid(`no watched table has a column ${JSON.stringify(column)}`)
@@ -121,33 +121,13 @@ function hasColumn({ rowId, comparisons, generated }: DescribedTable, column: st
   return comparisons.has(name) || (rowId !== undefined && ROW_IDS.includes(name) && !generated.has(name))
 }
 
-function check(tables: RowFilter['tables'], where: readonly ColumnCondition[]): void {
+function checkNames(tables: RowFilter['tables']): void {
   const isList =
     tables === undefined || (Array.isArray(tables) && tables.every((name) => typeof name === 'string'))
   if (!isList) throw invalid('`tables` must be a list of names')
   if (tables?.length === 0) throw invalid('`tables` is empty; omit it to watch all tables')
   if ((tables?.length ?? 0) > TABLES_MAX)
     throw invalid(`more than ${TABLES_MAX} tables; omit them to watch all tables`)
-  if (!Array.isArray(where) || where.length > CONDITIONS_MAX) {
-    throw invalid(`\`where\` must be a list of at most ${CONDITIONS_MAX} conditions`)
-  }
-  for (const condition of where) {
-    const { column, is, value } = (condition ?? {}) as Partial<ColumnCondition>
-    if (typeof column !== 'string') throw invalid('a condition needs the name of a `column`')
-    if (is === undefined || !Object.hasOwn(COMPARISONS, is)) {
-      throw invalid(`\`is\` must be one of ${Object.keys(COMPARISONS).join(' ')}`)
-    }
-    if (!isValue(value)) throw invalid(`the value for column ${JSON.stringify(column)} is not a SQL value`)
-  }
-}
-
-function isValue(value: unknown): value is SqlValue {
-  return (
-    value === null ||
-    ['string', 'bigint'].includes(typeof value) ||
-    (typeof value === 'number' && !Number.isNaN(value)) ||
-    value instanceof Uint8Array
-  )
 }
 
 function invalid(message: string): DebrosError {
@@ -157,17 +137,23 @@ function invalid(message: string): DebrosError {
 const AS_ROW_ID: ColumnComparison = { affinity: 'number', collation: 'BINARY' }
 
 /** For a table that is not there any more, values are compared as they are. */
-function conditionOn(table: DescribedTable | undefined, { column, is, value }: ColumnCondition): Condition {
+function conditionOn(table: DescribedTable | undefined, condition: RowCondition): Condition {
+  if ('or' in condition) {
+    const alternatives = condition.or.map((all) => [all].flat().map((one) => conditionOn(table, one)))
+    return (values, rowId) => alternatives.some((all) => all.every((meets) => meets(values, rowId)))
+  }
+  const { column } = condition
+  const is = condition.is === 'in' ? '=' : condition.is
   const lower = column.toLowerCase()
   const canBeRowId = ROW_IDS.includes(lower)
   const comparison = table?.comparisons.get(lower) ?? (canBeRowId ? AS_ROW_ID : NO_AFFINITY)
-  const wanted = convert(value, comparison)
+  const wanted = [condition.value].flat().map((value) => convert(value, comparison))
   return (values, rowId) => {
     // The name is almost always written exactly like the column's.
     const name = Object.hasOwn(values, column)
       ? column
       : Object.keys(values).find((candidate) => candidate.toLowerCase() === lower)
     const found = name !== undefined ? values[name] : canBeRowId ? rowId : undefined
-    return found !== undefined && isMet(found, is, wanted, comparison)
+    return found !== undefined && wanted.some((value) => isMet(found, is, value, comparison))
   }
 }

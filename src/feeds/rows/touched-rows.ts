@@ -1,7 +1,7 @@
 /** The net effect of a log entry on rows: a transaction can change a row, and its key, several times. */
 
 import type { CopiedEvent, SqlValue } from '../../sql/index.ts'
-import type { RowValue } from '../../sql/portable/index.ts'
+import { RowEncoder, type RowValue } from '../../sql/portable/index.ts'
 
 type ChangedRow = Extract<CopiedEvent, { readonly kind: 'row' }>
 type Row = readonly RowValue[]
@@ -10,6 +10,8 @@ export interface KeyedTable {
   readonly name: string
   /** Positions of the key's columns. */
   readonly key: readonly number[]
+  /** Columns to leave out of `before` and `after`. A row whose other columns are unchanged is not reported. */
+  readonly omitted?: readonly string[]
   /** Whether the subscriber has such a row. */
   readonly has: (change: Pick<ChangedRow, 'columns'>, row: Row, rowId: RowValue) => boolean
 }
@@ -33,9 +35,12 @@ export function touchedRows<Table extends KeyedTable>(
     const rows = touched.get(table) ?? new Map<string, TouchedRow>()
     touched.set(table, rows)
     const [oldId, newId] = event.ids
-    const note = (row: Row | undefined, rowId: RowValue, isAfter: boolean): void => {
-      if (row === undefined || !table.has(event, row, rowId)) return
-      const key = table.key.map((place) => row[place] ?? null)
+    const { omitted = [] } = table
+    const isSent = (_: RowValue, place: number): boolean => !omitted.includes(event.columns[place] ?? '')
+    const note = (whole: Row | undefined, rowId: RowValue, isAfter: boolean): void => {
+      if (whole === undefined || !table.has(event, whole, rowId)) return
+      const key = table.key.map((place) => whole[place] ?? null)
+      const row = omitted.length === 0 ? whole : whole.filter(isSent)
       if (key.includes(null)) return // nothing tells such rows apart
       const text = textOf(key)
       const known = rows.get(text)
@@ -45,7 +50,13 @@ export function touchedRows<Table extends KeyedTable>(
     note(event.before, oldId, false)
     note(event.after, newId, true)
   }
-  return new Map([...touched].map(([table, rows]) => [table, [...rows.values()]]))
+  const differs = ({ before = [], after = [] }: TouchedRow): boolean => textOf(before) !== textOf(after)
+  return new Map(
+    [...touched].map(([table, rows]) => [
+      table,
+      [...rows.values()].filter((row) => !table.omitted?.length || differs(row)),
+    ]),
+  )
 }
 
 /** In comparisons and results, a whole real is like an integer. */
@@ -53,9 +64,11 @@ export function plain(value: RowValue): SqlValue {
   return value !== null && typeof value === 'object' && 'real' in value ? value.real : value
 }
 
-/** Equal exactly for equal keys. */
-function textOf(key: Row): string {
-  return JSON.stringify(key, (_, value: unknown) =>
-    typeof value === 'bigint' ? { integer: `${value}` } : value,
-  )
+const encoder = new RowEncoder()
+
+/** Equal exactly for identical values. */
+function textOf(values: Row): string {
+  encoder.clear()
+  encoder.addRow(values)
+  return Buffer.from(encoder.bytes.buffer, 0, encoder.length).toString('latin1')
 }

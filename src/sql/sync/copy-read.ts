@@ -2,7 +2,7 @@
  * The request and the response pieces with which a reader thread reads tables for a local replica, see
  * `copy-reader.ts`.
  */
-import type { RowCaller, RowValue } from '../portable/index.ts'
+import type { RowCaller, RowCondition } from '../portable/index.ts'
 
 export interface CopyRead {
   /** The sync client whose row of `debros_devices` to read. */
@@ -14,16 +14,15 @@ export interface CopyRead {
   readonly tellsDigests?: boolean
   /** Read no rows. @default false */
   readonly onlyDescribes?: boolean
+  /** See `CopyRequest.acceptsClosed`. @default false */
+  readonly acceptsClosed?: boolean | undefined
 }
 
 export interface CopyReadTable {
   readonly name: string
-  readonly where: readonly {
-    readonly column: string
-    /** An operator of SQL. */
-    readonly is: string
-    readonly value: RowValue
-  }[]
+  readonly where?: readonly RowCondition[]
+  /** See `CopiedTable.columns`. @default all */
+  readonly columns?: readonly string[] | undefined
   /** The `digest` of the {@link CopyTable} that the reader has. @default none */
   readonly schema?: Uint8Array | undefined
   /** The digests of the rows that the client has. @default none */
@@ -42,6 +41,8 @@ export interface CopyTable {
   readonly sql: readonly string[]
   /** All but generated ones. */
   readonly columns: readonly string[]
+  /** See `CopiedSchema.omitted`. */
+  readonly omitted: readonly string[]
   /** The columns of the primary key. */
   readonly key: readonly string[]
   /** The first half is about the table, the second about its indexes. */
@@ -52,11 +53,15 @@ export interface CopyTable {
 export type CopyPiece =
   | {
       readonly type: 'schema'
-      /** All of them. `isNew`: the reader has no rows of this form. */
+      /** All that are not closed. `isNew`: the reader has no rows of this form. */
       readonly tables: readonly (CopyTable & { readonly isNew: boolean })[]
+      /** The requested tables that cannot be read. Pieces follow that empty them. */
+      readonly closed: readonly { readonly table: string; readonly reason: string }[]
       /** The schema objects that the rules may read. Undefined for unrestricted callers. */
       readonly ruled: RuledSchema | undefined
     }
+  /** About this many rows follow, in all tables together. */
+  | { readonly type: 'size'; readonly rows: number }
   | {
       readonly type: 'parts'
       readonly table: string

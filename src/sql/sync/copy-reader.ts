@@ -8,6 +8,7 @@ import { isWatchable, primaryKeyOf } from '../changes/watched-schema.ts'
 import type { OpenDatabase } from '../engine/open-database.ts'
 import { Interrupted, readAbandoned, readFailed, readTooLong, StatementError } from '../errors.ts'
 import {
+  conditionsToSql,
   differingParts,
   partsFor,
   quoteIdentifier,
@@ -85,6 +86,8 @@ class CopyReader {
   readonly #elapsedMs: () => number
   readonly #beganMs: number
   #waitedMs = 0
+  /** Starts small, so that a link that drops often still completes pieces, after which it can resume. */
+  #pieceBytes = PIECE_BYTES / 16
   #lookedMs: number
   #toldMs: number
 
@@ -121,6 +124,7 @@ class CopyReader {
     this.#emit({
       type: 'schema',
       tables: withNews,
+      closed: [],
       ruled: caller && ruledSchema(this.#session.connection, described),
     })
     if (!onlyDescribes) {
@@ -197,7 +201,9 @@ class CopyReader {
     this.#each(rows, (row) => {
       if (!picks(row)) return
       encoder.addRow(row)
-      if (encoder.length >= PIECE_BYTES) flush()
+      if (encoder.length < this.#pieceBytes) return
+      flush()
+      this.#pieceBytes = Math.min(PIECE_BYTES, this.#pieceBytes * 1.25)
     })
     flush()
   }
@@ -310,7 +316,7 @@ function describeCopied(connection: Connection, name: string): CopyTable {
     statements.filter(([type]) => type === kind).map(([, sql = '']) => sql),
   ) as [string[], string[]]
   const digest = Buffer.concat([digestOf([table, columns, key, own]), digestOf(indexes)])
-  return { name: table, sql: [...own, ...indexes], columns, key, digest: new Uint8Array(digest) }
+  return { name: table, sql: [...own, ...indexes], columns, omitted: [], key, digest: new Uint8Array(digest) }
 }
 
 function digestOf(what: unknown): Buffer {
@@ -324,24 +330,16 @@ export function rowsInOrder(
 ): SqlStatement {
   // Qualified, because SQLite would take the quoted name of a dropped column for a string.
   const column = (other: string): string => `${quoteIdentifier(name)}.${quoteIdentifier(other)}`
+  const { sql, positional } = conditionsToSql(where, name)
   const conditions = [
     ...key.map((part) => `${column(part)} IS NOT NULL`), // nothing tells such rows apart
-    ...where.map(({ column: name, is }) => `${column(name)} ${operatorOf(is)} ?`),
+    sql,
   ]
   return {
     sql: `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${key.map(column).join(', ')}`,
-    positional: where.map(({ value }) => value),
+    positional,
     named: {},
   }
-}
-
-const OPERATORS: Readonly<Record<string, string>> = { '=': 'IS', '!=': 'IS NOT' }
-
-/** NULL equals NULL, and nothing else. */
-function operatorOf(is: string): string {
-  if (Object.hasOwn(OPERATORS, is)) return OPERATORS[is] ?? is
-  if (!/^[<>]=?$/.test(is)) throw invalid(`a condition cannot use ${is}`)
-  return is
 }
 
 function invalid(message: string): DebrosError {

@@ -1,0 +1,125 @@
+/** The conditions that select the rows of a partial replica: their validation, their SQL and their wire form. */
+import { DebrosError } from '../../base/index.ts'
+import { quoteIdentifier } from './quote.ts'
+import { decodeRows, RowEncoder } from './row-bytes.ts'
+
+type Value = null | number | bigint | string | Uint8Array
+
+/** NULL equals NULL, and nothing else. */
+const OPERATORS = { '=': 'IS', '!=': 'IS NOT', '<': '<', '<=': '<=', '>': '>', '>=': '>=' } as const
+
+/** A `ColumnCondition`, a list of allowed values, or alternatives. In a list of conditions, all must be met. */
+export type RowCondition =
+  | { readonly column: string; readonly is: keyof typeof OPERATORS; readonly value: Value }
+  | { readonly column: string; readonly is: 'in'; readonly value: readonly Value[] }
+  | { readonly or: readonly (RowCondition | readonly RowCondition[])[] }
+
+/** Includes nested conditions and alternatives, which keeps the SQL within SQLite's expression depth. */
+const CONDITIONS_MAX = 100
+const VALUES_MAX = 1_000
+const DEPTH_MAX = 4
+
+/** Throws `FEED_FILTER_INVALID`. Returns the columns that the conditions read. */
+export function checkConditions(where: readonly RowCondition[]): string[] {
+  const columns: string[] = []
+  let [conditions, values] = [0, 0]
+  const check = (all: readonly RowCondition[], depth: number): void => {
+    conditions += Array.isArray(all) ? Math.max(all.length, Math.sign(depth)) : Number.POSITIVE_INFINITY
+    if (conditions > CONDITIONS_MAX)
+      throw invalid(`\`where\` must be a list of at most ${CONDITIONS_MAX} conditions`)
+    for (const condition of all) {
+      if (typeof condition === 'object' && condition !== null && 'or' in condition) {
+        if (!Array.isArray(condition.or) || depth === DEPTH_MAX || 'column' in condition)
+          throw invalid(`\`or\` must be a list without a \`column\`, nested at most ${DEPTH_MAX} deep`)
+        for (const one of condition.or) check([one].flat(), depth + 1)
+        continue
+      }
+      if (typeof condition?.column !== 'string') throw invalid('a condition needs the name of a `column`')
+      const { column, is, value } = condition
+      if (is !== 'in' && !Object.hasOwn(OPERATORS, is))
+        throw invalid(`\`is\` must be one of ${Object.keys(OPERATORS).join(' ')} in`)
+      const list = is === 'in' ? value : [value]
+      if (!Array.isArray(list) || !Array.from(list).every(isValue)) {
+        const wanted = is === 'in' ? 'a list of SQL values' : 'a SQL value'
+        throw invalid(`the value for column ${JSON.stringify(column)} is not ${wanted}`)
+      }
+      values += list.length
+      if (values > VALUES_MAX) throw invalid(`\`where\` may have at most ${VALUES_MAX} values`)
+      columns.push(column)
+    }
+  }
+  check(where, 0)
+  return columns
+}
+
+function isValue(value: unknown): boolean {
+  if (typeof value === 'number') return !Number.isNaN(value)
+  return value === null || ['string', 'bigint'].includes(typeof value) || value instanceof Uint8Array
+}
+
+function invalid(message: string): DebrosError {
+  return new DebrosError('FEED_FILTER_INVALID', message)
+}
+
+/**
+ * An expression that is true for the rows of `table` that meet all conditions, and false or NULL for others. Columns are
+ * qualified, because SQLite would take the quoted name of a dropped column for a string. Throws `FEED_FILTER_INVALID`.
+ */
+export function conditionsToSql(
+  where: readonly RowCondition[],
+  table: string,
+): { readonly sql: string; readonly positional: readonly Value[] } {
+  checkConditions(where)
+  const positional: Value[] = []
+  const allOf = (all: readonly RowCondition[]): string => `(${all.map(sqlOf).join(' AND ') || '1'})`
+  const sqlOf = (condition: RowCondition): string => {
+    if ('or' in condition) return `(${condition.or.map((one) => allOf([one].flat())).join(' OR ') || '0'})`
+    const column = `${quoteIdentifier(table)}.${quoteIdentifier(condition.column)}`
+    positional.push(...[condition.value].flat())
+    if (condition.is !== 'in') return `${column} ${OPERATORS[condition.is]} ?`
+    const orNull = condition.value.includes(null) ? ` OR ${column} IS NULL` : ''
+    return `(${column} IN (${condition.value.map(() => '?').join()})${orNull})`
+  }
+  return { sql: allOf(where), positional }
+}
+
+/** The message `ClientCopyCondition` of `proto/copy.proto`. Released nodes reject `in` and `(` as unknown operators. */
+interface WireCondition {
+  readonly column: string
+  readonly is: string
+  readonly value: Uint8Array
+}
+
+export function conditionsToWire(where: readonly RowCondition[]): WireCondition[] {
+  const mark = (is: string): WireCondition => ({ column: '', is, value: new Uint8Array(0) })
+  return where.flatMap((condition) => {
+    if ('or' in condition)
+      return [
+        mark('('),
+        ...condition.or.flatMap((all) => [mark('or'), ...conditionsToWire([all].flat())]),
+        mark(')'),
+      ]
+    const encoder = new RowEncoder()
+    encoder.addRow([condition.value].flat())
+    return [{ column: condition.column, is: condition.is, value: encoder.take() }]
+  })
+}
+
+/** A misplaced mark becomes a condition that {@link checkConditions} rejects. */
+export function conditionsFromWire(wire: readonly WireCondition[]): RowCondition[] {
+  const where: RowCondition[] = []
+  const open: RowCondition[][][] = []
+  for (const { column, is, value } of wire) {
+    const alternatives = open.at(-1)
+    const all = alternatives?.at(-1) ?? where
+    const values = decodeRows(value, 1).map(([one = null]) =>
+      one !== null && typeof one === 'object' && 'real' in one ? one.real : one,
+    )
+    if (is === '(') all.push({ or: open[open.push([]) - 1] ?? [] })
+    else if (is === 'or' && alternatives !== undefined) alternatives.push([])
+    else if (is === ')' && alternatives !== undefined) open.pop()
+    else if (is === 'in') all.push({ column, is, value: values })
+    else all.push({ column, is: is as keyof typeof OPERATORS, value: values[0] ?? null })
+  }
+  return where
+}
