@@ -1,10 +1,18 @@
 /** The database that apps read: a branch of the confirmed state, with the pending writes applied optimistically. */
 
+import type { CopiedTable } from '../../../api/index.ts'
 import type { LocalDatabase } from '../../../sql/embedded.ts'
-import type { SqlResult } from '../../../sql/index.ts'
+import type { SqlResult, SqlStatement, WriteEffects } from '../../../sql/index.ts'
+import type { RowCaller } from '../../../sql/portable/index.ts'
 import type { ReplicaWrite } from './write-queue.ts'
 
-export type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'>
+/** Who runs statements, and which parts of the tables the replica has. */
+export interface ViewContext {
+  readonly caller?: RowCaller | undefined
+  readonly tables?: readonly CopiedTable[]
+}
+
+export type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'> & ViewContext
 
 export class OptimisticView {
   #database: LocalDatabase | undefined
@@ -31,8 +39,23 @@ export class OptimisticView {
   }
 
   /** Applies another write. If a statement fails, nothing has changed. */
-  add(confirmed: LocalDatabase, pending: readonly ReplicaWrite[], write: PendingWrite): readonly SqlResult[] {
-    return applyPending(this.#rebased(confirmed, pending), write)
+  add(
+    confirmed: LocalDatabase,
+    pending: readonly ReplicaWrite[],
+    write: PendingWrite,
+  ): { readonly results: readonly SqlResult[]; readonly effects: WriteEffects } {
+    const results = applyPending(this.#rebased(confirmed, pending), write)
+    return { results, effects: { counts: results.map((r) => (r.kind === 'write' ? r.rowsAffected : 0)) } }
+  }
+
+  /** Runs the app's queries. */
+  read(
+    confirmed: LocalDatabase,
+    pending: readonly ReplicaWrite[],
+    statements: readonly SqlStatement[],
+    _context: ViewContext,
+  ): readonly SqlResult[] {
+    return this.of(confirmed, pending).read(statements)
   }
 
   /** Whether reads show this pending write. */

@@ -210,7 +210,7 @@ export class ReplicaState {
     this.queue.checkRoom()
     const seed = (this.#init.randomBytes ?? randomBytes)(16)
     const pending = { statements, timeMs: this.#now, seed }
-    const results = this.#checked(() => this.#view.add(this.#confirmed.database, this.queue.waiting, pending))
+    const { results } = this.#checked(() => this.#view.add(this.#confirmed.database, this.queue.waiting, pending))
     const failed = results.find((result) => result.kind === 'error')
     if (failed !== undefined) throw new DebrosError('SQL_FAILED', failed.message)
     const { write, stored } = this.queue.add({ id, ...pending })
