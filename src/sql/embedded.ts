@@ -1,6 +1,6 @@
 /** The second entry point of this folder: what local replicas need, without threads, which browsers do not have. */
 
-export { checkSqlSize } from './limits.ts'
+export { checkSqlSize, DEVICE_DAYS_MAX } from './limits.ts'
 export {
   type LocalDatabase,
   LocalDatabases,

@@ -109,7 +109,7 @@ test('an open copy - continues with the next token of its user, and closes with 
   const { client, open } = device()
   const replica = await open('anna')
   await client.renew({ accessToken: await provider.token('anna', namespace) })
-  expect(await (await post(replica, 'renewed')).outcome).toEqual({ kind: 'done' })
+  expect(await (await post(replica, 'renewed')).outcome).toMatchObject({ kind: 'done' })
   await client.renew({ accessToken: await provider.token('bob', namespace) })
   await expect(post(replica, 'switched').then(({ outcome }) => outcome)).rejects.toMatchObject(OTHER)
   await expect(ids(replica)).rejects.toMatchObject(OTHER)

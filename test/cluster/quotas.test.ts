@@ -271,7 +271,7 @@ test('quotas - a sync client learns that its write was rejected, and continues',
     kind: 'refused',
     message: expect.stringContaining('storedBytes'),
   })
-  expect(await deletion.outcome).toEqual({ kind: 'done' })
+  expect(await deletion.outcome).toMatchObject({ kind: 'done' })
 })
 
 test('quotas - sync clients cannot keep growing a full database by registering', async () => {

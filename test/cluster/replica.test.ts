@@ -52,7 +52,7 @@ test('replicas - devices write while nodes fail; rows keep their keys and values
   await cluster.kill(await cluster.leader())
   await Promise.all([write(ann, 'ann', 20), write(bob, 'bob', 20)])
   expect(new Set((await Promise.all(outcomes)).map((outcome) => JSON.stringify(outcome)))).toEqual(
-    new Set(['{"kind":"done"}']),
+    new Set(['{"kind":"done","counts":[1,1]}']),
   )
 
   const { rows, values } = await database.query<{ text: string }>(NOTES)

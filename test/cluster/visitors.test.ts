@@ -117,7 +117,7 @@ test("a person's copy - works offline while the client is a visitor", async () =
   await expect.poll(() => replica.status.problem?.message).toContain('not logged in')
   token = anna
   await replica.hurry()
-  expect(await outcome).toEqual({ kind: 'done' })
+  expect(await outcome).toMatchObject({ kind: 'done' })
   await node().database.execute(["DELETE FROM posts WHERE id = 'later'"], { namespace })
 })
 

@@ -35,8 +35,8 @@ export const COPIES: readonly Bug[] = [
         edits: [
           edit(
             `${HOST}/write-queue.ts`,
-            'const last = Math.max(through, this.#sentThrough)',
-            'const last = through',
+            'this.#take(Math.max(through, this.#sentThrough))',
+            'this.#take(through)',
           ),
         ],
         caughtBy: [

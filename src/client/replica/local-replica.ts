@@ -3,7 +3,9 @@
  * one. That thread may end at any time, because it belongs to another tab. Then calls in progress go to the next one.
  */
 import {
+  type ClosedTable,
   type ClusterSide,
+  type CopiedTable,
   type QueryResult,
   queryResultsOf,
   type RowValues,
@@ -22,6 +24,7 @@ import type { LiveUpdate } from './host/live-queries.ts'
 import type { HostHandlers, ReplicaIdentity } from './host/replica-host.ts'
 import type { WriteOutcome } from './host/write-queue.ts'
 import { type LocalLive, LocalLiveRows } from './local-live.ts'
+import { tablesOf } from './replica-options.ts'
 
 export interface ReplicaStatus {
   /** Whether the replica has a complete set of rows, as of some point in time. */
@@ -36,6 +39,27 @@ export interface ReplicaStatus {
   readonly syncedMs?: number
   /** Why the replica cannot connect, store or send. The replica keeps retrying after any problem. */
   readonly problem?: ReplicaProblem
+  /** Present during a download. */
+  readonly progress?: ReplicaProgress
+  /** The tables that have not arrived yet, or only with earlier conditions or columns. */
+  readonly missingTables?: readonly string[]
+  /** The tables that the cluster does not sync now, and why. The others are not affected. */
+  readonly closedTables?: readonly ClosedTable[]
+}
+
+export interface ReplicaProgress {
+  /** Rows received so far. */
+  readonly rows: number
+  /** An estimate. Missing until the cluster has sent one. */
+  readonly rowsTotal?: number
+  /** When data last arrived, in milliseconds since the epoch. */
+  readonly receivedMs: number
+}
+
+export interface ReplicaWaitOptions {
+  /** How long to wait without progress, in milliseconds. @default the `timeoutMs` of `replica()` */
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface ReplicaProblem {
@@ -90,6 +114,18 @@ export interface LocalReplica extends AsyncDisposable {
   refused(): Promise<readonly RefusedWrite[]>
   /** Removes rejected writes from `refused()`, typically after the user has seen them. */
   dismiss(ids: readonly string[]): Promise<void>
+  /**
+   * Withdraws a pending write, whose outcome becomes `refused` with `WRITE_CANCELLED`. Resolves with false, and changes
+   * nothing, if the cluster may have received it.
+   */
+  cancel(id: string): Promise<boolean>
+  /**
+   * Resolves when all earlier writes have an outcome, and the replica has all that the cluster had committed at the call.
+   * Rejects with `CALL_TIMEOUT` after `timeoutMs` (default: never), or with a `problem` that is not retryable.
+   */
+  synced(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
+  /** Replaces the tables, with their conditions and columns, in all tabs. Waits for them as `replica()` does. */
+  setTables(tables: readonly (string | CopiedTable)[], options?: ReplicaWaitOptions): Promise<void>
   /** The last known status. */
   readonly status: ReplicaStatus
   /** Yields the status, initially and after each change. */
@@ -104,16 +140,23 @@ export interface LocalReplica extends AsyncDisposable {
 
 export interface WriteResult {
   readonly results: readonly SqlResult[]
+  readonly timeMs: number
 }
 
 interface ReplicaInit {
   readonly cluster: ClusterSide
   readonly what: ReplicaIdentity
+  /** @default 10 s */
+  readonly timeoutMs?: number
+  readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** Called once after the last use of the channel. */
   readonly onClosed?: () => void | Promise<void>
 }
 
 type HostCalls = ChannelCalls<HostHandlers>
+
+/** Only browsers know whether there is a network. */
+const device = globalThis as { readonly navigator?: { readonly onLine?: boolean } }
 
 const UNKNOWN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
 
@@ -122,11 +165,13 @@ export class ChannelReplica implements LocalReplica {
   readonly #lifetime = new AbortController()
   #calls: HostCalls | undefined
   #connected = Promise.withResolvers<HostCalls>()
+  #what: ReplicaIdentity
   #status = UNKNOWN
   #closing: Promise<void> | undefined
 
   constructor(init: ReplicaInit) {
     this.#init = init
+    this.#what = init.what
     this.#connected.promise.catch(() => {}) // calls get the error
     void this.#watchStatus()
   }
@@ -134,12 +179,15 @@ export class ChannelReplica implements LocalReplica {
   /** Continues with another thread, which has opened the same replica. */
   reconnect(channel: Channel): void {
     const before = this.#calls
-    const calls: HostCalls = new ChannelCalls(channel, (closed) =>
-      clusterHandlers(this.#init.cluster, closed),
-    )
+    const calls: HostCalls = new ChannelCalls(channel, (closed) => ({
+      ...clusterHandlers(this.#init.cluster, closed),
+      identity: (what: ReplicaIdentity) => {
+        this.#what = what
+      },
+    }))
     this.#calls = calls
     // The other calls come after it.
-    calls.call('open', this.#init.what).catch(async (error) => {
+    calls.call('open', this.#what).catch(async (error) => {
       if (!(await calls.hasEnded(error))) this.fail(error)
     })
     this.#connected.resolve(calls)
@@ -229,8 +277,8 @@ export class ChannelReplica implements LocalReplica {
     if (statements.length === 0)
       throw new DebrosError('REQUEST_INVALID', 'a write has at least one statement')
     const id = crypto.randomUUID()
-    const { results } = await this.ask('write', { id, statements })
-    const ask = (): Promise<WriteOutcome> => this.ask('outcome', id).then(withSqlCode)
+    const { results, timeMs } = await this.ask('write', { id, statements })
+    const ask = (): Promise<WriteOutcome> => this.ask('outcome', { id, timeMs }).then(withSqlCode)
     return {
       id,
       results: queryResultsOf(results, undefined),
@@ -256,6 +304,31 @@ export class ChannelReplica implements LocalReplica {
     await this.ask('seen', ids)
   }
 
+  async cancel(id: string): Promise<boolean> {
+    return await this.ask('cancel', id)
+  }
+
+  async synced({ timeoutMs, signal }: ReplicaWaitOptions = {}): Promise<void> {
+    const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
+    const signals = [late, signal, this.#lifetime.signal].filter((one) => one !== undefined)
+    try {
+      this.#status = await this.ask('synced', undefined, { signal: AbortSignal.any(signals) })
+    } catch (error) {
+      if (error !== late?.reason) throw error
+      const message = `the local replica is not in sync: ${this.#status.problem?.message ?? 'it needs more time'}`
+      throw new DebrosError('CALL_TIMEOUT', message, { retryable: true })
+    }
+  }
+
+  async setTables(
+    tables: readonly (string | CopiedTable)[],
+    options: ReplicaWaitOptions = {},
+  ): Promise<void> {
+    await this.ask('tables', tablesOf(tables))
+    const { problem, missingTables } = await this.ready(options)
+    if (missingTables && problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
+  }
+
   get status(): ReplicaStatus {
     return this.#status
   }
@@ -274,30 +347,44 @@ export class ChannelReplica implements LocalReplica {
 
   async #watchStatus(): Promise<void> {
     try {
-      for await (const _ of this.#statusChanges({ isBackground: true }));
+      for await (const status of this.#statusChanges({ isBackground: true })) {
+        Promise.resolve(status).then(this.#init.onStatus).catch(console.error)
+      }
     } catch {
       // The replica was closed.
     }
   }
 
   /**
-   * Resolves when the device has all rows of some point in time. Rejects with `REPLICA_NOT_COMPLETE` after this time, or earlier with
-   * the reason if they will not come.
+   * Resolves when the device has all tables, or has a replica and cannot get the missing ones now. Without a replica, rejects
+   * with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier with the reason if none will come.
    */
-  async ready(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+  async ready({
+    timeoutMs = this.#init.timeoutMs ?? 10_000,
+    signal,
+  }: ReplicaWaitOptions): Promise<ReplicaStatus> {
     const late = new AbortController()
-    const timer = setTimeout(() => {
-      const { problem } = this.#status
-      const message = `there is no local replica yet: ${problem?.message ?? 'it did not arrive in time'}`
-      late.abort(new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true }))
-    }, timeoutMs)
-    const signals = [late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])]
+    let timer = setTimeout(() => late.abort(), timeoutMs)
+    const any = AbortSignal.any([late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])])
+    let known: ReplicaStatus | undefined
     try {
-      for (let known: ReplicaStatus | undefined; known?.isReady !== true; ) {
-        known = await this.ask('status', known, { signal: AbortSignal.any(signals) })
-        const { isReady, problem } = known
-        if (!isReady && problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
+      for (;;) {
+        const before = known?.progress?.receivedMs
+        known = await this.ask('status', known, { signal: any })
+        this.#status = known
+        const { isReady, missingTables, problem, progress } = known
+        const isOffline = device.navigator?.onLine === false || (problem !== undefined && !progress)
+        if (isReady && (!missingTables || isOffline || problem?.retryable === false)) return known
+        if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
+        if (progress?.receivedMs === before) continue
+        clearTimeout(timer)
+        timer = setTimeout(() => late.abort(), timeoutMs)
       }
+    } catch (error) {
+      if (error !== late.signal.reason) throw error
+      if (known?.isReady) return known
+      const message = `there is no local replica yet: ${known?.problem?.message ?? 'it did not arrive in time'}`
+      throw new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true })
     } finally {
       clearTimeout(timer)
     }

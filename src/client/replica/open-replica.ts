@@ -6,7 +6,8 @@ import { DebrosError } from '../../base/index.ts'
 import { type ClientCredential, isBrowser, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
-import { ChannelReplica, type LocalReplica } from './local-replica.ts'
+import { ChannelReplica, type LocalReplica, type ReplicaStatus } from './local-replica.ts'
+import { tablesOf, warnOfUnknown } from './replica-options.ts'
 
 export interface ReplicaOptions {
   /** The tables to sync: names, or names with row conditions. Each table needs a PRIMARY KEY. */
@@ -27,8 +28,10 @@ export interface ReplicaOptions {
    * `blob:` workers. @default the worker bundled with the page's scripts
    */
   readonly worker?: string | URL
-  /** Timeout of the initial sync, in milliseconds. A stored replica opens immediately. @default the client's */
+  /** How long to wait for missing tables while nothing arrives, in milliseconds. @default the client's */
   readonly timeoutMs?: number
+  /** Called with each status, including the `progress` of the first download, before `replica()` resolves. */
+  readonly onStatus?: (status: ReplicaStatus) => void
   readonly signal?: AbortSignal
 }
 
@@ -65,11 +68,13 @@ interface OpenReplicaInit {
 
 /** How long a stored replica waits for the cluster to name the caller. */
 const CHECK_MS = 2_000
+const OPTIONS = ['tables', 'owner', 'directory', 'inMemory', 'worker', 'timeoutMs', 'onStatus', 'signal']
 
 /** Rejects with `REPLICA_NOT_COMPLETE` if there is no replica yet, and none arrives in time. */
 export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions): Promise<LocalReplica> {
   const { signal, timeoutMs = init.timeoutMs } = options
   signal?.throwIfAborted()
+  warnOfUnknown(options, OPTIONS, 'replica()')
   const owner = options.owner ?? init.owner
   if (!owner) {
     const message = 'the local replica needs an `owner`, such as the id of the user'
@@ -90,6 +95,8 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
   const replica: ChannelReplica = new ChannelReplica({
     cluster,
     what: { owner, tables },
+    timeoutMs,
+    onStatus: options.onStatus,
     onClosed: async () => {
       closed.abort()
       untrack?.()
@@ -113,7 +120,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     // reported in its status.
     const checked = cluster.check(closed.signal).catch(() => {})
     if (init.isOnline) await Promise.race([checked, once(AbortSignal.timeout(CHECK_MS))])
-    await replica.ready(timeoutMs, signal)
+    await replica.ready({ signal })
     return replica
   } catch (error) {
     await replica.close()
@@ -127,13 +134,6 @@ function hashOf(text: string): string {
 
 function once(signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve) => signal.addEventListener('abort', resolve))
-}
-
-function tablesOf(tables: ReplicaOptions['tables']): readonly CopiedTable[] {
-  const isList = Array.isArray(tables) && tables.length > 0
-  const copied = isList ? tables.map((table) => (typeof table === 'string' ? { name: table } : table)) : []
-  if (isList && copied.every((table) => typeof table?.name === 'string')) return copied
-  throw new DebrosError('REQUEST_INVALID', '`tables` is a list of names, or of objects with a `name`')
 }
 
 /** The default `owner`, which must be stable for each user. Undefined if the credential does not identify one. */

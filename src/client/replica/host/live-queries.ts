@@ -76,6 +76,7 @@ export class LocalQuery {
 
   #run(): RowList {
     const questions = this.#tables === undefined ? TABLES_QUESTIONS : []
+    const beganMs = performance.now()
     const [result, ...answers] = this.#init.read([this.#statement, ...questions])
     if (result?.kind !== 'rows') {
       const reason = result?.kind === 'error' ? result.message : 'it returns no rows'
@@ -85,7 +86,7 @@ export class LocalQuery {
       const { names, isSilent } = tablesRead(this.#statement.sql, answers)
       this.#tables = isSilent ? undefined : names
     }
-    const tookMs = result.time * 1_000
+    const tookMs = performance.now() - beganMs // including the rebase, which reruns all pending writes
     this.#restMs = tookMs > CHEAP_MS ? tookMs * REST_FACTOR : 0
     return rowListOf(result.columns, result.values)
   }

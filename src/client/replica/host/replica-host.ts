@@ -1,5 +1,6 @@
 /** The thread with a replica: serves the pages of the app, and keeps the replica in sync with the cluster. */
 
+import type { CopiedTable } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import { AnalysisCache, checkSqlSize } from '../../../sql/embedded.ts'
 import type { SqlStatement } from '../../../sql/index.ts'
@@ -9,11 +10,10 @@ import { type ClusterHandlers, PageCluster } from '../cluster-relay.ts'
 import type { ReplicaStatus, WriteResult } from '../local-replica.ts'
 import { type LiveUpdate, LocalQuery } from './live-queries.ts'
 import {
-  areTablesEqual,
+  areEqual,
   type NewWrite,
   ReplicaState,
   type ReplicaStateInit,
-  type ReplicaUpdate,
   type Touched,
   touchedBy,
 } from './replica-state.ts'
@@ -30,9 +30,16 @@ interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
 const SAVE_MS = 2_000
 /** When the device is full. */
 const SAVE_AGAIN_MS = 30_000
+const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
 
 /** Given by the first page that opens the replica. Other pages must give the same. */
-export type ReplicaIdentity = Pick<ReplicaStateInit, 'owner' | 'tables'>
+export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables'> {
+  /** How often `setTables` has been called. Pages are told, so that the next thread continues with the newest tables. */
+  readonly revision?: number
+}
+
+/** The calls of the host to a page. */
+type PageHandlers = ClusterHandlers & { identity(what: ReplicaIdentity): void }
 
 /** The calls of a page to the host. All others are rejected until `open` has succeeded. */
 export interface HostHandlers {
@@ -40,7 +47,10 @@ export interface HostHandlers {
   read: ReplicaState['read']
   bind: ReplicaState['bind']
   write(write: NewWrite): Promise<WriteResult>
-  outcome(id: string, signal: AbortSignal): Promise<WriteOutcome>
+  outcome(write: Pick<ReplicaWrite, 'id' | 'timeMs'>, signal: AbortSignal): Promise<WriteOutcome>
+  cancel(id: string, signal: AbortSignal): Promise<boolean>
+  synced(nothing: undefined, signal: AbortSignal): Promise<ReplicaStatus>
+  tables(tables: readonly CopiedTable[]): void
   waiting: ReplicaState['waiting']
   refused(): readonly ReplicaWrite[]
   seen(ids: readonly string[]): Promise<void>
@@ -54,7 +64,9 @@ export interface HostHandlers {
 }
 
 interface Opened {
-  readonly what: ReplicaIdentity
+  /** The tables with which the replica was opened. */
+  readonly first: readonly CopiedTable[]
+  what: ReplicaIdentity
   readonly copy: ReplicaState
   readonly sync: ReplicaSync
 }
@@ -64,7 +76,7 @@ export class ReplicaHost {
   #opened: Opened | undefined
   readonly #cluster = new PageCluster()
   readonly #lifetime = new AbortController()
-  readonly #pages = new Set<ChannelCalls<ClusterHandlers>>()
+  readonly #pages = new Set<ChannelCalls<PageHandlers>>()
   readonly #sleep: (ms: number, signal: AbortSignal) => Promise<void>
   /** Called when the status or the outcome of a write may have changed. */
   readonly #watchers = new Set<() => void>()
@@ -84,10 +96,16 @@ export class ReplicaHost {
 
   #open(what: ReplicaIdentity): void {
     if (this.#opened !== undefined) {
-      const { owner, tables } = this.#opened.what
-      if (what.owner === owner && areTablesEqual(what.tables, tables)) return
-      const message = 'another tab has opened this local replica with other tables; close or reload that tab'
-      throw new DebrosError('REPLICA_TABLES_OTHER', message)
+      const { first, what: current } = this.#opened
+      const { revision = 0 } = what
+      const fits = revision > 0 || [first, current.tables].some((tables) => areEqual(what.tables, tables))
+      if (what.owner !== current.owner || !fits) {
+        const message =
+          'another tab has opened this local replica with other tables; close or reload that tab'
+        throw new DebrosError('REPLICA_TABLES_OTHER', message)
+      }
+      this.#change(revision > (current.revision ?? 0) ? what : current)
+      return
     }
     this.#lifetime.signal.throwIfAborted()
     const copy = new ReplicaState({
@@ -99,12 +117,23 @@ export class ReplicaHost {
       copy,
       cluster: this.#cluster,
       sleep: this.#sleep,
-      onUpdate: (news) => this.#onUpdate(news),
+      onUpdate: (touched) => this.#onUpdate(touched),
       onStatus: () => this.#notifyWatchers(),
       ...(this.#init.random && { random: this.#init.random }),
     })
-    this.#opened = { what, copy, sync }
+    this.#opened = { first: what.tables, what, copy, sync }
     sync.start()
+  }
+
+  #change(what: ReplicaIdentity): void {
+    const opened = this.#parts
+    if (!areEqual(what.tables, opened.what.tables)) {
+      opened.copy.want(what.tables)
+      opened.sync.resubscribe()
+      this.#notifyWatchers()
+    }
+    opened.what = what
+    for (const page of this.#pages) page.call('identity', what, { isBackground: true }).catch(() => {}) // it has left
   }
 
   get #parts(): Opened {
@@ -119,7 +148,7 @@ export class ReplicaHost {
 
   /** Connects a page, which can use the replica from then on, and offers its connection to the cluster. */
   attach(channel: Channel): void {
-    const page = new ChannelCalls<ClusterHandlers>(channel, (closed) => this.#handlers(closed))
+    const page = new ChannelCalls<PageHandlers>(channel, (closed) => this.#handlers(closed))
     this.#pages.add(page)
     page.closed.addEventListener('abort', () => this.#pages.delete(page))
     this.#cluster.add(page)
@@ -189,7 +218,13 @@ export class ReplicaHost {
       read: (statements) => this.#parts.copy.read(statements),
       bind: (binding) => this.#parts.copy.bind(binding),
       write: (write) => this.#write(write),
-      outcome: (id, signal) => this.#outcome(id, signal),
+      outcome: (write, signal) => this.#when(signal, () => this.#parts.copy.queue.outcomeOf(write)),
+      cancel: (id, signal) => this.#cancel(id, signal),
+      synced: (_, signal) => this.#synced(signal),
+      tables: (tables) => {
+        const { owner, revision = 0 } = this.#parts.what
+        this.#change({ owner, tables, revision: revision + 1 })
+      },
       waiting: () => this.#parts.copy.waiting(),
       refused: () => this.#parts.copy.queue.refused,
       seen: async (ids) => {
@@ -224,7 +259,7 @@ export class ReplicaHost {
   async #write(write: NewWrite): Promise<WriteResult> {
     checkSqlSize(write.statements)
     for (const { sql } of write.statements) checkText(sql, this.#texts)
-    const { results, stored } = this.#parts.copy.write(write)
+    const { write: added, results, stored } = this.#parts.copy.write(write)
     this.#touch(touchedBy(write.statements))
     this.#notifyWatchers()
     try {
@@ -234,23 +269,47 @@ export class ReplicaHost {
       throw error
     }
     this.#parts.sync.wake()
-    return { results }
+    return { results, timeMs: added.timeMs }
   }
 
-  async #outcome(id: string, signal: AbortSignal): Promise<WriteOutcome> {
-    return await this.#when(signal, () => {
-      const write = this.#parts.copy.queue.find(id)
-      // It was decided long ago, or the app has seen that it was refused.
-      return write === undefined ? { kind: 'done' } : write.outcome
+  async #cancel(id: string, signal: AbortSignal): Promise<boolean> {
+    const { copy, sync } = this.#parts
+    const isCancelled = await this.#when(signal, () => {
+      const write = copy.queue.find(id)
+      if (write === undefined) return false
+      const { number, outcome } = write
+      if (outcome !== undefined) return outcome.kind === 'refused' && outcome.code === CANCELLED.code
+      // The call in progress may still fail without an effect.
+      if (number <= copy.queue.sentThrough) return sync.isSending ? undefined : false
+      this.#touch(copy.refuse(number, CANCELLED))
+      return true
     })
+    await copy.queue.save().finally(() => this.#notifyWatchers())
+    return isCancelled
+  }
+
+  async #synced(signal: AbortSignal): Promise<ReplicaStatus> {
+    const { copy, sync } = this.#parts
+    const ids = new Set(copy.queue.waiting.map(({ id }) => id))
+    const isCurrent = sync.refresh()
+    const earlier = sync.problem
+    const end = await this.#when(signal, () => {
+      if (isCurrent() && !copy.queue.waiting.some(({ id }) => ids.has(id))) return this.#status
+      const { problem } = sync
+      return problem !== earlier && problem instanceof DebrosError && !problem.retryable ? problem : undefined
+    })
+    if (end instanceof DebrosError) throw end
+    return end
   }
 
   async #nextStatus(known: ReplicaStatus | undefined, signal: AbortSignal): Promise<ReplicaStatus> {
     const text = JSON.stringify(known)
-    return await this.#when(signal, () => {
+    const next = await this.#when(signal, () => {
       const status = this.#status
       return JSON.stringify(status) === text ? undefined : status
     })
+    await this.#parts.copy.saveNew().catch(() => {}) // `#saveSoon` retries, and reports the problem
+    return next
   }
 
   get #status(): ReplicaStatus {
@@ -261,6 +320,7 @@ export class ReplicaHost {
       isConnected: this.#parts.sync.isLive,
       waiting: queue.waiting.length,
       refused: queue.refused.length,
+      ...this.#parts.copy.status,
       ...(syncedMs > 0 && { syncedMs }),
       ...(problem !== undefined && { problem: plainError(problem) }),
     }
@@ -271,7 +331,9 @@ export class ReplicaHost {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const look = (): void => {
       const answer = ask()
-      if (answer !== undefined) resolve(answer)
+      if (answer === undefined) return
+      this.#watchers.delete(look)
+      resolve(answer)
     }
     const both = AbortSignal.any([signal, this.#lifetime.signal])
     const abort = (): void => reject(both.reason)
@@ -287,7 +349,7 @@ export class ReplicaHost {
     }
   }
 
-  #onUpdate({ touched }: ReplicaUpdate): void {
+  #onUpdate(touched: Touched): void {
     this.#touch(touched)
     this.#notifyWatchers()
     if (this.#parts.copy.isChanged) this.#saving ??= this.#saveSoon()

@@ -9,29 +9,31 @@
  * missing, and never there twice.
  *
  * A catch-up after a long time is first staged in a branch of the confirmed state, because it is only consistent at its end.
+ * After an interruption, the digests of the staged rows let it resume. The first download is also stored as it arrives.
  */
 import type {
+  ClosedTable,
   CopiedSchema,
   CopiedTable,
-  CopyChange,
   CopyEvent,
   CopyRequest,
   Cursor,
   DeviceState,
 } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
-import { type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
+import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
-import type { RowPartsInit } from '../../../sql/portable/index.ts'
+import type { RowCaller, RowPartsInit } from '../../../sql/portable/index.ts'
 import type { DeviceStorage } from '../device-storage.ts'
+import type { ReplicaProgress, ReplicaStatus } from '../local-replica.ts'
 import { LocalTables } from './local-tables.ts'
-import { OptimisticView } from './optimistic-view.ts'
+import { OptimisticView, type ViewContext } from './optimistic-view.ts'
 import { encodeRecord, RecordFile } from './record-file.ts'
 import { ReplicaStore, type StoredReplica } from './replica-store.ts'
 import { REGISTRATION, type ReplicaWrite, ReplicaWriteQueue, type WriteOutcome } from './write-queue.ts'
 
-/** The cluster keeps the history of changes for so long. Later, digests are compared. */
-const HISTORY_MS = 10 * 60_000
+/** The cluster keeps the row of an idle device for so long. */
+const DEVICE_MS = DEVICE_DAYS_MAX * 24 * 60 * 60_000
 
 export interface ReplicaStateInit {
   readonly storage: DeviceStorage
@@ -51,13 +53,6 @@ export interface ReplicaStateInit {
 
 /** Tables whose rows may have changed, in lower case, and more names. */
 export type Touched = ReadonlySet<string> | 'all'
-
-export interface ReplicaUpdate {
-  /** The tables that apps may see differently now. */
-  readonly touched: Touched
-  /** Writes that have an outcome now. */
-  readonly decided: readonly ReplicaWrite[]
-}
 
 /** A database with the description of its tables. */
 interface Copied {
@@ -82,12 +77,22 @@ export class ReplicaState {
   #device = NOTHING_DECIDED
   /** The catch-up since the last subscription, until it is complete. */
   #staged: Copied | undefined
+  /** The staged tables that are being filled from their first row on, in lower case. */
+  readonly #filling = new Set<string>()
+  #progress: ReplicaProgress | undefined
+  #caller: RowCaller | undefined
+  #closed: readonly ClosedTable[] = []
+  /** The names in the statements of the pending writes, whose effects may change with a rebase. */
+  #pendingNames: Set<string> | undefined
   readonly #view = new OptimisticView()
   /** The tables that were asked for when the confirmed state came. */
   #tables: readonly CopiedTable[]
+  #wanted: readonly CopiedTable[]
+  /** Those of the wanted tables that are not among `#tables` with the same conditions and columns. */
+  #missing: readonly string[] = []
   /** Whether the confirmed state has changed since it was stored. */
   #isChanged = false
-  /** Whether there is a complete replica on the device. */
+  /** Whether there is a complete replica of these tables on the device. */
   #isStored = false
   #saving: Promise<void> | undefined
 
@@ -99,16 +104,36 @@ export class ReplicaState {
     const stored = this.#store.load()
     this.queue = new ReplicaWriteQueue(new RecordFile([files['writes-0'], files['writes-1']]))
     this.#tables = stored?.state.tables ?? init.tables
+    this.#wanted = this.#tables
+    this.want(init.tables)
     const restored = stored && this.#restored(stored)
     this.#confirmed = restored ?? this.#copied()
     if (stored === undefined) return
-    const { cursor, cursorMs, device } = stored.state
+    const { cursor, cursorMs, device, deviceId = this.queue.device, caller, closed = [] } = stored.state
     if (restored !== undefined) {
       this.#cursor = cursor
       this.#cursorMs = cursorMs
-      this.#isStored = true
+      this.#caller = caller
+      this.#closed = closed
+      this.#isStored = this.isComplete
     }
-    this.#decide(device)
+    // The queue may have been stored under a new id, and the replica not yet.
+    if (deviceId === this.queue.device) this.#decide(device)
+  }
+
+  /** The tables of later requests. End the current subscription, too. */
+  want(tables: readonly CopiedTable[]): void {
+    this.#wanted = areEqual(tables, this.#tables) ? this.#tables : tables
+    const missing = tables.filter((table) => !this.#tables.some((other) => areEqual(table, other)))
+    this.#missing = missing.map(({ name }) => name)
+  }
+
+  get status(): Pick<ReplicaStatus, 'progress' | 'missingTables' | 'closedTables'> {
+    return {
+      ...(this.#progress !== undefined && { progress: this.#progress }),
+      ...(this.#missing.length > 0 && { missingTables: this.#missing }),
+      ...(this.#closed.length > 0 && { closedTables: this.#closed }),
+    }
   }
 
   /** Undefined if the device has corrupted it. */
@@ -173,7 +198,21 @@ export class ReplicaState {
   /** Changes nothing, whatever the statements are. The results show all writes of this device. */
   read(statements: readonly SqlStatement[]): readonly SqlResult[] {
     if (!this.isComplete) throw notComplete()
-    return this.#checked(() => this.#current.read(statements))
+    const results = this.#checked(() =>
+      this.#view.read(this.#confirmed.database, this.queue.waiting, statements, this.#context),
+    )
+    if (results.some(({ kind }) => kind === 'error')) this.#checkTables(statements)
+    return results
+  }
+
+  /** Throws the reason if failed statements name a table that the replica should have, but does not. */
+  #checkTables(statements: readonly SqlStatement[]): void {
+    const names = touchedBy(statements)
+    for (const { name } of this.#confirmed.tables.schema) names.delete(name.toLowerCase())
+    const missing = this.#missing.filter((name) => names.has(name.toLowerCase()))
+    if (missing.length > 0) throw notComplete(`these tables (${missing.join(', ')})`)
+    const closed = this.#closed.find(({ table }) => names.has(table.toLowerCase()))
+    if (closed) throw new DebrosError('SQL_FAILED', `${closed.table} is not synced: ${closed.reason}`)
   }
 
   /** The cluster still has everything but the pending writes, which are in another file. */
@@ -208,20 +247,26 @@ export class ReplicaState {
     if (known !== undefined) return { write: known, results: [], stored: this.queue.save() }
     if (!this.isComplete) throw notComplete()
     this.queue.checkRoom()
-    const seed = (this.#init.randomBytes ?? randomBytes)(16)
-    const pending = { statements, timeMs: this.#now, seed }
-    const { results } = this.#checked(() => this.#view.add(this.#confirmed.database, this.queue.waiting, pending))
+    const timeMs = this.#now
+    const seed = this.queue.seedFor(timeMs, (this.#init.randomBytes ?? randomBytes)(16))
+    const pending = { statements, timeMs, seed }
+    const { results, effects } = this.#checked(() =>
+      this.#view.add(this.#confirmed.database, this.queue.waiting, { ...pending, ...this.#context }),
+    )
     const failed = results.find((result) => result.kind === 'error')
-    if (failed !== undefined) throw new DebrosError('SQL_FAILED', failed.message)
-    const { write, stored } = this.queue.add({ id, ...pending })
+    if (failed !== undefined) {
+      this.#checkTables(statements)
+      throw new DebrosError('SQL_FAILED', failed.message)
+    }
+    for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
+    const { write, stored } = this.queue.add({ id, ...pending, effects })
     return { write, results, stored: this.#keep(id, stored) }
   }
 
   async #keep(id: string, stored: Promise<void>): Promise<void> {
     try {
       await stored
-      // Without the tables, the write could not be shown after a crash.
-      if (!this.#isStored) await this.save()
+      await this.saveNew()
     } catch (error) {
       this.queue.takeBack(id)
       this.#view.invalidate()
@@ -229,15 +274,17 @@ export class ReplicaState {
     }
   }
 
-  /** The database that apps see. */
-  get #current(): LocalDatabase {
-    return this.#view.of(this.#confirmed.database, this.queue.waiting)
+  get #context(): ViewContext {
+    return { caller: this.#caller, tables: this.#tables }
   }
 
   /** The pending writes. `isShown`: whether reads show it. One that fails now may still succeed in the cluster. */
   waiting(): readonly (ReplicaWrite & { readonly isShown: boolean })[] {
-    void this.#current // rebases
-    return this.queue.waiting.map((write) => ({ ...write, isShown: this.#view.isShown(write.id) }))
+    if (this.isComplete) this.read([]) // rebases
+    return this.queue.waiting.map((write) => ({
+      ...write,
+      isShown: this.isComplete && this.#view.isShown(write.id),
+    }))
   }
 
   /**
@@ -246,7 +293,7 @@ export class ReplicaState {
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
     const { device } = this.queue
-    const whole = { device, tables: this.#init.tables }
+    const whole = { device, tables: this.#wanted }
     if (isNew) {
       this.#staged?.database.discard()
       this.#staged = this.#copied()
@@ -254,30 +301,42 @@ export class ReplicaState {
     }
     const { tables: copied } = this.#staged ?? this.#confirmed
     if (copied.schema.length === 0) return whole
-    const tables = this.#init.tables.map((table) => {
+    const tables = this.#wanted.map((table) => {
       const known = copied.schema.find(({ name }) => name.toLowerCase() === table.name.toLowerCase())
       return { ...table, ...(known && { schema: known.digest }) }
     })
     // Staged rows are from no single point in time.
     const from = this.#staged === undefined && !this.#hasOtherTables && !isCompared ? this.#cursor : undefined
-    if (from !== undefined && this.#now - this.#cursorMs < HISTORY_MS) return { device, tables, from }
-    const have = { tables: copied.digests(this.#init.createHash) }
-    return { device, tables, ...(from !== undefined && { from }), have }
+    if (from !== undefined) return { device, tables, from }
+    const digests = copied.digests(this.#init.createHash).map((table) => {
+      const isPrefix = !this.isComplete || this.#filling.has(table.name.toLowerCase())
+      return isPrefix ? table : { ...table, rows: 0 }
+    })
+    return { device, tables, have: { tables: digests } }
   }
 
   get #hasOtherTables(): boolean {
-    return !areTablesEqual(this.#tables, this.#init.tables)
+    return this.#tables !== this.#wanted
   }
 
   /**
    * Takes an event of the cluster. If the queue has another `device` afterwards, subscribe again. Throws `REPLICA_DIFFERS` if the
    * event does not fit; ask again with `isCompared`.
    */
-  receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): ReplicaUpdate {
+  receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
     return this.#checked(() => this.#receive(event))
   }
 
-  #receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): ReplicaUpdate {
+  #receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
+    if (event.type === 'live' || event.type === 'changes') return this.#reach(event)
+    const { rows = 0, rowsTotal } = this.#progress ?? {}
+    const total = event.type === 'size' ? rows + event.rows : rowsTotal
+    this.#progress = {
+      rows: rows + (event.type === 'rows' ? event.rows.length : 0),
+      ...(total !== undefined && { rowsTotal: total }),
+      receivedMs: this.#now,
+    }
+    this.#isChanged ||= !this.isComplete
     switch (event.type) {
       case 'schema': {
         const { database, tables } = this.#staging()
@@ -286,16 +345,13 @@ export class ReplicaState {
       }
       case 'parts':
         this.#staging().tables.removeParts(event.table, event.parts, event.differing)
+        if (event.differing.length === event.parts) this.#filling.add(event.table.toLowerCase())
         return NOTHING
       case 'rows':
         this.#staging().tables.insert(event.table, event.columns, event.rows)
         return NOTHING
-      case 'size':
+      default:
         return NOTHING
-      case 'live':
-        return this.#reach(event, [])
-      case 'changes':
-        return this.#reach(event, event.changes)
     }
   }
 
@@ -306,70 +362,87 @@ export class ReplicaState {
     return this.#staged
   }
 
-  /** The names in the statements of all pending writes, whose effects may change with a rebase. */
-  #touchedByPending(): Set<string> {
-    return touchedBy(this.queue.waiting.flatMap(({ statements }) => statements))
-  }
-
   /** The replica now has the state of the cluster at the cursor. */
-  #reach(
-    { cursor, device }: { readonly cursor: Cursor; readonly device?: DeviceState },
-    changes: readonly CopyChange[],
-  ): ReplicaUpdate {
+  #reach(event: Extract<CopyEvent, { readonly type: 'live' | 'changes' }>): Touched {
+    const { cursor, device } = event
+    const changes = event.type === 'changes' ? event.changes : []
     const staged = this.#hasOtherTables ? this.#staging() : this.#staged
-    const names = new Set(changes.map(({ table }) => table.toLowerCase()))
     ;(staged ?? this.#confirmed).tables.apply(changes)
     if (staged !== undefined) {
       this.#confirmed.database.discard()
-      const tables = staged.tables.keepOnly(this.#init.tables.map(({ name }) => name))
+      const tables = staged.tables.keepOnly(this.#wanted.map(({ name }) => name))
       this.#confirmed = { database: staged.database, tables }
       this.#staged = undefined
-      this.#tables = this.#init.tables
+      this.#filling.clear()
+      this.#isStored &&= !this.#hasOtherTables
+      this.#tables = this.#wanted
+      this.#missing = []
     }
+    const isAllNew =
+      staged !== undefined || (event.type === 'live' && !areEqual([event.caller], [this.#caller]))
+    if (event.type === 'live') {
+      this.#caller = event.caller
+      this.#closed = event.closed ?? []
+    }
+    this.#progress = undefined
     this.#cursor = cursor
     this.#cursorMs = this.#now
     this.#isChanged = true
-    const isSame = staged === undefined && changes.length === 0
-    if (isSame && (device === undefined || device.last === this.#device.last)) return NOTHING
+    const isSame = !isAllNew && changes.length === 0
+    if (isSame && (device === undefined || areEqual(device, this.#device))) return NOTHING
     this.#view.invalidate()
-    for (const name of this.#touchedByPending()) names.add(name)
-    const touched = staged === undefined ? names : 'all'
-    if (device === undefined) return { touched, decided: [] }
-    const before = this.#device.last
-    const isForeign = device.last > Math.max(this.queue.sentThrough, REGISTRATION)
-    if (isForeign || !this.queue.isOwn(device)) {
-      const reason = 'a clone of this local replica has written under the same id'
-      return this.renew(reason, isForeign ? device.last : 0)
+    this.#pendingNames ??= touchedBy(this.queue.waiting.flatMap(({ statements }) => statements))
+    const names = new Set([...this.#pendingNames, ...changes.map(({ table }) => table.toLowerCase())])
+    const touched = isAllNew ? 'all' : names
+    if (device === undefined) return touched
+    if (device.last > Math.max(this.queue.sentThrough, REGISTRATION) || !this.queue.isOwn(device)) {
+      const reason = 'a clone or a later state of this local replica has written under the same id'
+      return this.renew(reason, { through: this.queue.sharedThrough(device) })
     }
-    if (device.last >= before) return { touched, decided: this.#decide(device) }
-    if (device.last === 0) return this.renew('the cluster no longer knows this sync client')
+    if (device.last >= this.#device.last) {
+      this.#decide(device)
+      return touched
+    }
+    // Without a difference in the rows, the device's row was only deleted.
+    const mayBeRestored = staged !== undefined
+    if (device.last === 0)
+      return this.renew('the cluster no longer knows this sync client', { mayBeRestored })
     // The cluster was restored to an earlier point in time.
     this.#device = device
-    this.queue.rewind(device.last)
-    return { touched: 'all', decided: [] }
+    this.#pendingNames = undefined
+    this.queue.rewind(device.last, this.#now)
+    return 'all'
   }
 
-  #decide(device: DeviceState): readonly ReplicaWrite[] {
+  #decide(device: DeviceState): void {
     this.#device = device
-    return this.queue.decide(device)
+    this.queue.decide(device)
+    if (this.queue.waiting.length === 0) this.#pendingNames = undefined
   }
 
   /**
    * Continues as a device that the cluster does not know. Writes that may have reached it under the old name have an unknown
-   * outcome: those that were sent, and those up to `through`.
+   * outcome: those that were sent, and those up to `through`. If the cluster `mayBeRestored` to a time before it knew the
+   * device, so have the done ones, unless they are old enough for the device's row to have expired.
    */
-  renew(reason: string, through = 0): ReplicaUpdate {
+  renew(reason: string, { through = 0, mayBeRestored = false } = {}): Touched {
     this.#view.invalidate()
     this.#device = NOTHING_DECIDED
     this.#isChanged = true
-    return { touched: 'all', decided: this.queue.renew(reason, through) }
+    this.queue.renew(reason, { through, ...(mayBeRestored && { doubtsAfterMs: this.#now - DEVICE_MS }) })
+    return 'all'
   }
 
-  /** The cluster rejects this write outright. */
-  refuse(number: number, outcome: WriteOutcome): ReplicaUpdate {
-    const touched = this.#touchedByPending()
+  /** Ends a pending write that the cluster has not applied. */
+  refuse(number: number, outcome: WriteOutcome): Touched {
     this.#view.invalidate()
-    return { touched, decided: this.queue.refuse(number, outcome) }
+    this.queue.refuse(number, outcome)
+    return 'all'
+  }
+
+  /** Stores tables that have just arrived. Without them, the next thread could show nothing offline. */
+  async saveNew(): Promise<void> {
+    if (this.isComplete && !this.#isStored) await this.save()
   }
 
   get isChanged(): boolean {
@@ -386,24 +459,28 @@ export class ReplicaState {
   }
 
   async #save(): Promise<void> {
-    if (this.#isChanged && this.isComplete) {
+    if (this.#isChanged) {
       this.#isChanged = false
       const [device, name] = [this.#device, this.queue.device]
+      const { database, tables } = this.isComplete ? this.#confirmed : (this.#staged ?? this.#confirmed)
       const state = {
         owner: this.#init.owner,
         tables: this.#tables,
-        schema: this.#confirmed.tables.schema,
+        schema: tables.schema,
         cursor: this.#cursor,
         cursorMs: this.#cursorMs,
         device,
+        deviceId: name,
+        caller: this.#caller,
+        closed: this.#closed,
       }
       try {
-        await this.#store.save(this.#confirmed.database, state)
+        await this.#store.save(database, state)
       } catch (error) {
         this.#isChanged = true
         throw error
       }
-      this.#isStored = true
+      this.#isStored = state.cursor !== undefined && state.tables === this.#tables
       const isSame = name === this.queue.device && this.#device.last >= device.last
       if (isSame) await this.queue.settle(device.last)
     }
@@ -411,7 +488,7 @@ export class ReplicaState {
   }
 }
 
-const NOTHING: ReplicaUpdate = { touched: new Set<string>(), decided: [] }
+const NOTHING: Touched = new Set<string>()
 
 /** The tables that the statements write are among these names. */
 export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
@@ -420,8 +497,8 @@ export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
   return names
 }
 
-/** Whether these ask for the same rows. */
-export function areTablesEqual(a: readonly CopiedTable[], b: readonly CopiedTable[]): boolean {
+/** Compares plain data, which may contain blobs and bigints. */
+export function areEqual<Data extends object>(a: Data, b: Data): boolean {
   const [first, second] = [encodeRecord(a), encodeRecord(b)]
   return first.length === second.length && first.every((byte, i) => byte === second[i])
 }
@@ -430,7 +507,7 @@ function randomBytes(count: number): Uint8Array {
   return crypto.getRandomValues(new Uint8Array(count))
 }
 
-function notComplete(): DebrosError {
-  const message = 'the tables have not arrived on this device yet; connect it once'
+function notComplete(tables = 'the tables'): DebrosError {
+  const message = `${tables} have not arrived on this device yet; connect it once`
   return new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true })
 }

@@ -1,5 +1,5 @@
 /** The databases of a local replica, and how its confirmed state is stored on the device. */
-import type { CopiedSchema, CopiedTable, Cursor, DeviceState } from '../../../api/index.ts'
+import type { ClosedTable, CopiedSchema, CopiedTable, Cursor, DeviceState } from '../../../api/index.ts'
 import { assert, DebrosError } from '../../../base/index.ts'
 import {
   type DurableDisk,
@@ -7,6 +7,7 @@ import {
   LocalDatabases,
   type SqliteBinary,
 } from '../../../sql/embedded.ts'
+import type { RowCaller } from '../../../sql/portable/index.ts'
 import type { DeviceFile, DeviceStorage } from '../device-storage.ts'
 import { decodeRecord, encodeRecord, RecordFile } from './record-file.ts'
 
@@ -18,10 +19,15 @@ interface StoredState {
   readonly owner: string
   readonly tables: readonly CopiedTable[]
   readonly schema: readonly CopiedSchema[]
+  /** Undefined during the first download. */
   readonly cursor: Cursor | undefined
   /** When the replica was at the cursor. */
   readonly cursorMs: number
   readonly device: DeviceState
+  /** Whose state `device` is. This and the following are missing in files of earlier versions. */
+  readonly deviceId?: string
+  readonly caller?: RowCaller | undefined
+  readonly closed?: readonly ClosedTable[]
 }
 
 export interface StoredReplica {

@@ -4,13 +4,13 @@
  */
 import type { ClusterSide, CopyEvent, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, toError } from '../../../base/index.ts'
-import type { ReplicaState, ReplicaUpdate } from './replica-state.ts'
+import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
 
 interface ReplicaSyncInit {
   readonly copy: ReplicaState
   readonly cluster: ClusterSide
-  readonly onUpdate: (news: ReplicaUpdate) => void
+  readonly onUpdate: (touched: Touched) => void
   readonly onStatus: () => void
   /** Rejects when the signal is aborted. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
@@ -25,6 +25,8 @@ const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
 /** These codes concern the caller or the connection: the write itself may be valid. */
 const OF_CONNECTION = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
+/** Ends a subscription without the replica counting as disconnected. */
+const REFRESH = new DebrosError('CALL_ABORTED', 'the local replica subscribes again')
 
 export class ReplicaSync {
   readonly #init: ReplicaSyncInit
@@ -37,6 +39,10 @@ export class ReplicaSync {
   /** The cluster has decided about all writes up to this one. The device will learn how. */
   #decidedThrough = 0
   #problem: Error | undefined
+  #sendProblem: Error | undefined
+  #isSending = false
+  /** Subscriptions are numbered: the current one, the last that has caught up, and the one that {@link refresh} awaits. */
+  readonly #rounds = { current: 0, caughtUp: 0, wanted: 0 }
   #wake: (() => void) | undefined
   #ended: Promise<unknown> | undefined
 
@@ -62,7 +68,26 @@ export class ReplicaSync {
 
   /** Why it is not live, or why writes do not get through. */
   get problem(): Error | undefined {
-    return this.#problem
+    const isDue = this.#isLive && this.#init.copy.queue.waiting.length > 0
+    return this.#problem ?? (isDue ? this.#sendProblem : undefined)
+  }
+
+  /** Whether a call with writes is in progress. */
+  get isSending(): boolean {
+    return this.#isSending
+  }
+
+  /**
+   * The returned function tells whether the replica has all that the cluster has committed by now. Only a new subscription
+   * proves that, because it starts with a linearizable read. A download in progress is completed first.
+   */
+  refresh(): () => boolean {
+    const rounds = this.#rounds
+    const wanted = rounds.current + 1
+    rounds.wanted = wanted
+    if (rounds.caughtUp === rounds.current) this.#subscription.abort(REFRESH)
+    this.retryNow()
+    return () => rounds.caughtUp >= wanted
   }
 
   /** Call this when there are writes to send. */
@@ -72,7 +97,10 @@ export class ReplicaSync {
 
   /** Ends the subscription, so that a new one begins. */
   resubscribe(): void {
+    this.#isLive = false
+    this.#problem = undefined
     this.#subscription.abort()
+    this.retryNow()
   }
 
   /** Call this when the network may be back. */
@@ -87,6 +115,7 @@ export class ReplicaSync {
     let how: Parameters<ReplicaState['request']>[0] = {}
     while (!this.#lifetime.signal.aborted) {
       this.#subscription = new AbortController()
+      this.#rounds.current++
       let next: typeof how = {}
       let isExpected = false
       try {
@@ -100,7 +129,7 @@ export class ReplicaSync {
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
       if (this.#isLive) failures = 0
-      this.#isLive = false
+      this.#isLive &&= this.#subscription.signal.reason === REFRESH
       how = next
       onStatus()
       if (!isExpected && !this.#subscription.signal.aborted) await this.#pause(++failures)
@@ -109,70 +138,95 @@ export class ReplicaSync {
 
   /** Returns whether the cluster wants another request. */
   async #subscribeOnce(request: ReturnType<ReplicaState['request']>): Promise<boolean> {
-    const { copy, cluster, onUpdate, onStatus } = this.#init
+    const { copy, cluster, onUpdate } = this.#init
     const { signal } = this.#subscription
     const { device } = copy.queue
+    const rounds = this.#rounds
+    let isFirst = true
     for await (const event of cluster.follow(request, { signal })) {
       if (signal.aborted) return false
       if (event.type === 'reset') return true
-      const news = copy.receive(event)
-      if (isLive(event) && !this.#isLive) {
+      const touched = copy.receive(event)
+      this.#problem = undefined
+      if (isLive(event) && isFirst) {
+        isFirst = false
         this.#isLive = true
-        this.#problem = undefined
         this.#decidedThrough = copy.device.last
-        onStatus()
       }
-      onUpdate(news)
+      const isRenewed = copy.queue.device !== device
+      if (isRenewed) this.#isLive = false
+      else if (event.type === 'live') rounds.caughtUp = rounds.current
+      onUpdate(touched)
       this.wake()
-      if (copy.queue.device === device) continue
-      this.#subscription.abort() // it subscribes as another device
-      return false
+      if (isRenewed)
+        this.#subscription.abort() // it subscribes as another device
+      else if (event.type === 'live' && rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
+      if (signal.aborted) return false
     }
     return false
   }
 
   async #send(): Promise<void> {
-    const { copy, cluster, onStatus } = this.#init
+    const { copy, onStatus } = this.#init
     const { signal } = this.#lifetime
     const { queue } = copy
     let failures = 0
     /** After a batch that the cluster rejects, its writes go one by one. */
     let alone = 0
+    /** An interrupted upload only resumes if the retry has the same writes. */
+    let writesMax: number = BATCH.writes
     while (!signal.aborted) {
-      const batch = this.#isLive ? this.#batch(alone > 0 ? 1 : BATCH.writes) : []
+      const batch = this.#isLive ? this.#batch(alone > 0 ? 1 : writesMax) : []
       const last = batch.at(-1)?.number ?? 0
       if (last === 0) {
         await this.#woken()
         continue
       }
-      const { device, known, sentThrough } = queue
+      const { device } = queue
       try {
-        await queue.sending(last)
-        await cluster.write({ device, known, writes: batch }, { signal })
+        await this.#write(batch, last)
         if (queue.device !== device) continue
         this.#decidedThrough = Math.max(this.#decidedThrough, last)
         alone = Math.max(0, alone - 1)
         failures = 0
+        writesMax = BATCH.writes
       } catch (error) {
         if (signal.aborted) return
         if (queue.device !== device) continue
-        const isUnapplied = error instanceof DebrosError && error.outcome === 'not-applied'
-        if (isUnapplied && sentThrough < last) queue.notSent(sentThrough)
         if (hasErrorCode(error, 'DEVICE_UNKNOWN') || hasErrorCode(error, 'DEVICE_TAKEN')) {
           this.#renew(error)
           continue
         }
         if (hasErrorCode(error, 'DEVICE_GAP'))
           this.#subscription.abort() // `live` will say what the cluster has
-        else if (isUnapplied && !error.retryable && isOfWrite(error.code)) {
+        else if (isUnapplied(error) && !error.retryable && isOfWrite(error.code) && last > REGISTRATION) {
           if (batch.length === 1) this.#refuse(last, error)
           else alone = batch.length
           continue
         }
-        this.#problem = toError(error)
+        writesMax = batch.length
+        this.#sendProblem = toError(error)
         onStatus()
         await this.#pause(++failures)
       }
+    }
+  }
+
+  async #write(writes: readonly DeviceWrite[], last: number): Promise<void> {
+    const { copy, cluster, onStatus } = this.#init
+    const { device, known, sentThrough } = copy.queue
+    this.#isSending = true
+    try {
+      await copy.queue.sending(last)
+      await cluster.write({ device, known, writes }, { signal: this.#lifetime.signal })
+      this.#sendProblem = undefined
+    } catch (error) {
+      const isUnsent = isUnapplied(error) && copy.queue.device === device && sentThrough < last
+      if (isUnsent) copy.queue.notSent(sentThrough)
+      throw error
+    } finally {
+      this.#isSending = false
+      onStatus()
     }
   }
 
@@ -201,16 +255,12 @@ export class ReplicaSync {
 
   #refuse(number: number, { code, message }: DebrosError): void {
     const { copy, onUpdate } = this.#init
-    if (number === REGISTRATION) {
-      this.#problem = new DebrosError(code, message)
-      return
-    }
     onUpdate(copy.refuse(number, { kind: 'refused', code, message }))
   }
 
   #renew(error: unknown): void {
     const { copy, onUpdate } = this.#init
-    onUpdate(copy.renew(errorMessage(error)))
+    onUpdate(copy.renew(errorMessage(error), { mayBeRestored: hasErrorCode(error, 'DEVICE_UNKNOWN') }))
     this.#decidedThrough = 0
     this.#subscription.abort()
   }
@@ -233,8 +283,12 @@ export class ReplicaSync {
   }
 }
 
-function toSend({ number, timeMs, seed, statements }: ReplicaWrite, before: number): DeviceWrite {
-  return { number, timeMs, seed, statements, ...(before !== number - 1 && { after: before }) }
+function toSend({ number, timeMs, seed, statements, effects }: ReplicaWrite, before: number): DeviceWrite {
+  return { number, timeMs, seed, statements, effects, ...(before !== number - 1 && { after: before }) }
+}
+
+function isUnapplied(error: unknown): error is DebrosError {
+  return error instanceof DebrosError && error.outcome === 'not-applied'
 }
 
 function isOfWrite(code: string): boolean {

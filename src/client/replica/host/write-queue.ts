@@ -4,18 +4,22 @@
  *
  * A decision is only recorded once the replica that contains it is durable. Until then, the write would be needed again after a
  * crash.
+ *
+ * The cluster records a write's number and its mark, the first bytes of its seed. A seed starts with the time of the latest
+ * write, so a mark also tells a device that was restored from a backup which of its writes the cluster cannot have.
  */
 
-import { bytesToHex } from '@noble/hashes/utils.js'
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCode } from '../../../base/index.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
-  | { readonly kind: 'done' }
-  /** The cluster rejected the write. */
+  /** `counts`: the rows that each statement changed in the cluster. Missing if the replica no longer has the write. */
+  | { readonly kind: 'done'; readonly counts?: readonly number[] }
+  /** The cluster rejected the write, or the app cancelled it. */
   | { readonly kind: 'refused'; readonly code: string; readonly message: string; readonly sqlCode?: SqlCode }
-  /** The write may have been applied: the cluster no longer knows this sync client. */
+  /** The write may or may not be in the cluster. */
   | { readonly kind: 'unknown'; readonly message: string }
 
 export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
@@ -25,6 +29,8 @@ export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   readonly bytes: number
   /** Undefined while it is pending. */
   readonly outcome?: WriteOutcome
+  /** Whether the app has removed it from the refused writes. */
+  readonly isDismissed?: boolean
 }
 
 type QueueRecord =
@@ -35,32 +41,32 @@ type QueueRecord =
       readonly next: number
       readonly known: number
       readonly sent: number
+      readonly forgotten?: number
       /** Missing until the cluster has named the caller, and in files of earlier versions. */
       readonly caller?: string
     }
   | { readonly type: 'write'; readonly write: ReplicaWrite }
   | { readonly type: 'sent'; readonly through: number }
-  /** All writes up to this one have an outcome. Those that are not listed were done. */
+  /** All writes up to this one have an outcome. Those that are not listed were done, with the local counts. */
   | {
       readonly type: 'decided'
       readonly through: number
-      readonly others: readonly { readonly id: string; readonly outcome: WriteOutcome }[]
+      readonly others: readonly Pick<ReplicaWrite, 'id' | 'outcome' | 'isDismissed'>[]
     }
   | { readonly type: 'seen'; readonly ids: readonly string[] }
 
 /** The first write only registers the device. */
 export const REGISTRATION = 1
 export const QUEUE_LIMITS = Object.freeze({
-  /** Pending writes. */
+  /** Pending writes, and refused ones until they are dismissed. */
   writesMax: 20_000,
   waitingBytesMax: 64 * 1024 * 1024,
   /** Decided writes that are remembered, to deduplicate retries, and to send them again to a restored cluster. */
   doneMax: 1_000,
-  /** Refused writes that the app has not seen. */
-  refusedMax: 1_000,
 })
 /** The file is written anew when it has grown by this much, and to twice its size. */
 const GROWTH_BYTES_MIN = 256 * 1024
+const MARK_TIME_BYTES = 6
 
 interface Unwritten {
   readonly record: QueueRecord
@@ -76,6 +82,12 @@ export class ReplicaWriteQueue {
   /** Up to this number, the outcomes are durable here. */
   #known = 0
   #sentThrough = 0
+  /** The number of the last done write that is no longer remembered. */
+  #forgotten = 0
+  /** The latest time of any write. Unlike the clock, it never decreases. */
+  #latestMs = 0
+  /** All writes that were made after this time, and are no longer remembered, were done. */
+  #doneAfterMs: number | undefined
   #waiting: ReplicaWrite[] = []
   /** Oldest first. */
   #decided: ReplicaWrite[] = []
@@ -124,7 +136,7 @@ export class ReplicaWriteQueue {
 
   /** Writes that were not done, and that the app has not seen. */
   get refused(): readonly ReplicaWrite[] {
-    return this.#decided.filter(({ outcome }) => outcome?.kind !== 'done')
+    return this.#decided.filter(isListed)
   }
 
   find(id: string): ReplicaWrite | undefined {
@@ -133,20 +145,37 @@ export class ReplicaWriteQueue {
     )
   }
 
+  /** Undefined while the write is pending. */
+  outcomeOf({ id, timeMs }: Pick<ReplicaWrite, 'id' | 'timeMs'>): WriteOutcome | undefined {
+    const write = this.find(id)
+    if (write !== undefined) return write.outcome
+    if (this.#doneAfterMs !== undefined && timeMs > this.#doneAfterMs) return { kind: 'done' }
+    return { kind: 'unknown', message: 'the local replica no longer has this write' }
+  }
+
   /** Throws `REPLICA_QUEUE_FULL`. */
   checkRoom(): void {
-    const bytes = this.#waiting.reduce((sum, write) => sum + write.bytes, 0)
-    if (this.#waiting.length < QUEUE_LIMITS.writesMax && bytes < QUEUE_LIMITS.waitingBytesMax) return
-    const message = `${this.#waiting.length} writes are already pending; reconnect to the cluster first`
+    const kept = [...this.#waiting, ...this.refused]
+    const bytes = kept.reduce((sum, write) => sum + write.bytes, 0)
+    if (kept.length < QUEUE_LIMITS.writesMax && bytes < QUEUE_LIMITS.waitingBytesMax) return
+    const message = `${kept.length} writes are pending or refused; reconnect, or dismiss the refused ones`
     throw new DebrosError('REPLICA_QUEUE_FULL', message, { retryable: true })
   }
 
+  /** The seed of the next write, made from 16 random bytes. */
+  seedFor(timeMs: number, random: Uint8Array): Uint8Array {
+    const time = Math.floor(Math.max(timeMs, this.#latestMs)).toString(16)
+    random.set(hexToBytes(time.padStart(2 * MARK_TIME_BYTES, '0')))
+    return random
+  }
+
   /** Adds a pending write. `stored` rejects if the device cannot keep it; call {@link takeBack} then. */
-  add(write: Pick<ReplicaWrite, 'id' | 'timeMs' | 'seed' | 'statements'>): {
+  add(write: Pick<ReplicaWrite, 'id' | 'timeMs' | 'seed' | 'statements' | 'effects'>): {
     readonly write: ReplicaWrite
     readonly stored: Promise<void>
   } {
-    const bytes = encodeRecord(write.statements).length
+    this.#doneAfterMs ??= write.timeMs - 1
+    const bytes = encodeRecord([write.statements, write.effects]).length
     const queued = { ...write, number: this.#next, bytes }
     return { write: queued, stored: this.#change({ type: 'write', write: queued }) }
   }
@@ -157,9 +186,10 @@ export class ReplicaWriteQueue {
     this.#isIncomplete = true
   }
 
-  /** Resolves when it is certain that these are not taken for new ones after a crash. */
+  /** Resolves when it is certain that these are not taken for new ones after a crash, nor skipped ones for done. */
   async sending(through: number): Promise<void> {
     if (through > this.#sentThrough) await this.#change({ type: 'sent', through })
+    else await this.save()
   }
 
   /** The cluster has certainly not got any write after this one. */
@@ -168,16 +198,12 @@ export class ReplicaWriteQueue {
     this.#isIncomplete = true
   }
 
-  /** Instead of a write that the cluster rejects outright, it gets an empty one. Returns the write with its outcome. */
-  refuse(number: number, outcome: WriteOutcome): readonly ReplicaWrite[] {
-    const write = this.#waiting.find((one) => one.number === number)
-    if (write === undefined) return []
-    const empty = { ...write, id: `${write.id} (empty)`, statements: [] }
-    this.#waiting = this.#waiting.map((one) => (one === write ? empty : one))
-    const refused = { ...write, number: 0, outcome }
-    this.#remember([refused])
+  /** Ends a pending write that the cluster has not applied. The next write skips its number. */
+  refuse(number: number, outcome: WriteOutcome): void {
+    const refused = this.#waiting.filter((write) => write.number === number)
+    this.#waiting = this.#waiting.filter((write) => write.number !== number)
+    this.#remember(refused.map((write) => ({ ...write, number: 0, outcome })))
     this.#isIncomplete = true
-    return [refused]
   }
 
   /** Whether the last write that was decided is the one with this number here. */
@@ -186,31 +212,43 @@ export class ReplicaWriteQueue {
     return own === undefined || mark === '' || mark === bytesToHex(own.seed.subarray(0, mark.length / 2))
   }
 
+  /** The last pending write that a clone may have sent before the write that the cluster has recorded. */
+  sharedThrough(device: DeviceState): number {
+    const markMs = Number.parseInt(device.mark.slice(0, 2 * MARK_TIME_BYTES), 16)
+    const later = this.#waiting.find(({ timeMs }) => timeMs > markMs)?.number ?? Number.POSITIVE_INFINITY
+    return Math.min(later - 1, this.isOwn(device) ? device.last : device.last - 1)
+  }
+
   /** Removes the decided writes from the pending ones. They are remembered when {@link settle} is called. */
-  decide({ last, refused }: DeviceState): readonly ReplicaWrite[] {
-    const reasons = new Map(refused.map((one) => [one.number, one]))
-    const decided = this.#waiting
-      .filter(({ number }) => number <= last)
-      .map((write) => {
-        const reason = reasons.get(write.number)
-        const outcome: WriteOutcome =
-          reason === undefined
-            ? { kind: 'done' }
-            : { kind: 'refused', code: reason.code, message: reason.message }
-        return { ...write, outcome }
-      })
-    if (decided.length === 0) return decided
-    this.#waiting = this.#waiting.filter(({ number }) => number > last)
-    this.#remember(decided)
-    return decided
+  decide({ last, refused, counts = [] }: DeviceState): void {
+    const outcomes = new Map<number, WriteOutcome>()
+    for (const one of counts) outcomes.set(one.number, { kind: 'done', counts: one.counts })
+    for (const { number, code, message } of refused) {
+      if (number <= last) outcomes.set(number, { kind: 'refused', code, message })
+    }
+    // A write that was resent after a restore is `done` again if the device crashed before it had stored the refusal.
+    this.#decided = this.#decided.map((write) => {
+      const outcome = outcomes.get(write.number)
+      if (write.outcome?.kind !== 'done' || outcome?.kind !== 'refused') return write
+      this.#isIncomplete = true
+      return { ...write, outcome }
+    })
+    const decided = this.#take(last)
+    this.#remember(decided.map((write) => ({ ...write, outcome: outcomes.get(write.number) ?? done(write) })))
+  }
+
+  /** Removes the pending writes up to this number, and returns them. */
+  #take(through: number): readonly ReplicaWrite[] {
+    const count = this.#waiting.findIndex(({ number }) => number > through)
+    return this.#waiting.splice(0, count < 0 ? this.#waiting.length : count)
   }
 
   /** Records the decisions up to this number. The replica that shows them has to be durable. */
   async settle(through: number): Promise<void> {
     if (through <= this.#known) return
-    const others = this.refused.flatMap(({ id, number, outcome }) =>
-      outcome !== undefined && number > this.#known && number <= through ? [{ id, outcome }] : [],
-    )
+    const others = this.#decided
+      .filter(({ number }) => number > this.#known && number <= through)
+      .flatMap(({ id, outcome, isDismissed = false }) => (outcome ? [{ id, outcome, isDismissed }] : []))
     await this.#change({ type: 'decided', through, others })
   }
 
@@ -219,34 +257,45 @@ export class ReplicaWriteQueue {
     await this.#change({ type: 'seen', ids })
   }
 
-  /** The cluster was restored to the point just after this write. It gets the later ones again, as far as they are known. */
-  rewind(last: number): void {
+  /** The cluster was restored to the point just after write `last`. It gets the later ones again, as far as they are known. */
+  rewind(last: number, timeMs: number): void {
     const lost = this.#decided.filter(({ number, outcome }) => number > last && outcome?.kind === 'done')
-    this.#decided = this.#decided.filter((write) => !lost.includes(write))
+    const isLost = new Set(lost)
+    // The cluster skips the numbers of the refused ones, so no later decision would settle them.
+    this.#decided = this.#decided
+      .filter((write) => !isLost.has(write))
+      .map((write) => (write.number > last ? { ...write, number: 0 } : write))
     this.#waiting = [...lost.map(withoutOutcome), ...this.#waiting]
+    if (this.#forgotten > last) {
+      const message = `a restore undid up to ${this.#forgotten - last} older writes, which this device no longer has`
+      const outcome = { kind: 'refused', code: 'WRITE_UNDONE', message } as const
+      const nothing = { number: 0, seed: new Uint8Array(0), statements: [], bytes: 0 }
+      this.#remember([{ ...nothing, id: crypto.randomUUID(), timeMs, outcome }])
+      this.#forgotten = last
+    }
     this.#known = Math.min(this.#known, last)
     this.#isIncomplete = true
   }
 
   /**
-   * Continues as a new device. Writes that were never sent are sent under the new name. Returns the others, up to `through` at
-   * least: nobody knows whether they were applied.
+   * Continues as a new device. Writes that were never sent are sent under the new name. The others, up to `through` at least,
+   * get the outcome `unknown`, and so do the done ones that were made after `doubtsAfterMs`.
    */
-  renew(message: string, through: number): readonly ReplicaWrite[] {
-    const last = Math.max(through, this.#sentThrough)
+  renew(message: string, { through = 0, doubtsAfterMs = Number.POSITIVE_INFINITY } = {}): void {
     const outcome = { kind: 'unknown', message } as const
-    const unknown = this.#waiting.filter(({ number }) => number <= last)
-    const unsent = this.#waiting.filter(({ number }) => number > last)
+    const unknown = this.#take(Math.max(through, this.#sentThrough))
     this.#device = newDevice()
     this.#known = 0
     this.#sentThrough = 0
-    this.#waiting = unsent.map((write, i) => ({ ...write, number: REGISTRATION + 1 + i }))
-    this.#next = REGISTRATION + 1 + unsent.length
-    const decided = unknown.map((write) => ({ ...write, number: 0, outcome }))
-    this.#decided = this.#decided.map((write) => ({ ...write, number: 0 }))
-    this.#remember(decided)
+    this.#forgotten = 0
+    this.#waiting = this.#waiting.map((write, i) => ({ ...write, number: REGISTRATION + 1 + i }))
+    this.#next = REGISTRATION + 1 + this.#waiting.length
+    this.#decided = this.#decided.map((write) => {
+      const isDoubtful = write.outcome?.kind === 'done' && write.timeMs > doubtsAfterMs
+      return { ...write, number: 0, ...(isDoubtful && { outcome }) }
+    })
+    this.#remember(unknown.map((write) => ({ ...write, number: 0, outcome })))
     this.#isIncomplete = true
-    return decided
   }
 
   /** Resolves when everything is durable. */
@@ -262,6 +311,7 @@ export class ReplicaWriteQueue {
         this.#next = record.next
         this.#known = record.known
         this.#sentThrough = record.sent
+        this.#forgotten = record.forgotten ?? 0
         return
       case 'write': {
         const { write } = record
@@ -269,6 +319,7 @@ export class ReplicaWriteQueue {
         if (write.outcome === undefined) this.#waiting.push(write)
         else this.#decided.push(write)
         this.#next = Math.max(this.#next, write.number + 1)
+        this.#latestMs = Math.max(this.#latestMs, write.timeMs)
         return
       }
       case 'sent':
@@ -276,35 +327,31 @@ export class ReplicaWriteQueue {
         return
       case 'decided': {
         this.#known = Math.max(this.#known, record.through)
-        const outcomes = new Map(record.others.map(({ id, outcome }) => [id, outcome]))
-        const decided = this.#waiting.filter(({ number }) => number <= record.through)
-        this.#waiting = this.#waiting.filter(({ number }) => number > record.through)
-        this.#remember(
-          decided.map((write) => ({ ...write, outcome: outcomes.get(write.id) ?? { kind: 'done' } })),
+        const others = new Map(record.others.map((one) => [one.id, one]))
+        const decided = this.#take(record.through)
+        this.#remember(decided.map((write) => ({ ...write, outcome: done(write), ...others.get(write.id) })))
+        return
+      }
+      case 'seen': {
+        const ids = new Set(record.ids)
+        this.#decided = this.#decided.map((write) =>
+          isListed(write) && ids.has(write.id) ? { ...write, isDismissed: true } : write,
         )
         return
       }
-      case 'seen':
-        this.#decided = this.#decided.filter(
-          ({ id, outcome }) => outcome?.kind === 'done' || !record.ids.includes(id),
-        )
-        return
     }
   }
 
-  /** Forgets the oldest ones, but none whose decision is not settled: it would be missing after a crash. */
+  /** Forgets the oldest ones, but none that is listed, nor one whose decision is not settled: it would be missing after a crash. */
   #remember(writes: readonly ReplicaWrite[]): void {
     this.#decided.push(...writes)
-    const settled = this.#decided.filter(({ number }) => number <= this.#known)
-    const done = settled.filter(({ outcome }) => outcome?.kind === 'done')
-    const refused = settled.filter(({ outcome }) => outcome?.kind !== 'done')
-    const { doneMax, refusedMax } = QUEUE_LIMITS
-    if (done.length <= doneMax && refused.length <= refusedMax) return
-    const forgotten = new Set([
-      ...done.slice(0, Math.max(0, done.length - doneMax)),
-      ...refused.slice(0, Math.max(0, refused.length - refusedMax)),
-    ])
-    this.#decided = this.#decided.filter((write) => !forgotten.has(write))
+    const settled = this.#decided.filter((write) => write.number <= this.#known && !isListed(write))
+    const forgotten = new Set(settled.slice(0, -QUEUE_LIMITS.doneMax))
+    for (const { number, outcome, timeMs } of forgotten) {
+      if (outcome?.kind === 'done') this.#forgotten = Math.max(this.#forgotten, number)
+      else if (this.#doneAfterMs !== undefined) this.#doneAfterMs = Math.max(this.#doneAfterMs, timeMs)
+    }
+    if (forgotten.size > 0) this.#decided = this.#decided.filter((write) => !forgotten.has(write))
   }
 
   /** Applies a change immediately. Resolves when it is durable. */
@@ -332,7 +379,7 @@ export class ReplicaWriteQueue {
           this.#file.append(taken.map(({ record }) => encodeRecord(record)))
           await this.#file.flush()
         }
-        for (const { done } of taken) done()
+        for (const one of taken) one.done()
       } catch (error) {
         this.#isIncomplete = true
         for (const { failed } of taken) failed(error)
@@ -349,6 +396,7 @@ export class ReplicaWriteQueue {
       next: this.#next,
       known: this.#known,
       sent: this.#sentThrough,
+      forgotten: this.#forgotten,
       ...(this.#caller !== undefined && { caller: this.#caller }),
     } as const
     const decided = this.#decided.map((write) =>
@@ -359,7 +407,17 @@ export class ReplicaWriteQueue {
   }
 }
 
-function withoutOutcome({ outcome: _, ...write }: ReplicaWrite): ReplicaWrite {
+/** Whether the write is among the refused ones that the app can show. */
+function isListed({ outcome, isDismissed }: ReplicaWrite): boolean {
+  return outcome?.kind !== 'done' && isDismissed !== true
+}
+
+/** The cluster only reports counts that differ from the local ones. */
+function done({ effects }: ReplicaWrite): WriteOutcome {
+  return { kind: 'done', ...(effects && { counts: effects.counts }) }
+}
+
+function withoutOutcome({ outcome: _, isDismissed: __, ...write }: ReplicaWrite): ReplicaWrite {
   return write
 }
 

@@ -125,7 +125,7 @@ describe('writes', () => {
       cluster.isReachable = true
       await replica.hurry()
       expect(await refused.outcome).toMatchObject({ kind: 'refused', code: 'SQL_FAILED', sqlCode: 'unique' })
-      expect(await later.outcome).toEqual({ kind: 'done' })
+      expect(await later.outcome).toEqual({ kind: 'done', counts: [1] })
       await world.until(replica, inStep)
       expect(await texts(replica)).toEqual(['free', 'taken'])
       await world.restart()
@@ -210,7 +210,8 @@ describe('the cluster', () => {
     run(async ({ cluster }) => {
       const replica = world.open()
       await world.until(replica, inStep)
-      await (await replica.write(add('confirmed'))).outcome
+      const confirmed = await replica.write(add('confirmed'))
+      await confirmed.outcome
       cluster.losesAnswers = true
       const sent = await replica.write(add('sent'))
       await world.time.sleep(100)
@@ -221,10 +222,14 @@ describe('the cluster', () => {
       cluster.isReachable = true
       await replica.hurry()
       expect(await sent.outcome).toMatchObject({ kind: 'unknown' })
-      expect(await unsent.outcome).toEqual({ kind: 'done' })
+      expect(await unsent.outcome).toEqual({ kind: 'done', counts: [1] })
       await world.until(replica, inStep)
       expect(await texts(replica)).toEqual(['confirmed', 'sent', 'unsent'])
-      expect(await replica.refused()).toMatchObject([{ id: sent.id, statements: [add('sent')] }])
+      // The rows differed, so the device cannot rule out a restore.
+      expect(await replica.refused()).toMatchObject([
+        { id: confirmed.id, outcome: { kind: 'unknown' } },
+        { id: sent.id, statements: [add('sent')] },
+      ])
     }))
 
   test('has changed a table: a waiting write that no longer fits does not show, and is reported', () =>

@@ -40,7 +40,7 @@ const open = (options: Partial<ReplicaOptions> = {}) =>
 test('a copy in a directory - is there without a connection, for its owner only', async () => {
   const replica = await open()
   const write = await replica.write({ sql: 'INSERT INTO notes (text) VALUES (?)', positional: ['mine'] })
-  expect(await write.outcome).toEqual({ kind: 'done' })
+  expect(await write.outcome).toEqual({ kind: 'done', counts: [1] })
   await replica.close()
   cluster.isReachable = false
   await using again = await open()

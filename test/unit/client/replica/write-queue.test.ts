@@ -15,9 +15,8 @@ test('write queue - a decided write is kept until the copy that shows it is stor
   }
   const last = count + 1
   await queue.sending(last)
-  expect(queue.decide({ last, mark: '', refused: [{ number: 2, code: 'A', message: 'b' }] })).toHaveLength(
-    count,
-  )
+  queue.decide({ last, mark: '', refused: [{ number: 2, code: 'A', message: 'b' }] })
+  expect(queue.waiting).toEqual([])
   queue.notSent(last)
   await queue.save()
   expect(new ReplicaWriteQueue(new RecordFile(files)).waiting).toHaveLength(count)

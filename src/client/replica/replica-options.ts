@@ -1,0 +1,20 @@
+/** Checks the options of a local replica. */
+import type { CopiedTable } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
+
+export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly CopiedTable[] {
+  const isList = Array.isArray(tables) && tables.length > 0
+  const copied = isList ? tables.map((table) => (typeof table === 'string' ? { name: table } : table)) : []
+  if (!isList || copied.some((table) => typeof table?.name !== 'string')) {
+    throw new DebrosError('REQUEST_INVALID', '`tables` is a list of names, or of objects with a `name`')
+  }
+  for (const table of copied) warnOfUnknown(table, ['name', 'where', 'columns'], `the table ${table.name}`)
+  return copied
+}
+
+/** Does not throw, because applications that pass such options have to keep working. */
+export function warnOfUnknown(options: object, known: readonly string[], what: string): void {
+  for (const name of Object.keys(options).filter((one) => !known.includes(one))) {
+    console.warn(`debros: ${what} ignores the unknown option "${name}"; use ${known.join(', ')}`)
+  }
+}
