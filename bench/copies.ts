@@ -50,7 +50,7 @@ function read(schema?: Uint8Array, have?: TableDigests): Read {
 /** The digests of a device whose reals are no whole numbers. */
 function digestsOf(): TableDigests {
   const table = { name: 'notes', columns: ['id', 'owner', 'text', 'size'], key: ['id'] }
-  const [result] = engine.query('n', [rowsInOrder(table)])
+  const [result] = engine.query('n', [{ sql: rowsInOrder(table), positional: [], named: {} }])
   const parts = new RowParts({ parts: partsFor(ROWS), key: [0], createHash: () => createHash('sha256') })
   if (result?.kind === 'rows') for (const row of result.values) parts.add(row)
   return { parts: parts.parts, digests: parts.digests() }

@@ -13,12 +13,7 @@ import {
   RowEncoder,
   type RowValue,
 } from '../sql/portable/index.ts'
-import {
-  ClientCopyEvent,
-  ClientCopyRequest,
-  type ClientDeviceState,
-  type ClientTableDigests,
-} from '../wire/index.ts'
+import { ClientCopyEvent, ClientCopyRequest, type ClientDeviceState } from '../wire/index.ts'
 import type { DeviceWrites } from './device-writes.ts'
 import type { Cursor } from './feed.ts'
 import type { CallOptions } from './options.ts'
@@ -94,6 +89,8 @@ export interface CopyDigests {
     readonly parts: number
     /** 16 bytes for each part, see `RowParts`. */
     readonly digests: Uint8Array
+    /** After an interrupted download: the digests cover this many of the first rows. @default 0: the whole table */
+    readonly rows?: number
   }[]
 }
 
@@ -105,6 +102,8 @@ export interface CopiedSchema {
   readonly key: readonly string[]
   /** Columns that are not synced, and generated columns that depend on them. `sql` lets them be NULL. @default none */
   readonly omitted?: readonly string[]
+  /** Whether the table has foreign keys, and the cluster enforces them. @default false */
+  readonly enforcesForeignKeys?: boolean
   /** Identifies this definition. Send it back as `schema` of {@link CopiedTable}. */
   readonly digest: Uint8Array
   /** True: only indexes have changed, so replace them and keep the rows. False: the table is new and empty. */
@@ -209,7 +208,7 @@ export function copyRequestToWire({
       ...(schema !== undefined && { schema }),
     })),
     ...(from !== undefined && { from }),
-    ...(have !== undefined && { have: { tables: have.tables as readonly ClientTableDigests[] } }),
+    ...(have !== undefined && { have: { tables: have.tables.map((table) => ({ rows: 0, ...table })) } }),
   })
 }
 
@@ -233,7 +232,9 @@ export function copyMessageToWire(message: CopyMessage): Uint8Array {
   switch (message.type) {
     case 'schema':
       return ClientCopyEvent.encode({
-        schema: { tables: message.tables.map((table) => ({ omitted: [], ...table })) },
+        schema: {
+          tables: message.tables.map((table) => ({ omitted: [], enforcesForeignKeys: false, ...table })),
+        },
       })
     case 'parts': {
       const { table, parts, differing } = message

@@ -65,12 +65,12 @@ export class Copies implements CopyService {
 
   /** Whether the node itself can decide which rows the caller may read. */
   async #isDirect(
-    { device, tables }: CopyRequest,
+    { device, tables, acceptsClosed }: CopyRequest,
     { namespace, caller }: { readonly namespace: string; readonly caller: RowCaller },
   ): Promise<boolean> {
     const { sql, tables: histories } = this.#components
     const wanted = tables.map(({ name, schema }) => ({ name, schema, where: [] }))
-    const read = { device, caller, onlyDescribes: true, tables: wanted }
+    const read = { device, acceptsClosed, caller, onlyDescribes: true, tables: wanted }
     for await (const piece of sql.copy(namespace, read)) {
       if (piece.type !== 'schema') continue
       return rowLocalRulesIn(piece, caller, await histories.schemaOf(namespace).refresh()) !== undefined
@@ -89,7 +89,6 @@ export class Copies implements CopyService {
       if (where.length === 0) continue
       const selection = selectionOf({ tables: [name], where }, () => schema.current)
       await schema.refresh()
-      selection.check()
       selections.set(name.toLowerCase(), selection)
     }
     return selections

@@ -4,6 +4,7 @@
  * rules.
  */
 import type {
+  ClosedTable,
   CopiedSchema,
   CopyMessage,
   CopyRequest,
@@ -70,6 +71,7 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
   /** The index of the client's state once it has received everything sent. */
   protected index = 0
   protected device = UNKNOWN
+  protected closed: readonly ClosedTable[] = []
   readonly #lifetime = new AbortController()
   readonly #messages: Messages
   #changes: Feed<never, CopiedEvent> | undefined
@@ -125,7 +127,13 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
 
   protected live(index: number): CopyMessage {
     this.index = index
-    return { type: 'live', cursor: this.cursorAt(index), device: this.device, caller: this.init.caller }
+    return {
+      type: 'live',
+      cursor: this.cursorAt(index),
+      device: this.device,
+      caller: this.init.caller,
+      closed: this.closed,
+    }
   }
 
   /** Sends the rows that differ from the client's. `tell` is called with each piece. */
@@ -138,18 +146,27 @@ export abstract class CopyFeed extends LocalStream<CopyMessage> {
   ): Messages {
     const { applied, caller, holder, namespace, request, sql } = this.init
     const before = applied()
-    const tables = request.tables.map(({ name, where = [] }) => ({
+    const tables = request.tables.map(({ name, where = [], columns }) => ({
       name,
       where,
+      columns,
       schema: this.tables.schemaOf(name),
       have: have.get(name.toLowerCase()),
     }))
-    const read = { device: request.device, caller, tables, tellsDigests: tell !== undefined, onlyDescribes }
+    const read = {
+      device: request.device,
+      acceptsClosed: request.acceptsClosed,
+      caller,
+      tables,
+      tellsDigests: tell !== undefined,
+      onlyDescribes,
+    }
     const begin = (): AsyncIterable<CopyPiece> => sql.copy(namespace, read, { signal: this.signal })
     const sharer = { share: holder?.share ?? '', caller: holder?.caller ?? request.device }
     for await (const piece of readAhead(inTurn(begin, sharer, this.signal))) {
       tell?.(piece)
       if (piece.type === 'schema') {
+        this.closed = piece.closed
         const news = this.tables.describe(piece.tables, await this.rulesIn(piece))
         if (news.length > 0) yield [{ type: 'schema', tables: news }]
       } else if (piece.type === 'end') {
@@ -199,7 +216,7 @@ export function resetMessage(reason: string): CopyMessage {
 }
 
 export function digestsIn({ have }: CopyRequest): ReadonlyMap<string, TableDigests> {
-  return new Map(have?.tables.map(({ name, parts, digests }) => [name.toLowerCase(), { parts, digests }]))
+  return new Map(have?.tables.map(({ name, ...digests }) => [name.toLowerCase(), digests]))
 }
 
 /** The tables of a sync client's local replica, as this node knows them. */
@@ -223,16 +240,19 @@ class CopiedTables {
     rules: ReadonlyMap<string, RowLocalRule> = new Map(),
   ): readonly CopiedSchema[] {
     const news: CopiedSchema[] = []
-    for (const { name, sql, columns, key, digest, isNew } of described) {
+    this.#tables.clear()
+    for (const { columns, isNew, ...schema } of described) {
+      const { name, key, omitted, digest } = schema
       const lower = name.toLowerCase()
       this.#tables.set(lower, {
         name,
+        omitted,
         key: key.map((column) => columns.indexOf(column)),
         has: hasOf(name, this.#selections.get(lower), rules.get(lower)),
       })
       const known = this.#schemas.get(lower)
       if (known === undefined || Buffer.compare(known, digest) !== 0)
-        news.push({ name, sql, key, digest, keepsRows: !isNew })
+        news.push({ ...schema, keepsRows: !isNew })
       this.#schemas.set(lower, digest)
     }
     return news

@@ -5,13 +5,7 @@
 import { createHash } from 'node:crypto'
 import type { CopyChange, CopyMessage, CopyRequest, Cursor, FeedEvent } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import {
-  type CopiedEvent,
-  type CopyPiece,
-  DEVICES_TABLE,
-  RULES_TABLE,
-  type RuledSchema,
-} from '../../sql/index.ts'
+import { type CopiedEvent, type CopyPiece, DEVICES_TABLE, RULES_TABLE } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
 import type { FeedEntry } from '../core/source.ts'
@@ -28,6 +22,7 @@ export class DirectCopyFeed extends CopyFeed {
    */
   #scope = ''
   #isLive = false
+  readonly #names = new Set(this.init.request.tables.map(({ name }) => name.toLowerCase()))
 
   protected async *messages(): Messages {
     const { request } = this.init
@@ -106,7 +101,7 @@ export class DirectCopyFeed extends CopyFeed {
   #select({ changes }: FeedEntry<CopiedEvent>): readonly CopiedEvent[] {
     const isRuled = this.init.caller !== undefined
     const concerns = (name: string): boolean =>
-      this.tables.get(name) !== undefined || (isRuled && name === RULES_TABLE)
+      this.#names.has(name.toLowerCase()) || (isRuled && name === RULES_TABLE)
     const selected = changes.filter((change) => {
       if (change.kind === 'schema') return change.tables.some(concerns)
       return concerns(change.table) || change.table === DEVICES_TABLE
@@ -146,7 +141,7 @@ export class DirectCopyFeed extends CopyFeed {
     piece: Extract<CopyPiece, { readonly type: 'schema' }>,
   ): Promise<ReadonlyMap<string, RowLocalRule> | undefined> {
     const { caller, request, schema } = this.init
-    this.#scope = scopeOf(request, caller, piece.ruled?.rules)
+    this.#scope = scopeOf(request, caller, piece)
     if (caller === undefined) return undefined
     const rules = rowLocalRulesIn(piece, caller, await schema.refresh())
     if (rules !== undefined) return rules
@@ -176,10 +171,10 @@ export function plainCursor(cursor: Cursor): Cursor {
 function scopeOf(
   { tables }: CopyRequest,
   caller: RowCaller | undefined,
-  rules: RuledSchema['rules'] | undefined,
+  { ruled, closed }: Extract<CopyPiece, { readonly type: 'schema' }>,
 ): string {
-  const conditions = tables.map(({ name, where = [] }) => [name.toLowerCase(), where])
-  const text = JSON.stringify([caller, rules, conditions], (_, value: unknown) =>
+  const conditions = tables.map(({ name, where = [], columns }) => [name.toLowerCase(), where, columns])
+  const text = JSON.stringify([caller, ruled?.rules, conditions, closed], (_, value: unknown) =>
     typeof value === 'bigint' ? [`${value}`] : value,
   )
   return createHash('sha256').update(text).digest('hex').slice(0, SCOPE_LENGTH)

@@ -49,13 +49,13 @@ export class RuledCopyFeed extends CopyFeed {
       }
       const restMs = this.#restsUntilMs - monotonicMs()
       if (restMs > 0) await sleep(restMs, undefined, { signal: this.signal })
-      const { device } = this
+      const before = JSON.stringify([this.device, this.closed])
       let isSame = true
       for await (const messages of this.#read()) {
         isSame = false
         yield messages
       }
-      if (!isSame || JSON.stringify(device) !== JSON.stringify(this.device)) yield [this.live(this.index)]
+      if (!isSame || before !== JSON.stringify([this.device, this.closed])) yield [this.live(this.index)]
     }
   }
 

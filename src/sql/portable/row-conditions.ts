@@ -1,6 +1,7 @@
 /** The conditions that select the rows of a partial replica: their validation, their SQL and their wire form. */
+import { bytesToHex } from '@noble/hashes/utils.js'
 import { DebrosError } from '../../base/index.ts'
-import { quoteIdentifier } from './quote.ts'
+import { quoteIdentifier, quoteString } from './quote.ts'
 import { decodeRows, RowEncoder } from './row-bytes.ts'
 
 type Value = null | number | bigint | string | Uint8Array
@@ -62,25 +63,27 @@ function invalid(message: string): DebrosError {
 }
 
 /**
- * An expression that is true for the rows of `table` that meet all conditions, and false or NULL for others. Columns are
- * qualified, because SQLite would take the quoted name of a dropped column for a string. Throws `FEED_FILTER_INVALID`.
+ * An expression without parameters that is true for the rows that meet all conditions, and false or NULL for others.
+ * Without `table`, SQLite may take the quoted name of a dropped column for a string. Throws `FEED_FILTER_INVALID`.
  */
-export function conditionsToSql(
-  where: readonly RowCondition[],
-  table: string,
-): { readonly sql: string; readonly positional: readonly Value[] } {
+export function conditionsToSql(where: readonly RowCondition[], table?: string): string {
   checkConditions(where)
-  const positional: Value[] = []
   const allOf = (all: readonly RowCondition[]): string => `(${all.map(sqlOf).join(' AND ') || '1'})`
   const sqlOf = (condition: RowCondition): string => {
     if ('or' in condition) return `(${condition.or.map((one) => allOf([one].flat())).join(' OR ') || '0'})`
-    const column = `${quoteIdentifier(table)}.${quoteIdentifier(condition.column)}`
-    positional.push(...[condition.value].flat())
-    if (condition.is !== 'in') return `${column} ${OPERATORS[condition.is]} ?`
+    const column = [table ?? [], condition.column].flat().map(quoteIdentifier).join('.')
+    if (condition.is !== 'in') return `${column} ${OPERATORS[condition.is]} ${literalOf(condition.value)}`
     const orNull = condition.value.includes(null) ? ` OR ${column} IS NULL` : ''
-    return `(${column} IN (${condition.value.map(() => '?').join()})${orNull})`
+    return `(${column} IN (${condition.value.map(literalOf).join()})${orNull})`
   }
-  return { sql: allOf(where), positional }
+  return allOf(where)
+}
+
+function literalOf(value: Value): string {
+  if (typeof value === 'string') return value.split('\0').map(quoteString).join('||char(0)||')
+  if (value instanceof Uint8Array) return `x'${bytesToHex(value)}'`
+  if (typeof value !== 'number' || Number.isSafeInteger(value)) return String(value)
+  return value.toExponential().replace('Infinity', '9e999')
 }
 
 /** The message `ClientCopyCondition` of `proto/copy.proto`. Released nodes reject `in` and `(` as unknown operators. */

@@ -4,6 +4,7 @@
  * key order.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
+import { quoteIdentifier, quoteString } from './quote.ts'
 import { RowEncoder, type RowValue } from './row-bytes.ts'
 
 export const PART_DIGEST_BYTES = 16
@@ -38,6 +39,25 @@ export function partsFor(rows: number): number {
   let parts = 1
   while (parts < PARTS_MAX && parts * ROWS_PER_PART < rows) parts *= 2
   return parts
+}
+
+/**
+ * The terms by which a table's primary key compares and orders rows. Their collations can differ from those of the
+ * columns. `ask` returns the rows of a PRAGMA.
+ */
+export function keyTermsOf(
+  { name, key }: { readonly name: string; readonly key: readonly string[] },
+  ask: (sql: string) => readonly (readonly unknown[])[],
+): { readonly column: string; readonly sql: string }[] {
+  const [, index] = ask(`PRAGMA main.index_list(${quoteString(name)})`).find((row) => row[3] === 'pk') ?? []
+  const termOf = (column: unknown, collation: unknown = 'BINARY') => ({
+    column: String(column),
+    sql: `${quoteIdentifier(String(column))} COLLATE ${quoteIdentifier(String(collation))}`,
+  })
+  if (index === undefined) return key.map((column) => termOf(column)) // the rowid
+  return ask(`PRAGMA main.index_xinfo(${quoteString(String(index))})`)
+    .filter(([, , , , , isKey]) => Number(isKey) === 1)
+    .map(([, , column, , collation]) => termOf(column, collation))
 }
 
 /** Add all rows in the order of their keys, then ask for the digests. */

@@ -32,6 +32,8 @@ export interface CopyReadTable {
 export interface TableDigests {
   readonly parts: number
   readonly digests: Uint8Array
+  /** See `CopyDigests`. */
+  readonly rows?: number
 }
 
 /** A table that can be copied. */
@@ -43,9 +45,10 @@ export interface CopyTable {
   readonly columns: readonly string[]
   /** See `CopiedSchema.omitted`. */
   readonly omitted: readonly string[]
+  readonly enforcesForeignKeys: boolean
   /** The columns of the primary key. */
   readonly key: readonly string[]
-  /** The first half is about the table, the second about its indexes. */
+  /** The first half is about the table, the second about its indexes and foreign keys. */
   readonly digest: Uint8Array
 }
 

@@ -3,13 +3,17 @@
  * that differ are returned. Rows are encoded here, so no other thread has to process them.
  */
 import { createHash } from 'node:crypto'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { isWatchable, primaryKeyOf } from '../changes/watched-schema.ts'
 import type { OpenDatabase } from '../engine/open-database.ts'
 import { Interrupted, readAbandoned, readFailed, readTooLong, StatementError } from '../errors.ts'
 import {
+  checkConditions,
   conditionsToSql,
   differingParts,
+  foldCase,
+  keyTermsOf,
+  PART_DIGEST_BYTES,
   partsFor,
   quoteIdentifier,
   quoteString,
@@ -22,9 +26,9 @@ import type { SqliteSession } from '../session/session.ts'
 import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
-import type { SqlStatement } from '../types.ts'
 import type { CopyPiece, CopyRead, CopyReadTable, CopyTable, RuledSchema } from './copy-read.ts'
 import { findDevice } from './devices-table.ts'
+import { withoutColumns } from './omitted-columns.ts'
 
 export interface CopyReading {
   /** Receives the pieces. May wait until somebody takes them. */
@@ -77,6 +81,12 @@ export function readCopy(
   if (crash !== undefined) throw readFailed(crash.message)
 }
 
+/** What remains to be done for a table, once it is known about how many rows it sends. */
+interface TablePlan {
+  readonly rows: number
+  readonly send: () => void
+}
+
 class CopyReader {
   readonly #database: OpenDatabase<DatabaseFile>
   readonly #session: SqliteSession
@@ -114,22 +124,37 @@ class CopyReader {
   }
 
   run(): void {
-    const { caller, device, onlyDescribes = false, tables } = this.#read
+    const { caller, device, onlyDescribes = false, acceptsClosed = false } = this.#read
     if (caller !== undefined) this.#session.connection.sticky = NOTHING_STICKY // others must not show in the counters
-    this.#limit([])
-    const described = tables.map(({ name }) => describeCopied(this.#session.connection, name))
-    this.#limit(described.map((table, i) => rowsInOrder(table, tables[i]?.where)))
-    const isNew = described.map(({ digest }, i) => !isSameTable(tables[i]?.schema, digest))
-    const withNews = described.map((table, i) => ({ ...table, isNew: isNew[i] as boolean })) // one for each
+    this.#limit()
+    const tables: (CopyTable & { readonly isNew: boolean })[] = []
+    const closed: { readonly table: string; readonly reason: string }[] = []
+    const planners: (() => TablePlan)[] = []
+    for (const wanted of this.#read.tables) {
+      try {
+        const described = describeCopied(this.#session, wanted)
+        const table = { ...described, isNew: !isSameTable(wanted.schema, described.digest) }
+        const order = keyTermsOf(table, (sql) => this.#session.connection.texts(sql)).map(({ sql }) => sql)
+        const rows = rowsInOrder({ ...table, columns: sentColumns(table) }, wanted.where, order)
+        if (acceptsClosed) this.#allowed(table, rows, false)
+        tables.push(table)
+        planners.push(() => this.#plan(table, this.#allowed(table, rows, wanted.have !== undefined), wanted))
+      } catch (error) {
+        if (!acceptsClosed || !hasErrorCode(error, 'FEED_FILTER_INVALID')) throw error
+        closed.push({ table: wanted.name, reason: errorMessage(error) })
+        planners.push(() => ({ rows: 0, send: () => this.#empty(wanted) }))
+      }
+    }
     this.#emit({
       type: 'schema',
-      tables: withNews,
-      closed: [],
-      ruled: caller && ruledSchema(this.#session.connection, described),
+      tables,
+      closed,
+      ruled: caller && ruledSchema(this.#session.connection, tables),
     })
-    if (!onlyDescribes) {
-      for (const [i, table] of withNews.entries()) this.#readTable(table, tables[i] as CopyReadTable)
-    }
+    const plans = onlyDescribes ? [] : planners.map((plan) => plan())
+    const rows = Math.ceil(plans.reduce((sum, plan) => sum + plan.rows, 0))
+    if (rows > 0) this.#emit({ type: 'size', rows })
+    for (const { send } of plans) send()
     const { index } = this.#reading
     this.#emit({
       type: 'end',
@@ -139,9 +164,9 @@ class CopyReader {
     })
   }
 
-  #limit(statements: readonly SqlStatement[]): ReturnType<SqliteSession['limit']> | undefined {
+  #limit(): ReturnType<SqliteSession['limit']> | undefined {
     const { caller } = this.#read
-    return caller && this.#session.limit(caller, statements, this.#database.components.analyses)
+    return caller && this.#session.limit(caller, [], this.#database.components.analyses)
   }
 
   #emit(piece: CopyPiece): void {
@@ -152,43 +177,63 @@ class CopyReader {
     this.#waitedMs += this.#lookedMs - readyMs
   }
 
-  #readTable(table: CopyTable & { readonly isNew: boolean }, { where, have }: CopyReadTable): void {
-    const { name, columns, key, isNew } = table
+  /** Removes the rows of a closed table from the local replica, unless it is known to have none. */
+  #empty({ name: table, schema, have }: CopyReadTable): void {
+    if (schema === undefined || have?.digests.every((byte) => byte === 0) === true) return
+    this.#emit({ type: 'parts', table, parts: 1, differing: [0] })
+    const digests = new Uint8Array(PART_DIGEST_BYTES)
+    if (this.#read.tellsDigests === true) this.#emit({ type: 'digests', table, parts: 1, digests })
+  }
+
+  /** Compares the rows that the client has. All rows after those are sent without a comparison. */
+  #plan(
+    table: CopyTable & { readonly isNew: boolean },
+    rows: string | undefined,
+    wanted: CopyReadTable,
+  ): TablePlan {
+    const have = table.isNew ? undefined : wanted.have
     const { tellsDigests = false } = this.#read
-    const rows = this.#allowed(table, rowsInOrder(table, where), have !== undefined)
-    const places = key.map((column) => columns.indexOf(column))
+    const columns = sentColumns(table)
+    const key = table.key.map((column) => columns.indexOf(column))
     const partsOf = (parts: number): RowParts =>
-      new RowParts({ parts, key: places, createHash: () => createHash('sha256') })
-    if (have === undefined || isNew) {
-      const found = tellsDigests ? partsOf(partsFor(this.#count(rows))) : undefined
-      this.#emit({ type: 'parts', table: name, parts: 1, differing: [0] })
-      this.#send(table, rows, (row) => {
-        found?.add(row)
-        return true
-      })
-      if (found === undefined) return
-      const { parts } = found
-      this.#emit({ type: 'digests', table: name, parts, digests: found.digests() })
-      return
+      new RowParts({ parts, key, createHash: () => createHash('sha256') })
+    const parts = have?.parts ?? 1
+    const compared = have === undefined ? 0 : have.rows || Number.POSITIVE_INFINITY
+    let count = have === undefined ? this.#count(rows) : 0
+    const digestsOf = (found: RowParts): Uint8Array => {
+      if (have !== undefined) this.#each(rows, (row) => count++ < compared && found.add(row))
+      return found.digests()
     }
-    const { parts } = have
-    const found = partsOf(parts)
-    this.#each(rows, (row) => found.add(row))
-    const digests = found.digests()
-    const differing = differingParts(have.digests, digests)
-    if (differing.length > 0) {
-      this.#emit({ type: 'parts', table: name, parts, differing })
-      const differs = new Uint8Array(parts)
-      for (const part of differing) differs[part] = 1
-      this.#send(table, rows, (row) => differs[found.partOf(row)] === 1)
+    const digests = digestsOf(partsOf(parts))
+    const differing = have === undefined ? [0] : differingParts(have.digests, digests)
+    const rest = Math.max(0, count - compared)
+    const send = (): void => {
+      const { name } = table
+      const all = tellsDigests && (rest > 0 || have === undefined) ? partsOf(partsFor(count)) : undefined
+      if (differing.length > 0) this.#emit({ type: 'parts', table: name, parts, differing })
+      if (differing.length > 0 || rest > 0) {
+        const [finder, differs] = [partsOf(parts), new Set(differing)]
+        let place = 0
+        this.#send({ name, columns }, rows, (row) => {
+          all?.add(row)
+          return place++ >= compared || differs.has(finder.partOf(row))
+        })
+      }
+      if (tellsDigests)
+        this.#emit({
+          type: 'digests',
+          table: name,
+          parts: all?.parts ?? parts,
+          digests: all?.digests() ?? digests,
+        })
     }
-    if (tellsDigests) this.#emit({ type: 'digests', table: name, parts, digests })
+    return { rows: rest + ((count - rest) * differing.length) / parts, send }
   }
 
   /** Sends the rows for which `picks` returns true. */
   #send(
-    { name: table, columns }: CopyTable,
-    rows: SqlStatement | undefined,
+    { name: table, columns }: Pick<CopyTable, 'name' | 'columns'>,
+    rows: string | undefined,
     picks: (row: RowValue[]) => boolean,
   ): void {
     const encoder = this.#encoder
@@ -212,10 +257,10 @@ class CopyReader {
    * Undefined if the caller has lost access to the table, which empties its local replica. Throws the reason if it
    * never had access.
    */
-  #allowed({ name }: CopyTable, rows: SqlStatement, couldBefore: boolean): SqlStatement | undefined {
+  #allowed({ name }: CopyTable, rows: string, couldBefore: boolean): string | undefined {
     if (this.#read.caller === undefined) return rows
     try {
-      this.#session.connection.use(this.#textOf(rows.sql), () => {})
+      this.#session.connection.use(this.#textOf(rows), () => {})
       return rows
     } catch (error) {
       if (!(error instanceof StatementError)) throw error
@@ -226,28 +271,27 @@ class CopyReader {
 
   /** The text as SQLite gets it. */
   #textOf(sql: string): string {
-    const limited = this.#limit([])?.get(sql)
+    const limited = this.#limit()?.get(sql)
     if (limited === undefined) return sql
     if (limited.refusal !== undefined) throw new StatementError(limited.refusal)
     return limited.segments[0]?.sql ?? sql
   }
 
   /** Counts the rows that the caller may read. Hidden rows must not influence anything, even the number of parts. */
-  #count(rows: SqlStatement | undefined): number {
+  #count(rows: string | undefined): number {
     let count = 0
-    this.#each(rows && { ...rows, sql: `SELECT count(*) FROM (${rows.sql})` }, ([found]) => {
+    this.#each(rows && `SELECT count(*) FROM (${rows})`, ([found]) => {
       count = Number(found)
     })
     return count
   }
 
-  #each(statement: SqlStatement | undefined, run: (row: RowValue[]) => void): void {
-    if (statement === undefined) return
+  #each(sql: string | undefined, run: (row: RowValue[]) => void): void {
+    if (sql === undefined) return
     const { connection, guard } = this.#session
-    const text = this.#textOf(statement.sql)
+    const text = this.#textOf(sql)
     connection.seed(freshSeed())
     connection.use(text, (compiled) => {
-      compiled.bind(statement, 0)
       let left = ROWS_PER_LOOK
       while (compiled.step(guard)) {
         run(compiled.exactRow())
@@ -292,14 +336,17 @@ const SCHEMA_DIGEST_BYTES = 16
  * Describes a table for local replicas, which identify rows by primary key. Throws `FEED_FILTER_INVALID`, retryable if
  * there is no such table yet.
  */
-function describeCopied(connection: Connection, name: string): CopyTable {
+function describeCopied(
+  { connection, foreignKeys }: SqliteSession,
+  { name, where = [], columns: wanted }: CopyReadTable,
+): CopyTable {
   const listed = connection
     .texts(`PRAGMA main.table_list(${quoteString(name)})`)
     .find(([schema]) => schema === 'main')
   if (listed === undefined) {
     throw new DebrosError('FEED_FILTER_INVALID', `there is no table ${name}`, { retryable: true })
   }
-  const [, table = '', type] = listed
+  const [, table = '', type, , isWithoutRowId] = listed
   if (type !== 'table' || !isWatchable(table)) {
     const what = type === 'table' ? 'an internal table' : `a ${type}${type === 'view' ? '' : ' table'}`
     throw invalid(`${table} is ${what}, and only ordinary tables can be copied`)
@@ -308,15 +355,34 @@ function describeCopied(connection: Connection, name: string): CopyTable {
   const columns = info.filter(([, , , , , , hidden]) => hidden === '0').map(([, column = '']) => column)
   const key = primaryKeyOf(info)
   if (key.length === 0) throw invalid(`${table} has no PRIMARY KEY, by which copies know its rows`)
-  const statements = connection.texts(
-    `SELECT type, sql FROM main.sqlite_schema
-      WHERE tbl_name = ${quoteString(table)} AND type IN ('table', 'index') AND sql IS NOT NULL ORDER BY rowid`,
+  const all = info.map(([, column = '']) => column)
+  const isIn = (list: readonly string[]) => (column: string) =>
+    list.some((other) => foldCase(other) === foldCase(column))
+  // Changes do not contain generated columns.
+  const compared = checkConditions(where).find(
+    (column) =>
+      !isIn(isIn(all)(column) || isWithoutRowId === '1' ? columns : ['rowid', 'oid', '_rowid_'])(column),
   )
-  const [own, indexes] = ['table', 'index'].map((kind) =>
-    statements.filter(([type]) => type === kind).map(([, sql = '']) => sql),
-  ) as [string[], string[]]
-  const digest = Buffer.concat([digestOf([table, columns, key, own]), digestOf(indexes)])
-  return { name: table, sql: [...own, ...indexes], columns, omitted: [], key, digest: new Uint8Array(digest) }
+  if (compared !== undefined)
+    throw invalid(`\`where\` needs a column ${compared} in ${table} that is not generated`)
+  const statements = connection.texts(
+    `SELECT sql FROM main.sqlite_schema WHERE tbl_name = ${quoteString(table)} AND type IN ('table', 'index')
+      AND sql IS NOT NULL ORDER BY type DESC, rowid`,
+  )
+  const unsynced = columns.filter((column) => !isIn([...key, ...(wanted ?? all)])(column))
+  const { sql, omitted } = withoutColumns(statements.flat(), all, unsynced)
+  const missing = wanted?.find((column) => !isIn(all)(column) || isIn(omitted)(column))
+  if (missing !== undefined)
+    throw invalid(`${table} has no column ${missing}, or generates it from omitted columns`)
+  const enforcesForeignKeys =
+    foreignKeys && connection.texts(`PRAGMA main.foreign_key_list(${quoteString(table)})`).length > 0
+  const form = digestOf([table, sentColumns({ columns, omitted }), key, sql.slice(0, 1)])
+  const digest = new Uint8Array([...form, ...digestOf(enforcesForeignKeys ? [true, ...sql] : sql.slice(1))])
+  return { name: table, sql, columns, omitted, enforcesForeignKeys, key, digest }
+}
+
+function sentColumns({ columns, omitted }: Pick<CopyTable, 'columns' | 'omitted'>): string[] {
+  return columns.filter((column) => !omitted.includes(column))
 }
 
 function digestOf(what: unknown): Buffer {
@@ -327,19 +393,15 @@ function digestOf(what: unknown): Buffer {
 export function rowsInOrder(
   { name, columns, key }: Pick<CopyTable, 'name' | 'columns' | 'key'>,
   where: CopyReadTable['where'] = [],
-): SqlStatement {
+  order = key.map(quoteIdentifier),
+): string {
   // Qualified, because SQLite would take the quoted name of a dropped column for a string.
   const column = (other: string): string => `${quoteIdentifier(name)}.${quoteIdentifier(other)}`
-  const { sql, positional } = conditionsToSql(where, name)
   const conditions = [
     ...key.map((part) => `${column(part)} IS NOT NULL`), // nothing tells such rows apart
-    sql,
+    conditionsToSql(where, name),
   ]
-  return {
-    sql: `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${key.map(column).join(', ')}`,
-    positional,
-    named: {},
-  }
+  return `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${order.join(', ')}`
 }
 
 function invalid(message: string): DebrosError {

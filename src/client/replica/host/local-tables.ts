@@ -3,7 +3,13 @@ import type { CopiedSchema, CopyChange, CopyDigests } from '../../../api/index.t
 import { DebrosError } from '../../../base/index.ts'
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { SqlParameter, SqlStatement, SqlValue } from '../../../sql/index.ts'
-import { partsFor, quoteIdentifier, RowParts, type RowPartsInit } from '../../../sql/portable/index.ts'
+import {
+  keyTermsOf,
+  partsFor,
+  quoteIdentifier,
+  RowParts,
+  type RowPartsInit,
+} from '../../../sql/portable/index.ts'
 
 type Hash = RowPartsInit['createHash']
 
@@ -16,6 +22,8 @@ interface CopiedTable {
   readonly name: string
   readonly key: readonly string[]
   readonly columns: readonly string[]
+  /** The terms of the key, for ORDER BY. */
+  readonly order: string
   readonly remove: string
   readonly insert: string
   /** The same for `rowsPerStatement` rows. */
@@ -32,7 +40,7 @@ export class LocalTables {
   constructor(database: LocalDatabase, schema: readonly CopiedSchema[]) {
     this.#database = database
     this.schema = schema
-    this.#tables = new Map(schema.map(({ name, key }) => [name.toLowerCase(), this.#describe(name, key)]))
+    this.#tables = new Map(schema.map((table) => [table.name.toLowerCase(), this.#describe(table)]))
   }
 
   /** Creates these tables, or replaces those of the same names. Returns the description of all. */
@@ -72,20 +80,24 @@ export class LocalTables {
     return rowsOf(this.#database, statement(query, [table])).map(([name]) => String(name))
   }
 
-  #describe(name: string, key: readonly string[]): CopiedTable {
-    const columns = rowsOf(
+  #describe({ name, key, omitted = [] }: CopiedSchema): CopiedTable {
+    const stored = rowsOf(
       this.#database,
       statement('SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY cid', [name]),
     ).map(([column]) => String(column))
-    const names = columns.map(quoteIdentifier)
-    const insert = `INSERT INTO ${quoteIdentifier(name)} (${names.join()}) VALUES`
-    const row = `(${names.map(() => '?').join()})`
+    const columns = stored.filter((column) => !omitted.includes(column))
+    const terms = keyTermsOf({ name, key }, (sql) => rowsOf(this.#database, statement(sql)))
+    const names = stored.map(quoteIdentifier)
+    // An ON CONFLICT clause of the table would hide that the replica differs.
+    const insert = `INSERT OR ABORT INTO ${quoteIdentifier(name)} (${names.join()}) VALUES`
+    const row = `(${stored.map((column) => (omitted.includes(column) ? 'NULL' : '?')).join()})`
     const rowsPerStatement = Math.min(ROWS_PER_STATEMENT, Math.ceil(PARAMETERS_MAX / names.length))
     return {
       name,
       key,
       columns,
-      remove: `DELETE FROM ${quoteIdentifier(name)} WHERE ${key.map((column) => `${quoteIdentifier(column)} = ?`).join(' AND ')}`,
+      order: terms.map(({ sql }) => sql).join(),
+      remove: `DELETE FROM ${quoteIdentifier(name)} WHERE ${terms.map(({ column, sql }) => `${sql} = ?${key.indexOf(column) + 1}`).join(' AND ')}`,
       insert: `${insert} ${row}`,
       insertMany: `${insert} ${new Array(rowsPerStatement).fill(row).join()}`,
       rowsPerStatement,
@@ -163,11 +175,11 @@ export class LocalTables {
       const places = key.map((column) => table.columns.indexOf(column))
       const digests = new RowParts({ parts, key: places, ...(createHash && { createHash }) })
       const columns = table.columns.map(quoteIdentifier).join()
-      const order = key.map(quoteIdentifier).join()
-      this.#database.forEachRow(`SELECT ${columns} FROM ${quoteIdentifier(name)} ORDER BY ${order}`, (row) =>
-        digests.add(row),
+      this.#database.forEachRow(
+        `SELECT ${columns} FROM ${quoteIdentifier(name)} ORDER BY ${table.order}`,
+        (row) => digests.add(row),
       )
-      return { name, parts, digests: digests.digests() }
+      return { name, parts, digests: digests.digests(), rows: Number(count) }
     })
   }
 }
@@ -182,8 +194,16 @@ function dropIndex(name: string): string {
 
 function run(database: LocalDatabase, statements: readonly SqlStatement[]): void {
   if (statements.length === 0) return
-  const failed = database.apply({ statements, timeMs: 0, seed: 0 }).find((result) => result.kind === 'error')
-  if (failed !== undefined) throw differs(failed.message)
+  // The cluster has accepted these rows, but a CHECK can depend on the caller or the time, or have been ignored.
+  // Changing a setting is slow, so that is only the second attempt.
+  const failed =
+    failureOf(database, statements) &&
+    failureOf(database, [statement('PRAGMA ignore_check_constraints = ON'), ...statements])
+  if (failed !== undefined) throw differs(failed)
+}
+
+function failureOf(database: LocalDatabase, statements: readonly SqlStatement[]): string | undefined {
+  return database.apply({ statements, timeMs: 0, seed: 0 }).find((result) => result.kind === 'error')?.message
 }
 
 function rowsOf(database: LocalDatabase, query: SqlStatement): readonly (readonly SqlValue[])[] {
