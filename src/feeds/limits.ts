@@ -1,4 +1,4 @@
-import { DebrosError, SharedLimit } from '../base/index.ts'
+import { DebrosError, FairSlots, SharedLimit } from '../base/index.ts'
 import { PARTS_MAX } from '../sql/portable/index.ts'
 
 export function feedLimit(max: number, what: string): SharedLimit {
@@ -38,9 +38,13 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   queriesMax: 1_000,
   rowsMax: 10_000,
   resultBytesMax: 4 * 1024 * 1024,
-  /** The same for a restricted caller's rows if all rules are row-local. */
+  /** The same for a restricted caller's rows if all their changes can be filtered. */
   ownRowsMax: 100_000,
   ownRowsBytesMax: 32 * 1024 * 1024,
+  /** Values of a team rule's subquery for one caller. With more, the caller's rows are read again after changes. */
+  setValuesMax: 10_000,
+  /** The memory of one share for such values, and for the rows that filtered feeds keep to compare. */
+  feedMemoryBytesMax: 512 * 1024 * 1024,
   /** How long one run may take. */
   runMs: 5_000,
   /** A query may run without pauses while one run takes no longer than this. */
@@ -54,6 +58,9 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   /** The most rows of a result in one event. */
   pageRowsMax: 1_000,
 })
+
+/** For all feeds of this process. A share gets at most half. */
+export const feedMemory = new FairSlots(2 * LIVE_QUERY_LIMITS.feedMemoryBytesMax)
 
 /** Limits for copies of tables on devices. */
 export const COPY_LIMITS = Object.freeze({

@@ -16,7 +16,7 @@ import type { SqlMachine, SqlQueryOptions } from '../sql/index.ts'
 import { type RowCaller, rejectCaller } from '../sql/portable/index.ts'
 import { parseCursor } from './core/cursor.ts'
 import type { Feeds, RowFeedAccess } from './core/feeds.ts'
-import { feedLimit, LIVE_QUERY_LIMITS } from './limits.ts'
+import { FEED_LIMITS, feedLimit, LIVE_QUERY_LIMITS } from './limits.ts'
 import { LiveQueries } from './queries/live-queries.ts'
 import { AllowedFeed } from './rows/allowed-feed.ts'
 import { type RowSelection, selectionOf } from './rows/row-filter.ts'
@@ -34,7 +34,8 @@ export interface RowFeedsComponents {
 export class RowFeeds implements DatabaseFeeds {
   readonly #components: RowFeedsComponents
   readonly #live: LiveQueries
-  readonly #allowedFeeds = feedLimit(queriesMax, 'feeds of restricted callers')
+  readonly #allowedFeeds = feedLimit(FEED_LIMITS.subscribersMax, 'feeds of restricted callers')
+  readonly #rereading = feedLimit(queriesMax, 'feeds whose rules make them read their tables again')
 
   /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
   constructor(
@@ -82,7 +83,8 @@ export class RowFeeds implements DatabaseFeeds {
     const { namespace } = access.resource
     const check = (): void => feeds.authorize(access, options)
     if (from !== undefined) parseCursor(from)
-    const release = this.#allowedFeeds.take(feeds.holderOf(access, options))
+    const holder = feeds.holderOf(access, options)
+    const release = this.#allowedFeeds.take(holder)
     const feed = new AllowedFeed({
       sql,
       namespace,
@@ -95,7 +97,9 @@ export class RowFeeds implements DatabaseFeeds {
       continues: from !== undefined,
       applied: () => feeds.appliedIndex,
       schema: tables.schemaOf(namespace),
-      changes: (select) => tables.subscribe(tables.exactChanges(namespace), select, limitsOf(options)),
+      holder,
+      takeQuery: () => this.#rereading.take(holder),
+      changes: (watch) => tables.subscribe(tables.exactChanges(namespace), watch, limitsOf(options)),
     })
     feed.onEnd(release)
     feeds.watchCaller(feed, access, options)
@@ -125,7 +129,7 @@ export class RowFeeds implements DatabaseFeeds {
       since,
       from,
       check,
-      changes: (select) => tables.subscribe(tables.changes(namespace), select, limitsOf(options)),
+      changes: (select) => tables.subscribe(tables.changes(namespace), { select }, limitsOf(options)),
     })
     feeds.watchCaller(feed, access, options)
     return feed

@@ -33,7 +33,7 @@ export { inspectCallerRequest } from './row-security/caller-request.ts'
 export { monotonicMs } from './sqlite/execution-guard.ts'
 export { DEVICE_SEED_BYTES } from './sqlite/random.ts'
 export { compileSqlite } from './sqlite/sqlite-binary.ts'
-export type { CopyDevice, CopyPiece, CopyTable, TableDigests } from './sync/copy-read.ts'
+export type { CopyDevice, CopyPiece, TableDigests } from './sync/copy-read.ts'
 export { type DeviceProblem, deviceAnswerOf, deviceWritesMax } from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
 export {

@@ -121,7 +121,7 @@ function start() {
         },
         ...{ wantsState: true, continues, check: () => {} },
         selection: selectionOf(filter, () => schema.current),
-        changes: async (select) => history.subscribe({ since: index, select }),
+        changes: async (watch) => history.subscribe({ since: index, ...watch }),
       })
       await feed.start()
       return feed
@@ -282,7 +282,7 @@ test('rows by rules - many rows are followed if rules only look at the row; a ch
   expect(events[0]).toMatchObject({ type: 'reset', reason: 'data-replaced' })
   expect(countOf(events)).toBe(5_999)
   await feed.close()
-  database.apply([ruleFor('notes', `owner = caller() OR ${SHARED}`.replace('%', 'notes'))])
+  database.apply([ruleFor('notes', 'lower(owner) = caller()')])
   await expect(database.follow('anna', { filter })).rejects.toMatchObject({
     code: 'FEED_QUERY_FAILED',
     message: expect.stringContaining('10000 rows'),

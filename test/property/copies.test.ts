@@ -10,9 +10,7 @@ import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
-import { rowLocalRulesIn } from '../../src/feeds/sync/copy-feed.ts'
-import { DirectCopyFeed } from '../../src/feeds/sync/direct-copy-feed.ts'
-import { RuledCopyFeed } from '../../src/feeds/sync/ruled-copy-feed.ts'
+import { CopyFeed } from '../../src/feeds/sync/copy-feed.ts'
 import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { DeviceCopy } from './device-copy.ts'
@@ -117,12 +115,6 @@ function start() {
   const schema = new SchemaCache({ sql, applied }, 'n')
   const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
   const history = new FeedHistory({ source, log: LOG })
-  const described = ({ device, tables }) => {
-    const pieces = []
-    const read = { device, caller: { id: '' }, tables: tables.map(({ name }) => ({ name, where: [] })) }
-    engine.copy('n', { ...read, onlyDescribes: true }, (piece) => void pieces.push(piece))
-    return pieces[0]
-  }
   return {
     apply,
     index: applied,
@@ -144,13 +136,10 @@ function start() {
         )
       }
       const caller = me === undefined ? undefined : { id: me }
-      const isDirect =
-        caller === undefined ||
-        rowLocalRulesIn(described(request), caller, await schema.refresh()) !== undefined
-      return new (isDirect ? DirectCopyFeed : RuledCopyFeed)({
+      return new CopyFeed({
         ...{ request, namespace: 'n', caller, selections, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
-        changes: async (select, from) => history.subscribe({ since: index, select, from }),
+        changes: async (watch) => history.subscribe({ since: index, ...watch }),
       })
     },
   }

@@ -1,7 +1,7 @@
 /** Rules that a node decides by itself allow exactly the rows that SQLite finds with them. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { rowLocalRule } from '../../src/feeds/rows/row-local-rule.ts'
+import { readRule } from '../../src/feeds/rows/row-local-rule.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
 import { compileSqlite, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
@@ -123,7 +123,7 @@ test('own rules - allow what SQLite finds', async () => {
   let decided = 0
   fc.assert(
     fc.property(rule, (text) => {
-      const allows = rowLocalRule(text, table, CALLER)
+      const allows = readRule(text, table, CALLER, schema.tables)?.has
       if (allows === undefined) return
       decided++
       const found = query(`SELECT id FROM t WHERE ${text} ORDER BY id`)
@@ -136,9 +136,7 @@ test('own rules - allow what SQLite finds', async () => {
 })
 
 test.each([
-  'id IN (SELECT note FROM shares)',
   'id IN shares',
-  'EXISTS (SELECT 1 FROM shares)',
   'int > unixepoch()',
   'text < CURRENT_TIMESTAMP',
   'random() > 0',
@@ -156,5 +154,5 @@ test.each([
 ])('own rules - leave to SQLite: %s', async (text) => {
   const sql = { queryAt: async (...args) => engine.queryAt(...args) }
   const schema = await new SchemaCache({ sql, applied: () => index }, 'n').refresh()
-  expect(rowLocalRule(text, schema.tables[0], CALLER)).toBeUndefined()
+  expect(readRule(text, schema.tables[0], CALLER, schema.tables)).toBeUndefined()
 })

@@ -4,7 +4,7 @@
  */
 
 import { limitedCaller, type Resource, type Right } from '../../api/access/index.ts'
-import type { CallOptions, Feed, FollowOptions } from '../../api/index.ts'
+import type { CallOptions, FollowOptions } from '../../api/index.ts'
 import { enforce, type Identity } from '../../auth/index.ts'
 import { assert, DebrosError, type Holder } from '../../base/index.ts'
 import { type Consensus, callAborted, limitsOf, principalIn, type Router } from '../../cluster/index.ts'
@@ -14,6 +14,7 @@ import { logName, parseCursor } from './cursor.ts'
 import { FeedHistory, type SubscribeInit } from './history.ts'
 import type { LocalStream } from './local-feed.ts'
 import type { FeedSource, FeedState } from './source.ts'
+import type { Subscriber } from './subscriber.ts'
 
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
@@ -41,6 +42,7 @@ export interface FeedSpec<Item, Change> extends FeedAccess {
   readonly source: () => FeedSource<Change>
   readonly select: SubscribeInit<Item, Change>['select']
   readonly concerned?: SubscribeInit<Item, Change>['concerned']
+  readonly interests?: SubscribeInit<Item, Change>['interests']
   readonly prefix?: Uint8Array
   /** See {@link FeedHistory}. The same for all subscribers of the history. */
   readonly keyOf?: (change: Change) => Uint8Array
@@ -90,7 +92,7 @@ export class Feeds {
   async subscribe<Item, Change>(
     spec: FeedSpec<Item, Change>,
     options: FollowOptions,
-  ): Promise<Feed<Item, Change>> {
+  ): Promise<Subscriber<Item, Change>> {
     const { signal, from } = options
     if (from !== undefined) parseCursor(from)
     this.authorize(spec, options)
@@ -113,8 +115,8 @@ export class Feeds {
     spec: FeedSpec<Item, Change>,
     options: FollowOptions,
     since: number,
-  ): Feed<Item, Change> {
-    const { history: name, select, concerned, prefix, state } = spec
+  ): Subscriber<Item, Change> {
+    const { history: name, select, concerned, interests, prefix, state } = spec
     const { from } = options
     this.authorize(spec, options)
     if (this.#end !== undefined) throw this.#end
@@ -129,6 +131,7 @@ export class Feeds {
         return changes
       },
       concerned,
+      interests,
       prefix,
       state: options.state === true && state ? () => state(this.#appliedIndex) : undefined,
     })

@@ -7,7 +7,7 @@ import { assert, toError } from '../../base/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { parseCursor } from './cursor.ts'
 import { HistoryPart } from './history-part.ts'
-import type { LocalFeed } from './local-feed.ts'
+import { type Interest, InterestIndex, prefixInterest } from './interests.ts'
 import type { FeedEntry, FeedSource, FeedState } from './source.ts'
 import { type NewEntries, Subscriber } from './subscriber.ts'
 
@@ -36,6 +36,8 @@ export interface SubscribeInit<Item, Change> {
   readonly concerned?: (change: Change) => boolean
   /** Set if it is `concerned` by the keys with this prefix. See {@link FeedHistoryComponents.keyOf}. */
   readonly prefix?: Uint8Array
+  /** Only changes that match one of these can be selected. They may change only between reads of the feed. */
+  readonly interests?: (() => readonly Interest<Change>[]) | undefined
   /** Reads the initial state, again after each reset. Its index must not be below `since`. */
   readonly state?: (() => Promise<FeedState<Item>>) | undefined
 }
@@ -55,8 +57,9 @@ export class FeedHistory<Change> {
   readonly #subscribers = new Map<Subscriber<unknown, Change>, number>()
   /** Subscribers that have seen everything and wait for more. */
   readonly #waiting = new Set<Subscriber<unknown, Change>>()
-  /** Waiting subscribers that have seen the whole tail, and are woken only by keys with their prefix. */
-  readonly #asleep = new PrefixIndex<Subscriber<unknown, Change>>()
+  /** Waiting subscribers that have seen the whole tail, and are woken only by changes that match their interests. */
+  readonly #asleep = new Set<Subscriber<unknown, Change>>()
+  readonly #interested = new InterestIndex<Subscriber<unknown, Change>, Change>()
   #tail: HistoryPart<Change>
   #applied = 0
   #isReading = false
@@ -91,10 +94,13 @@ export class FeedHistory<Change> {
   }
 
   /** Throws `FEED_CURSOR_INVALID`. */
-  subscribe<Item>(init: SubscribeInit<Item, Change>): LocalFeed<Item, Change> {
+  subscribe<Item>(init: SubscribeInit<Item, Change>): Subscriber<Item, Change> {
     const from = init.from === undefined ? undefined : parseCursor(init.from)
     this.applyThrough(init.since)
-    const subscriber = new Subscriber<Item, Change>(this, { ...init, from })
+    const { keyOf } = this.#components
+    const prefixed = init.prefix && keyOf && [prefixInterest(init.prefix, keyOf)]
+    const interests = prefixed === undefined ? init.interests : () => prefixed
+    const subscriber = new Subscriber<Item, Change>(this, { ...init, from, interests })
     subscriber.onEnd(() => this.#remove(subscriber as Subscriber<unknown, Change>))
     this.#lastGroup = (this.#lastGroup + 1) % REMINDED_GROUPS
     this.#subscribers.set(subscriber as Subscriber<unknown, Change>, this.#lastGroup)
@@ -111,6 +117,7 @@ export class FeedHistory<Change> {
     const wasSubscribed = this.#subscribers.delete(subscriber)
     assert(wasSubscribed, 'a subscriber is removed once')
     this.unwait(subscriber)
+    this.#interested.set(subscriber, undefined)
     if (this.#subscribers.size > 0) return
     assert(!this.#isAwaited, 'only subscribers wait')
     clearInterval(this.#reminder)
@@ -134,7 +141,7 @@ export class FeedHistory<Change> {
     )
     // Nobody needs the entries in between.
     const isAhead = index > this.#tail.through && !this.#isAwaited
-    if (isAhead && !this.#isReading) this.#tail = new HistoryPart(index, TAIL_LIMITS)
+    if (isAhead && !this.#isReading) this.#tail = new HistoryPart(Math.min(index, this.#applied), TAIL_LIMITS)
     this.#waiting.add(subscriber)
     this.#proceed()
   }
@@ -151,28 +158,28 @@ export class FeedHistory<Change> {
   /** Moves sleeping subscribers back to the waiting ones. They must have seen everything up to `index`. */
   #rouse(subscribers: readonly Subscriber<unknown, Change>[], index: number): void {
     for (const subscriber of subscribers) {
-      this.#asleep.delete(subscriber)
+      if (!this.#asleep.delete(subscriber)) continue
       this.#waiting.add(subscriber)
       subscriber.skipTo(index)
     }
   }
 
-  /** The sleeping subscribers that the new entries may match. */
+  /** Includes the sleeping subscribers that the new entries may match. */
   #concernedBy({ after, entries, isReset }: NewEntries<Change>): Subscriber<unknown, Change>[] {
-    const { keyOf } = this.#components
-    if (keyOf === undefined || isReset || this.#tail.since > after) return this.#asleep.all()
-    return entries.flatMap(({ changes }) => changes.flatMap((change) => this.#asleep.of(keyOf(change))))
+    if (isReset || this.#tail.since > after) return [...this.#asleep]
+    return this.#interested.of(entries.flatMap(({ changes }) => changes))
   }
 
   #tell(tail: HistoryPart<Change>, news: NewEntries<Change>): void {
     if (this.#asleep.size > 0) this.#rouse(this.#concernedBy(news), news.after)
     for (const subscriber of [...this.#waiting]) {
       subscriber.offer(tail, news)
-      const { prefix } = subscriber
-      if (prefix === undefined || !this.#waiting.has(subscriber) || !subscriber.hasSeen(tail.through))
+      const { interests } = subscriber
+      if (interests === undefined || !this.#waiting.has(subscriber) || !subscriber.hasSeen(tail.through))
         continue
       this.#waiting.delete(subscriber)
-      this.#asleep.add(subscriber, prefix)
+      this.#asleep.add(subscriber)
+      this.#interested.set(subscriber, interests)
     }
   }
 
@@ -196,7 +203,7 @@ export class FeedHistory<Change> {
       const news = { after: before, entries, isReset: entries.some(({ reset }) => reset !== undefined) }
       this.#tell(tail, news)
     } catch (error) {
-      this.#rouse(this.#asleep.all(), before)
+      this.#rouse([...this.#asleep], before)
       for (const subscriber of [...this.#waiting]) subscriber.fail(toError(error))
     }
   }
@@ -256,63 +263,4 @@ class PageCache<Change> {
   forget(): void {
     this.#pages = []
   }
-}
-
-/**
- * Indexes subscribers by key prefix, because a change matches few of what may be thousands. With 300 subscribers,
- * testing each took 5 % of the main thread.
- */
-class PrefixIndex<T> {
-  /** By the length of the prefix, and then by the prefix. */
-  readonly #waiting = new Map<number, Map<string, Set<T>>>()
-  readonly #prefixes = new Map<T, string>()
-
-  get size(): number {
-    return this.#prefixes.size
-  }
-
-  has(one: T): boolean {
-    return this.#prefixes.has(one)
-  }
-
-  all(): T[] {
-    return [...this.#prefixes.keys()]
-  }
-
-  add(one: T, prefix: Uint8Array): void {
-    const text = textOf(prefix)
-    this.#prefixes.set(one, text)
-    const ofLength = this.#waiting.get(text.length) ?? new Map<string, Set<T>>()
-    this.#waiting.set(text.length, ofLength)
-    const those = ofLength.get(text) ?? new Set()
-    ofLength.set(text, those)
-    those.add(one)
-  }
-
-  delete(one: T): void {
-    const text = this.#prefixes.get(one)
-    if (text === undefined) return
-    this.#prefixes.delete(one)
-    const ofLength = this.#waiting.get(text.length)
-    const those = ofLength?.get(text)
-    those?.delete(one)
-    if (those?.size === 0) ofLength?.delete(text)
-    if (ofLength?.size === 0) this.#waiting.delete(text.length)
-  }
-
-  /** The subscribers whose prefix matches this key. */
-  of(key: Uint8Array): T[] {
-    const text = textOf(key)
-    const found: T[] = []
-    for (const [length, prefixes] of this.#waiting) {
-      const those = length > text.length ? undefined : prefixes.get(text.slice(0, length))
-      if (those !== undefined) found.push(...those)
-    }
-    return found
-  }
-}
-
-/** One character for each byte. */
-function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, byteLength).toString('latin1')
 }

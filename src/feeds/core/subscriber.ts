@@ -13,6 +13,7 @@ import { FEED_LIMITS } from '../limits.ts'
 import { cursorOf, type Position } from './cursor.ts'
 import type { FeedHistory, SubscribeInit } from './history.ts'
 import type { HistoryPart } from './history-part.ts'
+import type { Interest } from './interests.ts'
 import { LocalFeed } from './local-feed.ts'
 import type { FeedEntry } from './source.ts'
 
@@ -21,6 +22,10 @@ const { pageEntriesMax, pageBytesMax } = FEED_LIMITS
 export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'from'> & {
   readonly from: Position | undefined
 }
+
+/** What a feed that derives its events from the history asks of it, and what it gets. */
+export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
+export type Subscription<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
 /** The entries that the latest read appended to the tail. */
 export interface NewEntries<Change> {
@@ -90,9 +95,15 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     return await promise
   }
 
-  /** Set if only keys with this prefix can concern the subscriber. */
-  get prefix(): Uint8Array | undefined {
-    return this.#init.prefix
+  get interests(): readonly Interest<Change>[] | undefined {
+    return this.#init.interests?.()
+  }
+
+  /** Reports `live` on reaching `liveAt`. Continues after `index`, which may be given only between reads. */
+  seek(liveAt: number | undefined, index = this.#index): void {
+    this.#liveAt = liveAt
+    this.#index = index
+    this.#awake([])
   }
 
   /** Whether it is live and positioned exactly at this index. */

@@ -5,12 +5,10 @@
  *
  * A costly query pauses after each run, and its subscribers are told for how long.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   areListsEqual,
   changesEvent,
   differenceOf,
-  type Feed,
   type FeedEvent,
   type LiveChange,
   liveEvent,
@@ -30,19 +28,17 @@ import {
   type SqlResult,
   type SqlStatement,
   TABLES_QUESTIONS,
-  type TablesRead,
   tablesRead,
 } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
 import type { FeedEntry } from '../core/source.ts'
+import type { Subscription } from '../core/subscriber.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
-import { hasExpired, nextPollMs } from '../rows/polling.ts'
+import { Rerun } from '../rows/rerun.ts'
 
-const { cheapMs, pageRowsMax, restFactor, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
-/** The cost is the shortest of this many runs, because others may have waited for the CPU. */
-const RUNS = 3
+const { pageRowsMax, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
 
 export interface LiveQueryComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
@@ -61,7 +57,7 @@ export interface LiveQueryInit {
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (
     select: (entry: FeedEntry<RowChange>) => readonly RowChange[],
-  ) => Promise<Feed<never, RowChange>>
+  ) => Promise<Subscription<RowChange>>
 }
 
 /** A result, and the index it belongs to. */
@@ -76,40 +72,39 @@ export class LiveQuery {
   readonly #feeds = new Set<LiveFeed>()
   /** Subscribers that are still being set up. */
   #joining = 0
-  #tables: TablesRead = { names: new Set(), isSilent: false, usesClock: false }
-  #readMs = 0
-  #isPolling = false
+  readonly #rerun: Rerun<RowChange>
   #knowsTables = false
-  #lastRunsMs: number[] = []
   #result: LiveResult | undefined
   /** The present result has been valid since this index. */
   unchangedSince = 0
-  /** How long the query pauses after each run. */
-  intervalMs = 0
   #running: Promise<void> | undefined
   #difference:
     | { readonly from: RowList; readonly to: RowList; readonly changes: readonly LiveChange[] }
     | undefined
-  #changes: Feed<never, RowChange> | undefined
-  readonly #lifetime = new AbortController()
   readonly started: Promise<void>
 
   constructor(components: LiveQueryComponents, init: LiveQueryInit) {
     this.#components = components
     this.#init = init
+    this.#rerun = new Rerun(components.applied)
     this.started = this.#start()
     this.started.catch(() => {}) // its subscribers get the error
   }
 
   async #start(): Promise<void> {
     try {
-      this.#changes = await this.#init.changes((entry) => this.#select(entry))
+      await this.#rerun.open(this.#init.changes((entry) => this.#select(entry)))
       await this.reach(0, Date.now())
-      void this.#rerunOnChanges(this.#changes)
+      void this.#rerunOnChanges()
     } catch (error) {
       this.stop()
       throw error
     }
+  }
+
+  /** How long the query pauses after each run. */
+  get intervalMs(): number {
+    return this.#rerun.intervalMs
   }
 
   get result(): LiveResult {
@@ -142,7 +137,7 @@ export class LiveQuery {
 
   /** Throws if the query has ended. */
   add(feed: LiveFeed): void {
-    this.#lifetime.signal.throwIfAborted()
+    this.#rerun.signal.throwIfAborted()
     this.#feeds.add(feed)
   }
 
@@ -157,22 +152,21 @@ export class LiveQuery {
   }
 
   stop(reason: Error = ended()): void {
-    if (this.#lifetime.signal.aborted) return
-    this.#lifetime.abort(reason)
-    void this.#changes?.close()
+    if (this.#rerun.signal.aborted) return
+    this.#rerun.stop(reason)
     this.#components.onEnded()
   }
 
   /** Whether an entry may have changed the result. */
   touches({ changes, reset }: Pick<FeedEntry<RowChange>, 'changes' | 'reset'>): boolean {
     if (reset !== undefined || !this.#knowsTables) return true
-    const { names } = this.#tables
+    const { names } = this.#rerun.reads
     return changes.some((change) => change.kind === 'schema' || names.has(change.table.toLowerCase()))
   }
 
   /** Whether the result can change without a log entry that shows it. */
   get canChangeSilently(): boolean {
-    return this.#tables.isSilent
+    return this.#rerun.reads.isSilent
   }
 
   /** Subscribers that saw the same result share the difference. */
@@ -194,50 +188,27 @@ export class LiveQuery {
     return entry.changes
   }
 
-  async #rerunOnChanges(changes: Feed<never, RowChange>): Promise<void> {
-    const { signal } = this.#lifetime
-    try {
-      while (!signal.aborted) {
-        const events = await changes.read()
-        if (events.length === 0) return
-        const last = events.findLast(({ type }) => type === 'changes' || type === 'reset')
-        if (last === undefined) continue
-        if (events.some(({ type }) => type === 'reset')) this.#knowsTables = false
-        const before = this.result.index
-        await this.reach(parseCursor(last.cursor).index, last.type === 'changes' ? last.timeMs : Date.now())
-        if (this.result.index === before) continue
-        if (this.intervalMs > 0) await sleep(this.intervalMs, undefined, { signal })
-      }
-    } catch (error) {
-      this.#fail(toError(error))
-    }
-  }
-
-  /**
-   * Not all changes are reported to a query that reads virtual tables or the schema, so it runs again after any entry.
-   * One whose rules depend on the time runs again at intervals.
-   */
-  async #poll(): Promise<void> {
-    if (this.#isPolling) return
-    this.#isPolling = true
-    const { signal } = this.#lifetime
+  async #rerunOnChanges(): Promise<void> {
+    const rerun = this.#rerun
     try {
       for (;;) {
-        const lookMs = nextPollMs(this.#tables, this.#readMs)
-        if (lookMs === undefined) return
-        await sleep(Math.max(lookMs, this.intervalMs), undefined, { signal, ref: false })
-        if (hasExpired(this.#tables, this.#readMs)) await this.#runShared(Date.now())
-        else if (this.#tables.isSilent) await this.reach(this.#components.applied())
+        const events = await rerun.read()
+        const last = events.findLast(({ type }) => type === 'changes' || type === 'reset')
+        if (events.some(({ type }) => type === 'reset')) this.#knowsTables = false
+        const index = last === undefined ? 0 : parseCursor(last.cursor).index
+        if (index <= rerun.index && !rerun.isDue) continue
+        await rerun.rest()
+        const timeMs = last?.type === 'changes' ? last.timeMs : Date.now()
+        if (rerun.isDue) await this.#runShared(timeMs)
+        await this.reach(index, timeMs)
       }
     } catch (error) {
       this.#fail(toError(error))
-    } finally {
-      this.#isPolling = false
     }
   }
 
   #fail(error: Error): void {
-    if (this.#lifetime.signal.aborted) return
+    if (this.#rerun.signal.aborted) return
     // First, so that nobody joins it now.
     this.stop(error)
     for (const feed of [...this.#feeds]) feed.fail(error)
@@ -250,8 +221,7 @@ export class LiveQuery {
     // If the schema changes during the run, this is reset.
     this.#knowsTables = true
     const before = applied()
-    this.#readMs = monotonicMs()
-    const options = { deadlineMs: monotonicMs() + runMs, signal: this.#lifetime.signal }
+    const options = { deadlineMs: monotonicMs() + runMs, signal: this.#rerun.signal }
     // A restricted caller may not read the schema, so the node does that in a separate query.
     const isLimited = caller !== undefined
     const early = asksTables && isLimited ? await sql.queryAt(namespace, RULED_QUESTIONS, options) : undefined
@@ -261,24 +231,15 @@ export class LiveQuery {
       { ...options, publicCaller, ...(isLimited && { caller }) },
     )
     const [result, ...answers] = results
-    if (asksTables) this.#tables = tablesRead(statement.sql, early?.results ?? answers)
+    if (asksTables) this.#rerun.reads = tablesRead(statement.sql, early?.results ?? answers)
     const list = listOf(result)
-    this.#rest(result)
     const at = Math.max(before, index)
+    this.#rerun.hasRun(at, result !== undefined && 'time' in result ? result.time * 1_000 : 0)
     this.unchangedSince = at
     const known = this.#result
     const { rows, keys, columns } = known !== undefined && areListsEqual(known, list) ? known : list
     this.#result = { rows, keys, columns, index: at, timeMs }
     for (const feed of this.#feeds) feed.wake()
-    void this.#poll()
-  }
-
-  #rest(result: SqlResult | undefined): void {
-    const tookMs = result !== undefined && 'time' in result ? result.time * 1_000 : 0
-    this.#lastRunsMs = [...this.#lastRunsMs, tookMs].slice(-RUNS)
-    const costMs = Math.min(...this.#lastRunsMs)
-    // Rounded to powers of two, so that subscribers are not notified after every run.
-    this.intervalMs = costMs <= cheapMs ? 0 : 2 ** Math.ceil(Math.log2(costMs * restFactor))
   }
 }
 

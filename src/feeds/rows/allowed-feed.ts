@@ -3,10 +3,8 @@
  * that it may read from now on is inserted, whatever has changed: the row, a rule, or another table that a rule reads.
  * Rows are only read again if their changes do not tell.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   changesEvent,
-  type Feed,
   type FeedEvent,
   liveEvent,
   type ResetReason,
@@ -16,23 +14,21 @@ import {
   type TableRow,
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { type CopiedEvent, monotonicMs, type TablesRead } from '../../sql/index.ts'
-import { cursorOf, parseCursor } from '../core/cursor.ts'
+import { cursorOf } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
-import type { FeedEntry } from '../core/source.ts'
-import { LIVE_QUERY_LIMITS } from '../limits.ts'
+import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
 import {
   type AllowedRows,
   type AllowedRowsInit,
   allowedRows,
+  changedRows,
   changesBetween,
-  rowLocalChanges,
 } from './allowed-rows.ts'
-import { hasExpired, nextPollMs } from './polling.ts'
+import { type Step, VisibleChanges } from './visible-changes.ts'
 
 type Event = FeedEvent<TableRow, RowChange>
 
-const { cheapMs, pageRowsMax, restFactor } = LIVE_QUERY_LIMITS
+const { pageRowsMax, resultBytesMax, rowsMax } = LIVE_QUERY_LIMITS
 
 export interface AllowedFeedInit extends AllowedRowsInit {
   /** The log's name in cursors. */
@@ -42,38 +38,30 @@ export interface AllowedFeedInit extends AllowedRowsInit {
   readonly wantsState: boolean
   /** Whether the reader continues after a cursor. */
   readonly continues: boolean
-  /** Subscribes to the namespace's changes of rows. */
-  readonly changes: (
-    select: (entry: FeedEntry<CopiedEvent>) => readonly CopiedEvent[],
-  ) => Promise<Feed<never, CopiedEvent>>
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void
 }
 
 export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   readonly #init: AllowedFeedInit
-  readonly #lifetime = new AbortController()
-  #changes: Feed<never, CopiedEvent> | undefined
-  #reading: Promise<readonly FeedEvent<never, CopiedEvent>[]> | undefined
-  /** Events of the history that were not processed yet. */
-  #pending: readonly FeedEvent<never, CopiedEvent>[] = []
-  /** The tables that the rows depend on. Undefined during a read, so that no change is missed. */
-  #tables: TablesRead | undefined
-  #seen: AllowedRows | undefined
-  #first: readonly Event[] = []
-  #readMs = 0
-  #restsUntilMs = 0
+  readonly #visible: VisibleChanges
+  #tables: Pick<AllowedRows, 'columns' | 'own'> = { columns: new Map(), own: new Map() }
+  /** The rows that the subscriber has. Undefined if they are too many to keep. */
+  #rows: AllowedRows['rows'] | undefined
+  #bytes = 0
+  #releaseMemory: (() => void) | undefined
+  #first: Event[] = []
 
   constructor(init: AllowedFeedInit) {
     super()
     this.#init = init
+    this.#visible = new VisibleChanges(init, init.selection.hasTable)
   }
 
   /** Call this first. If it rejects, close the feed. */
   async start(): Promise<void> {
-    const { changes, continues, named } = this.#init
-    this.#changes = await changes((entry) => (this.#touches(entry) ? entry.changes : []))
-    if (this.hasEnded) await this.#changes.close()
+    const { continues, named } = this.#init
+    await this.#visible.subscribe()
     const rows = await this.#read((table, isOpen) => {
       if (named === undefined || isOpen) return
       throw new DebrosError('FEED_FILTER_INVALID', `no rule allows callers to read rows of ${table}`)
@@ -83,97 +71,69 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     this.#first = this.#begin(rows, continues ? { reason: 'history-gone', message } : undefined)
   }
 
-  #touches({ changes, reset }: FeedEntry<CopiedEvent>): boolean {
-    const names = this.#tables?.names
-    if (reset !== undefined || names === undefined) return true
-    return changes.some((change) => change.kind === 'schema' || names.has(change.table.toLowerCase()))
+  async #read(isOpen?: (table: string, isOpen: boolean) => void): Promise<AllowedRows> {
+    const found = await allowedRows(this.#init, this.#visible, isOpen)
+    const { bytes, columns, costMs, index, own, rows } = found
+    this.#visible.hasRun(index, costMs)
+    this.#tables = { columns, own }
+    this.#keep(rows, bytes)
+    return found
   }
 
-  async #read(isOpen?: (table: string, isOpen: boolean) => void): Promise<AllowedRows> {
-    this.#tables = undefined
-    this.#readMs = monotonicMs()
-    const rows = await allowedRows(this.#init, this.#lifetime.signal, isOpen)
-    this.#tables = rows.tables
-    this.#seen = rows.isLarge ? { ...rows, rows: new Map() } : rows
-    this.#restsUntilMs = rows.costMs > cheapMs ? monotonicMs() + rows.costMs * restFactor : 0
-    return rows
+  /** A feed that reads again after each change depends on its rows, and is limited as a query instead. */
+  #keep(rows: AllowedRows['rows'], bytes: number): void {
+    const { isRereading } = this.#visible
+    const fits = rows.size <= rowsMax && bytes <= resultBytesMax && !this.hasEnded
+    this.#releaseMemory?.()
+    this.#releaseMemory = fits && !isRereading ? feedMemory.take(this.#init.holder, bytes) : undefined
+    this.#rows = fits && (isRereading || this.#releaseMemory !== undefined) ? rows : undefined
+    this.#bytes = bytes
   }
 
   protected async next(): Promise<readonly Event[]> {
-    const { check, selection } = this.#init
-    if (this.#first.length > 0) {
-      check()
-      const first = this.#first
-      this.#first = []
-      return first
+    const events = this.#first.splice(0)
+    for (const step of events.length > 0 ? [] : await this.#visible.next()) {
+      if (step.type === 'live') continue
+      const filtered = step.type === 'changes' ? this.#filtered(step) : undefined
+      events.push(...(filtered ?? (await this.#readAgain(step.timeMs))))
+      if (filtered === undefined) break
     }
-    const before = this.#seen
-    const told = await this.#untilChanged()
-    if (told === undefined || before === undefined) return []
-    if (typeof told !== 'number') return [told]
-    const restMs = this.#restsUntilMs - monotonicMs()
-    if (restMs > 0) await sleep(restMs, undefined, { signal: this.#lifetime.signal })
+    if (events.length > 0) this.#init.check()
+    return events
+  }
+
+  /** Undefined if the changes do not tell. */
+  #filtered({ changes, index, timeMs }: Extract<Step, { type: 'changes' }>): Event[] | undefined {
+    const changed = changedRows(changes, this.#tables.own)
+    if (changed === undefined) return undefined
+    const { before, after } = changed
+    const rows = this.#rows
+    if (rows !== undefined) {
+      for (const identity of before.keys()) rows.delete(identity)
+      for (const [identity, row] of after) rows.set(identity, row)
+      this.#keep(rows, this.#bytes - bytesOf(before) + bytesOf(after))
+    }
+    return this.#changed(changesBetween(before, after), index, timeMs)
+  }
+
+  async #readAgain(timeMs: number): Promise<Event[]> {
+    const [tables, before] = [this.#tables, this.#rows]
+    await this.#visible.rest()
     const now = await this.#read()
-    check()
-    if (isReshaped(before, now)) {
-      const message = 'the columns of a table have changed'
-      return this.#begin(now, { reason: 'data-replaced', message })
+    if (isReshaped(tables, now)) {
+      return this.#begin(now, { reason: 'data-replaced', message: 'the columns of a table have changed' })
     }
-    if (before.isLarge) {
-      const message = 'what you may read can have changed, and it is too much to compare'
-      return this.#begin(now, { reason: 'data-replaced', message })
-    }
-    const changes = selection.select(changesBetween(before.rows, now.rows))
-    return changes.length === 0 ? [] : [changesEvent(this.#cursorAt(now), told, changes)]
+    if (before !== undefined) return this.#changed(changesBetween(before, now.rows), now.index, timeMs)
+    const message = 'what you may read can have changed, and it is too much to compare'
+    return this.#begin(now, { reason: 'data-replaced', message })
   }
 
-  /**
-   * Resolves with an event, or with the time of a change after which everything has to be read again. Undefined: perhaps
-   * nothing has changed.
-   */
-  async #untilChanged(): Promise<Extract<Event, { type: 'changes' }> | number | undefined> {
-    const seen = this.#seen
-    if (seen === undefined) return undefined
-    if (hasExpired(seen.others, this.#readMs)) return Date.now()
-    if (this.#pending.length === 0) {
-      const events = await this.#nextNews(seen)
-      if (events === undefined)
-        return seen.others.isSilent && this.#init.applied() > seen.index ? Date.now() : undefined
-      this.#pending = events
-    }
-    const [event, ...left] = this.#pending
-    this.#pending = left
-    if (event === undefined || event.type === 'live') return undefined
-    const { index } = parseCursor(event.cursor)
-    if (index <= seen.index) return undefined
-    if (event.type !== 'changes') return Date.now()
-    const changes = rowLocalChanges(event.changes, seen)
-    if (changes === undefined) return event.timeMs
-    this.#init.check()
-    this.#seen = { ...seen, index }
+  #changed(changes: readonly RowChange[], index: number, timeMs: number): Event[] {
     const selected = this.#init.selection.select(changes)
-    return selected.length === 0 ? undefined : changesEvent(this.#cursorAt({ index }), event.timeMs, selected)
+    return selected.length === 0 ? [] : [changesEvent(this.#cursorAt({ index }), timeMs, selected)]
   }
 
-  /** Undefined: it is time to poll for changes that the history does not record. */
-  async #nextNews({ others }: AllowedRows): Promise<readonly FeedEvent<never, CopiedEvent>[] | undefined> {
-    if (this.#reading === undefined) {
-      this.#reading = this.#changes?.read() ?? Promise.resolve([])
-      this.#reading.catch(() => {}) // the next call gets the error
-    }
-    const lookMs = nextPollMs(others, this.#readMs)
-    const look = lookMs === undefined ? [] : [sleep(lookMs, undefined, { ref: false })]
-    const events = await Promise.race([this.#reading, ...look])
-    if (events === undefined) return undefined
-    this.#reading = undefined
-    if (events.length > 0 || this.hasEnded) return events
-    throw new DebrosError('NODE_STOPPED', 'the feed has ended', { retryable: true })
-  }
-
-  #begin(
-    rows: AllowedRows,
-    reset?: { readonly reason: ResetReason; readonly message: string },
-  ): readonly Event[] {
+  #begin(rows: AllowedRows, reset?: { readonly reason: ResetReason; readonly message: string }): Event[] {
     const { selection, wantsState } = this.#init
     const cursor = this.#cursorAt(rows)
     const events: Event[] = reset === undefined ? [] : [resetEvent(cursor, reset.reason, reset.message)]
@@ -194,11 +154,15 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   protected release(): void {
-    this.#lifetime.abort()
-    void this.#changes?.close()
+    this.#visible.stop()
+    this.#releaseMemory?.()
   }
 }
 
-function isReshaped(before: AllowedRows, now: AllowedRows): boolean {
+function bytesOf(rows: AllowedRows['rows']): number {
+  return [...rows.values()].reduce((sum, { text }) => sum + text.length, 0)
+}
+
+function isReshaped(before: Pick<AllowedRows, 'columns'>, now: AllowedRows): boolean {
   return [...now.columns].some(([table, columns]) => (before.columns.get(table) ?? columns) !== columns)
 }

@@ -1,35 +1,23 @@
 /**
  * The rows that row-level security lets a caller read. The history contains all rows, and does not record what the
- * rules allowed at the time. So the rows are queried as the caller and compared with the previous result, unless the
- * rules are row-local.
+ * rules allowed at the time. So the rows are queried as the caller and compared with the previous result, unless their
+ * changes can be filtered.
  */
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import {
-  byColumn,
-  type CopiedEvent,
-  monotonicMs,
-  RULED_QUESTIONS,
-  RULES_TABLE,
-  type SqlMachine,
-  type SqlResult,
-  type SqlValue,
-  type TablesRead,
-  tablesRead,
-} from '../../sql/index.ts'
+import { byColumn, type CopiedEvent, monotonicMs, type SqlResult, type SqlValue } from '../../sql/index.ts'
 import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { type RowSelection, selectedTables } from './row-filter.ts'
-import { rowLocalRule } from './row-local-rule.ts'
 import {
   ATTEMPTS_MAX,
   changingTooQuickly,
   type DescribedTable,
   plainStatement,
-  type SchemaCache,
   valuesOrThrow,
 } from './schema-cache.ts'
 import { type KeyedTable, plain, type TouchedRow, touchedRows } from './touched-rows.ts'
+import type { VisibleChanges, VisibleChangesInit } from './visible-changes.ts'
 
 const { ownRowsBytesMax, ownRowsMax, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
 const RULES = 'SELECT on_table, action, allow FROM main.debros_rules ORDER BY on_table, action'
@@ -46,23 +34,14 @@ export interface AllowedRows {
   readonly rows: Map<string, AllowedRow>
   /** The columns of each table, as a string. */
   readonly columns: ReadonlyMap<string, string>
-  /** The tables that the rows depend on, including those that rules read. */
-  readonly tables: TablesRead
-  /** Tables with row-local rules, by lower-case name. Their changes alone show what the caller may read. */
+  /** The tables whose changes alone show what the caller may read, by lower-case name. */
   readonly own: ReadonlyMap<string, RowLocalTable>
-  /** The dependencies of the remaining tables. */
-  readonly others: TablesRead
-  /** Whether there are too many rows to remember. */
-  readonly isLarge: boolean
+  /** The size of the rows' texts. */
+  readonly bytes: number
   readonly costMs: number
 }
 
-export interface AllowedRowsInit {
-  readonly sql: Pick<SqlMachine, 'queryAt'>
-  /** Everything up to this index has been applied. */
-  readonly applied: () => number
-  readonly namespace: string
-  readonly schema: Pick<SchemaCache, 'refresh'>
+export interface AllowedRowsInit extends VisibleChangesInit {
   readonly selection: RowSelection
   readonly caller: RowCaller
 }
@@ -85,17 +64,16 @@ interface OpenTable extends DescribedTable {
  */
 export async function allowedRows(
   { sql, applied, namespace, schema, selection, caller }: AllowedRowsInit,
-  signal: AbortSignal,
+  visible: VisibleChanges,
   isOpen: (table: string, isOpen: boolean) => void = () => {},
 ): Promise<AllowedRows> {
-  const options = { deadlineMs: monotonicMs() + runMs, signal }
+  const options = { deadlineMs: monotonicMs() + runMs, signal: visible.signal }
   const ask = async (statements: readonly string[]): Promise<readonly SqlResult[]> =>
     (await sql.queryAt(namespace, statements.map(plainStatement), options)).results
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
     const described = await schema.refresh()
     selection.check()
-    const { results } = await sql.queryAt(namespace, [...RULED_QUESTIONS, plainStatement(RULES)], options)
-    const rules = rulesIn(results.at(-1))
+    const rules = rulesIn((await ask([RULES]))[0])
     const readable = new Set(
       rules.filter(([, action]) => action === 'read').map(([table]) => String(table).toLowerCase()),
     )
@@ -104,7 +82,9 @@ export async function allowedRows(
     for (const table of selected) isOpen(table.name, open.includes(table))
     const keys = await ask(open.flatMap(keyQuestions))
     const tables = open.map((table, i) => withKey(table, keys.slice(2 * i, 2 * i + 2)))
-    const own = rowLocalTablesOf(tables, rules, caller)
+    const keyless = tables.flatMap(({ name, key }) => (key.length === 0 ? [name.toLowerCase()] : []))
+    const names = tables.map(({ name }) => name)
+    await visible.prepare(names, (others) => [...others, ...keyless])
     const before = applied()
     const selects = tables.map(selectAll)
     const found = await sql.queryAt(namespace, selects.map(plainStatement), { ...options, caller })
@@ -112,14 +92,11 @@ export async function allowedRows(
     // If the schema or the rules changed meanwhile, the rows may match neither version.
     const isSame = JSON.stringify(rulesIn(rulesNow)) === JSON.stringify(rules)
     if (!isSame || (await schema.refresh()) !== described) continue
-    const others = tables.filter(({ name }) => !own.has(name.toLowerCase()))
     return {
       index: Math.max(before, found.index),
-      ...rowsOf(tables, found.results, others.length === 0),
-      own,
-      others: tablesRead(others.map(selectAll).join(';'), results),
+      ...rowsOf(tables, found.results, !visible.isRereading),
+      own: filteredTables(tables, visible.rules),
       columns: new Map(tables.map(({ name, columns }) => [name, JSON.stringify(columns)])),
-      tables: tablesRead(selects.join(';'), results),
       costMs: found.results.reduce((sum, result) => sum + ('time' in result ? result.time * 1_000 : 0), 0),
     }
   }
@@ -152,20 +129,15 @@ function selectAll({ name, columns }: DescribedTable): string {
   return `SELECT ${columns.map((column) => `${quoteIdentifier(name)}.${quoteIdentifier(column)}`).join()} FROM ${quoteIdentifier(name)}`
 }
 
-function rowLocalTablesOf(
+function filteredTables(
   tables: readonly OpenTable[],
-  rules: ReturnType<typeof valuesOf>,
-  caller: RowCaller,
+  rules: VisibleChanges['rules'],
 ): Map<string, RowLocalTable> {
   const own = new Map<string, RowLocalTable>()
-  for (const table of tables) {
-    const { name, columns, key, isRowId } = table
-    const isOwn = ([on, action]: readonly SqlValue[]): boolean =>
-      action === 'read' && String(on).toLowerCase() === name.toLowerCase()
-    const rule = rowLocalRule(String(rules.find(isOwn)?.[2]), table, caller)
+  for (const { name, columns, key, isRowId } of tables) {
+    const rule = rules.get(name.toLowerCase())
     const places = key.map((column) => columns.indexOf(column))
-    if (rule === undefined || key.length === 0) continue
-    own.set(name.toLowerCase(), { name, columns, isRowId, key: places, has: (_, row) => rule(row) })
+    if (rule) own.set(rule.table, { name, columns, isRowId, key: places, has: (_, row) => rule.has(row) })
   }
   return own
 }
@@ -175,7 +147,7 @@ function rowsOf(
   tables: readonly OpenTable[],
   results: readonly SqlResult[],
   isOwn: boolean,
-): Pick<AllowedRows, 'rows' | 'isLarge'> {
+): Pick<AllowedRows, 'rows' | 'bytes'> {
   const rows = new Map<string, AllowedRow>()
   const [rowsMost, bytesMost] = isOwn ? [ownRowsMax, ownRowsBytesMax] : [rowsMax, resultBytesMax]
   let bytes = 0
@@ -197,7 +169,7 @@ function rowsOf(
       rows.set(identityOf(table, identity, count), { table, rowId, values: byColumn(columns, cells), text })
     }
   }
-  return { rows, isLarge: rows.size > rowsMax || bytes > resultBytesMax }
+  return { rows, bytes }
 }
 
 /** The identity of a row with this key. */
@@ -237,24 +209,16 @@ const valuesOf = valuesOrThrow(
   (why) => new DebrosError('FEED_QUERY_FAILED', `the rows cannot be read: ${why}`),
 )
 
-/**
- * Derives the caller's changes without a query: with row-local rules, the rows before and after the entry are enough.
- * Updates `rows`, unless they are too many. Returns undefined if everything must be read again.
- */
-export function rowLocalChanges(
+/** The changed rows that the caller may read, before and after these events. Undefined if they must be read again. */
+export function changedRows(
   events: readonly CopiedEvent[],
-  { own, others, rows, isLarge }: AllowedRows,
-): RowChange[] | undefined {
+  own: AllowedRows['own'],
+): Record<'before' | 'after', AllowedRows['rows']> | undefined {
   for (const event of events) {
     if (event.kind === 'schema') return undefined
-    const name = event.table.toLowerCase()
-    if (name === RULES_TABLE || others.names.has(name)) return undefined
-    const { key = [] } = own.get(name) ?? {}
+    const { key = [] } = own.get(event.table.toLowerCase()) ?? {}
     // Such rows are only known by their values.
-    if (
-      [event.before, event.after].some((row) => row !== undefined && key.some((place) => row[place] === null))
-    )
-      return undefined
+    if (key.some((place) => event.before?.[place] === null || event.after?.[place] === null)) return undefined
   }
   const before = new Map<string, AllowedRow>()
   const after = new Map<string, AllowedRow>()
@@ -265,11 +229,7 @@ export function rowLocalChanges(
       if (row.after !== undefined) after.set(identity, allowedRow(table, row, row.after))
     }
   }
-  if (!isLarge) {
-    for (const identity of before.keys()) if (!after.has(identity)) rows.delete(identity)
-    for (const [identity, row] of after) rows.set(identity, row)
-  }
-  return changesBetween(before, after)
+  return { before, after }
 }
 
 function allowedRow(

@@ -59,7 +59,7 @@ function rankOf(value: NonNullable<SqlValue>): number {
 }
 
 /** A text that is compared byte by byte. */
-function collated(text: string, collation: string): string {
+export function collated(text: string, collation: string): string {
   if (collation === 'NOCASE') return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())
   if (collation !== 'RTRIM') return text
   let end = text.length

@@ -1,11 +1,12 @@
 /**
- * Evaluates row-local rules, which depend only on the row and the caller, such as `owner = caller() OR public = 1`.
- * They run for each changed row and each subscriber without a query. For any other rule, `rowLocalRule` returns undefined,
- * and SQLite decides.
+ * Evaluates read rules on changed rows, without a query. Row-local rules depend only on the row and the caller, such as
+ * `owner = caller() OR public = 1`. Team rules also look a column up in a set that SQLite computes for the caller, such as
+ * `team IN (SELECT team FROM members WHERE person = caller())`. For any other rule, SQLite decides.
  */
-import type { SqlValue } from '../../sql/index.ts'
+import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 import { type RowCaller, type RowValue, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
-import { convert, isMet } from './column-comparison.ts'
+import { collated, convert, isMet } from './column-comparison.ts'
+import { claimOf, Subquery, split, UNKNOWN } from './rule-subquery.ts'
 import { type ColumnComparison, type DescribedTable, NO_AFFINITY } from './schema-cache.ts'
 import { plain } from './touched-rows.ts'
 
@@ -13,49 +14,104 @@ type Row = readonly RowValue[]
 type Table = Pick<DescribedTable, 'name' | 'columns' | 'comparisons'>
 /** Undefined is NULL. */
 type Truth = boolean | undefined
-type Condition = (row: Row) => Truth
+/** It is only true for rows that one of its `lookups` finds. */
+type Condition = ((row: Row) => Truth) & { readonly lookups?: readonly Lookup[] }
 
-/** Whether a caller may read a row, whose values are in the order of the table's columns. */
-export type RowLocalRule = (row: Row) => boolean
+/** Finds the rows whose column has one of these keys, see {@link keyOf}. Without a column, each row has the value 1. */
+export interface Lookup {
+  readonly column?: number | undefined
+  readonly collation: string
+  readonly keys: Iterable<string>
+  /** Higher for keys that fewer callers are likely to share: 1 for a constant, 2 for the caller's, 3 for a set. */
+  readonly rank: number
+}
+
+/** Some rows of a table, whose name is in lower case. Their values are in the order of its columns. */
+export interface RowMatch {
+  readonly table: string
+  readonly has: (row: Row) => boolean
+  /** Together, they find at least these rows. */
+  readonly lookups: readonly Lookup[]
+}
+
+/** Add the keys of the statement's values before using the rule. */
+export interface RuleSet {
+  readonly statement: SqlStatement
+  readonly collation: string
+  readonly keys: Set<string>
+}
+
+export interface ReadRule extends RowMatch {
+  readonly sets: readonly RuleSet[]
+  /** The sets stay the same while none of these rows changes. */
+  readonly members: readonly RowMatch[]
+}
 
 /** A value that is compared. */
 type Operand =
   | { readonly column: number; readonly comparison: ColumnComparison }
-  | { readonly column?: undefined; readonly value: SqlValue }
+  | { readonly column?: undefined; readonly value: SqlValue; readonly isCallers?: boolean }
 
 const MIRRORED = { '=': '=', '!=': '!=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
 type Operator = keyof typeof MIRRORED
 
-export function rowLocalRule(allow: string, table: Table, caller: RowCaller): RowLocalRule | undefined {
+/** Undefined if only SQLite can evaluate the rule. `schema`: the tables that subqueries can read. */
+export function readRule(
+  allow: string,
+  table: Table,
+  caller: RowCaller,
+  schema: readonly DescribedTable[],
+): ReadRule | undefined {
   try {
-    const condition = new RuleReader(allow, table, caller).read()
-    return (row) => condition(row) === true
+    return new RuleReader(allow, table, caller, schema).read()
   } catch (error) {
     if (error === UNKNOWN) return undefined
     throw error
   }
 }
 
-const UNKNOWN = new Error('only SQLite understands this')
+/** Equal exactly for values that SQLite takes as equal without converting them, and for two NULLs. */
+export function keyOf(value: SqlValue, collation: string): string {
+  if (typeof value === 'string') return `'${collated(value, collation)}`
+  if (value instanceof Uint8Array) return `x${Buffer.from(value).toString('hex')}`
+  return `${typeof value === 'number' && Number.isInteger(value) ? BigInt(value) : value}`
+}
+
+const ALL: readonly Lookup[] = [{ collation: '', keys: [keyOf(1, '')], rank: 0 }]
+
+export function allRows(table: string): RowMatch {
+  return { table, has: () => true, lookups: ALL }
+}
+
+export function rowsWith(table: string, column: number, value: string): RowMatch {
+  const lookup = { column, collation: '', keys: [keyOf(value, '')], rank: 2 }
+  return { table, has: (row) => row[column] === value, lookups: [lookup] }
+}
 
 class RuleReader {
   readonly #text: string
   readonly #words: readonly SqlWord[]
   readonly #table: Table
   readonly #caller: RowCaller
+  readonly #schema: readonly DescribedTable[]
+  readonly #sets: RuleSet[] = []
+  readonly #members: RowMatch[] = []
   #at = 0
 
-  constructor(text: string, table: Table, caller: RowCaller) {
+  constructor(text: string, table: Table, caller: RowCaller, schema: readonly DescribedTable[]) {
     this.#text = text
     this.#words = wordsOf(text)
     this.#table = table
     this.#caller = caller
+    this.#schema = schema
   }
 
-  read(): Condition {
+  read(): ReadRule {
     const condition = this.#any()
     if (this.#at < this.#words.length) throw UNKNOWN
-    return condition
+    const { lookups = ALL } = condition
+    const has = (row: Row): boolean => condition(row) === true
+    return { table: this.#table.name.toLowerCase(), has, lookups, sets: this.#sets, members: this.#members }
   }
 
   #any(): Condition {
@@ -80,8 +136,8 @@ class RuleReader {
   }
 
   #comparison(): Condition {
-    const left = this.#operand()
-    const condition = this.#compared(left) ?? truthOf(left)
+    const left = this.#takes('exists') ? undefined : this.#operand()
+    const condition = left === undefined ? this.#inSet(undefined) : (this.#compared(left) ?? truthOf(left))
     this.#end()
     return condition
   }
@@ -120,6 +176,7 @@ class RuleReader {
   }
 
   #among(left: Operand): Condition {
+    if (this.#words[this.#at + 1]?.word === 'select') return this.#inSet(left)
     if (!this.#takes('(')) throw UNKNOWN
     const parts: Condition[] = []
     do {
@@ -129,6 +186,46 @@ class RuleReader {
     } while (this.#takes(','))
     if (!this.#takes(')')) throw UNKNOWN
     return junction(parts, true)
+  }
+
+  /** `left IN (…)`, or `EXISTS (…)` without `left`. */
+  #inSet(left: Operand | undefined): Condition {
+    if (!this.#takes('(')) throw UNKNOWN
+    const [words = []] = split(this.#words.slice(this.#at), ')')
+    this.#at += words.length
+    // In the subquery, such a column would be taken for a constant.
+    const hasTruthColumn = this.#table.comparisons.has('true') || this.#table.comparisons.has('false')
+    if (!this.#takes(')') || hasTruthColumn) throw UNKNOWN
+    const subquery = new Subquery(this.#text, words, this.#schema)
+    const name = left === undefined ? subquery.decorrelate(this.#table.name.toLowerCase()) : undefined
+    const outer = name === undefined ? left : this.#named(name)
+    if ((left ?? name) !== undefined && outer?.column === undefined) throw UNKNOWN
+    const { column, comparison } = outer?.column === undefined ? {} : outer
+    const collation = comparison?.collation ?? ''
+    const keys = new Set<string>()
+    this.#sets.push({ statement: subquery.statement(comparison, this.#caller), collation, keys })
+    this.#watch(subquery)
+    const condition: Condition = (row) => {
+      const value = column === undefined ? 1 : plain(row[column] ?? null)
+      if (value !== null && keys.has(keyOf(value, collation))) return true
+      const isUnknown = value === null ? keys.size > 0 : keys.has(keyOf(null, collation))
+      return isUnknown && left !== undefined ? undefined : false // EXISTS is never NULL
+    }
+    return Object.assign(condition, {
+      lookups: [{ column, collation, keys, rank: column === undefined ? 1 : 3 }],
+    })
+  }
+
+  /** The WHERE of a single table is like a rule, which tells the rows that matter. In a join, any row can. */
+  #watch({ source, where, tables }: Subquery): void {
+    const inner =
+      source && readRule(where, { ...source.table, name: source.alias }, this.#caller, this.#schema)
+    if (source === undefined || inner === undefined) {
+      this.#members.push(...tables.map(({ name }) => allRows(name.toLowerCase())))
+    } else {
+      this.#sets.push(...inner.sets)
+      this.#members.push({ ...inner, table: source.table.name.toLowerCase() }, ...inner.members)
+    }
   }
 
   #operator(): Operator | undefined {
@@ -154,7 +251,7 @@ class RuleReader {
       return { value: value === 0 ? 0 : -value }
     }
     if (kind !== 'word' && kind !== 'quoted') throw UNKNOWN
-    if (kind === 'word' && this.#takes('(')) return { value: this.#called(name) }
+    if (kind === 'word' && this.#takes('(')) return { value: this.#called(name), isCallers: true }
     return this.#column(name) ?? constantOf(word)
   }
 
@@ -166,28 +263,26 @@ class RuleReader {
 
   /** `caller()` or `claim('…')`, after the parenthesis. */
   #called(name: string): SqlValue {
-    const { id, claims = {} } = this.#caller
-    if (name === 'caller' && this.#takes(')')) return id ?? null
+    if (name === 'caller' && this.#takes(')')) return this.#caller.id ?? null
     const argument = name === 'claim' ? this.#operand() : undefined
     if (argument === undefined || argument.column !== undefined || !this.#takes(')')) throw UNKNOWN
     const { value } = argument
     if (typeof value !== 'string') throw UNKNOWN
-    const claim = Object.hasOwn(claims, value) ? claims[value] : undefined
-    return typeof claim === 'boolean' ? Number(claim) : (claim ?? null)
+    return claimOf(this.#caller, value)
   }
 
   /** Its name can have the table's in front. */
   #column(first: string): Operand | undefined {
-    let name = first
-    if (this.#takes('.')) {
-      if (first !== this.#table.name.toLowerCase()) throw UNKNOWN
-      name = this.#words[this.#at++]?.name ?? ''
-    }
+    if (!this.#takes('.')) return this.#named(first)
+    const column = this.#named(this.#words[this.#at++]?.name ?? '')
+    if (first !== this.#table.name.toLowerCase() || column === undefined) throw UNKNOWN
+    return column
+  }
+
+  #named(name: string): Operand | undefined {
     const column = this.#table.columns.findIndex((other) => other.toLowerCase() === name)
     const comparison = this.#table.comparisons.get(name)
-    if (column >= 0 && comparison !== undefined) return { column, comparison }
-    if (name !== first) throw UNKNOWN
-    return undefined
+    return column >= 0 && comparison !== undefined ? { column, comparison } : undefined
   }
 
   #takes(what: string): boolean {
@@ -215,7 +310,7 @@ function constantOf({ word }: SqlWord): Operand {
 /** SQL's three-valued OR if `decisive` is true, and AND if it is false. */
 function junction(parts: readonly Condition[], decisive: boolean): Condition {
   if (parts.length === 1) return parts[0] as Condition
-  return (row) => {
+  const condition: Condition = (row) => {
     let truth: Truth = !decisive
     for (const part of parts) {
       const found = part(row)
@@ -224,6 +319,19 @@ function junction(parts: readonly Condition[], decisive: boolean): Condition {
     }
     return truth
   }
+  const all = parts.map(({ lookups = ALL }) => lookups)
+  // For AND, the lookups of any part are enough.
+  const best = all.reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a))
+  return Object.assign(condition, { lookups: decisive ? all.flat() : best })
+}
+
+function rankOf(lookups: readonly Lookup[]): number {
+  if (lookups.length === 0) return Number.POSITIVE_INFINITY
+  return lookups.reduce((sum, { rank }) => sum + rank, 0) / lookups.length
+}
+
+function constant(truth: Truth): Condition {
+  return Object.assign(() => truth, { lookups: truth === true ? ALL : [] })
 }
 
 function inverse(condition: Condition): Condition {
@@ -237,8 +345,7 @@ function inverse(condition: Condition): Condition {
 function compare(left: Operand, operator: Operator, right: Operand, isNullEqual: boolean): Condition {
   if (left.column === undefined) {
     if (right.column !== undefined) return compare(right, MIRRORED[operator], left, isNullEqual)
-    const truth = truthOfTwo(left.value, operator, right.value, NO_AFFINITY, isNullEqual)
-    return () => truth
+    return constant(truthOfTwo(left.value, operator, right.value, NO_AFFINITY, isNullEqual))
   }
   // Two columns can have different types.
   if (right.column !== undefined) throw UNKNOWN
@@ -246,7 +353,12 @@ function compare(left: Operand, operator: Operator, right: Operand, isNullEqual:
   const isFraction = typeof right.value === 'number' && !Number.isInteger(right.value)
   if (comparison.affinity === 'text' && isFraction) throw UNKNOWN // SQLite writes some of them in another way
   const wanted = convert(right.value, comparison)
-  return (row) => truthOfTwo(plain(row[column] ?? null), operator, wanted, comparison, isNullEqual)
+  const { collation } = comparison
+  const lookup = { column, collation, keys: [keyOf(wanted, collation)], rank: right.isCallers ? 2 : 1 }
+  return Object.assign(
+    (row: Row) => truthOfTwo(plain(row[column] ?? null), operator, wanted, comparison, isNullEqual),
+    { lookups: operator === '=' ? [lookup] : ALL },
+  )
 }
 
 function truthOfTwo(
@@ -265,7 +377,7 @@ function truthOf(operand: Operand): Condition {
   if (operand.column === undefined) {
     const { value } = operand
     if (value !== null && typeof value !== 'number') throw UNKNOWN
-    return () => (value === null ? undefined : value !== 0)
+    return constant(value === null ? undefined : value !== 0)
   }
   const { column } = operand
   return (row) => {

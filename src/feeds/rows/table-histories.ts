@@ -2,7 +2,7 @@
  * The schema and the row history of each namespace, shared by its subscribers. Replicas record row changes only while a
  * lease in the log asks for it, so a node with subscribers renews the lease.
  */
-import type { Cursor, Feed, RowChange } from '../../api/index.ts'
+import type { RowChange } from '../../api/index.ts'
 import { checkNamespace, errorMessage, FEEDS_LEVEL } from '../../base/index.ts'
 import { type CallLimits, encodeCommand, limitsOf } from '../../cluster/index.ts'
 import {
@@ -13,6 +13,7 @@ import {
   type SqlMachine,
 } from '../../sql/index.ts'
 import type { FeedSpec } from '../core/feeds.ts'
+import type { Subscription, Watch } from '../core/subscriber.ts'
 import type { LeaseComponents } from '../keys/key-feeds.ts'
 import { type Decode, RowSource } from './row-source.ts'
 import { SchemaCache } from './schema-cache.ts'
@@ -21,6 +22,8 @@ const METHOD = 'db/follow'
 const EMPTY = new Uint8Array(0)
 const RENEW_MS = ROW_HISTORY_LIMITS.keptMs / 3
 const LOOK_MS = RENEW_MS / 4
+/** Leases are renewed for this long after the last subscriber, so that one who comes back finds its changes. */
+const LINGER_MS = ROW_HISTORY_LIMITS.keptMs
 const NOTHING = { entriesMax: 0, bytesMax: 0 }
 
 export interface TableHistoriesComponents extends LeaseComponents {
@@ -34,6 +37,8 @@ export class TableHistories {
   readonly #components: TableHistoriesComponents
   /** When this node last asked for the history of a namespace. */
   readonly #askedMs = new Map<string, number>()
+  /** When a namespace was last known to have a subscriber. */
+  readonly #usedMs = new Map<string, number>()
   readonly #schemas = new Map<string, SchemaCache>()
   readonly #timer: NodeJS.Timeout
 
@@ -90,18 +95,21 @@ export class TableHistories {
       source: () => new RowSource(components, namespace, decode),
       right: 'read',
       resource: { kind: 'database', namespace },
-      prepare: (options) => this.#lease(namespace, limitsOf(options)),
+      prepare: async (options) => {
+        await this.#lease(namespace, limitsOf(options))
+        this.#usedMs.set(namespace, performance.now())
+      },
     }
   }
 
   /** Subscribes as the node itself, for a feed that derives the caller's events from the changes. */
   async subscribe<Change>(
     spec: RowFeedSpec<Change>,
-    select: FeedSpec<never, Change>['select'],
-    { timeoutMs, from }: { readonly timeoutMs: number; readonly from?: Cursor | undefined },
-  ): Promise<Feed<never, Change>> {
+    { from, ...watch }: Watch<Change>,
+    { timeoutMs }: { readonly timeoutMs: number },
+  ): Promise<Subscription<Change>> {
     const options = { timeoutMs, ...(from !== undefined && { from }) }
-    return await this.#components.feeds.subscribe<never, Change>({ ...spec, select }, options)
+    return await this.#components.feeds.subscribe<never, Change>({ ...spec, ...watch }, options)
   }
 
   #hasEnded(namespace: string): void {
@@ -140,13 +148,17 @@ export class TableHistories {
     await this.#components.consensus.propose(entry, limits)
   }
 
-  /** Renews the leases of histories with subscribers on this node, and drops the others. */
+  /** Renews the leases of histories with recent subscribers on this node, and drops the others. */
   #renew(): void {
     const { feeds, logger } = this.#components
     for (const [namespace, askedMs] of this.#askedMs) {
-      if (performance.now() - askedMs < RENEW_MS) continue
-      if (!historyNames(namespace).some((name) => feeds.hasSubscribers(name))) {
+      const nowMs = performance.now()
+      if (historyNames(namespace).some((name) => feeds.hasSubscribers(name)))
+        this.#usedMs.set(namespace, nowMs)
+      if (nowMs - askedMs < RENEW_MS) continue
+      if (nowMs - (this.#usedMs.get(namespace) ?? Number.NEGATIVE_INFINITY) > LINGER_MS) {
         this.#askedMs.delete(namespace)
+        this.#usedMs.delete(namespace)
         this.#schemas.delete(namespace)
       } else {
         this.#lease(namespace, limitsOf({})).catch((error: unknown) => {

@@ -4,14 +4,12 @@ import { deviceOwner } from '../../api/access/index.ts'
 import type { CallOptions, CopyMessage, CopyRequest, CopyService } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../../base/index.ts'
 import { limitsOf, principalIn } from '../../cluster/index.ts'
-import { PART_DIGEST_BYTES, type RowCaller } from '../../sql/portable/index.ts'
+import { PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
 import { COPY_LIMITS, FEED_LIMITS, feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
 import { type RowSelection, selectionOf } from '../rows/row-filter.ts'
-import { type CopyFeed, rowLocalRulesIn } from './copy-feed.ts'
-import { DirectCopyFeed, plainCursor } from './direct-copy-feed.ts'
-import { RuledCopyFeed } from './ruled-copy-feed.ts'
+import { CopyFeed, plainCursor } from './copy-feed.ts'
 
 const { queriesMax } = LIVE_QUERY_LIMITS
 const { copiedTablesMax, partsMax } = COPY_LIMITS
@@ -20,9 +18,8 @@ const DEVICE = /^[0-9a-f]{32}$/
 
 export class Copies implements CopyService {
   readonly #components: RowFeedsComponents
-  /** Those whose tables are read again after changes. */
-  readonly #ruled = feedLimit(queriesMax, 'local replicas whose rules read other tables')
-  readonly #direct = feedLimit(FEED_LIMITS.subscribersMax, 'local replicas')
+  readonly #replicas = feedLimit(FEED_LIMITS.subscribersMax, 'local replicas')
+  readonly #rereading = feedLimit(queriesMax, 'local replicas whose rules make them read their tables again')
 
   constructor(components: RowFeedsComponents) {
     this.#components = components
@@ -40,10 +37,9 @@ export class Copies implements CopyService {
     await feeds.catchUp(options)
     const selections = await this.#selectionsOf(request, namespace)
     const schema = tables.schemaOf(namespace)
-    const isDirect = caller === undefined || (await this.#isDirect(request, { namespace, caller }))
     const holder = feeds.holderOf(access, options)
-    const release = (isDirect ? this.#direct : this.#ruled).take(holder)
-    const feed: CopyFeed = new (isDirect ? DirectCopyFeed : RuledCopyFeed)({
+    const release = this.#replicas.take(holder)
+    const feed = new CopyFeed({
       request,
       namespace,
       caller,
@@ -55,27 +51,12 @@ export class Copies implements CopyService {
       log: feeds.log,
       owner: deviceOwner(principalIn(options)),
       applied: () => feeds.appliedIndex,
-      changes: (select, from) =>
-        tables.subscribe(tables.exactChanges(namespace), select, { ...limits, from }),
+      takeQuery: () => this.#rereading.take(holder),
+      changes: (watch) => tables.subscribe(tables.exactChanges(namespace), watch, limits),
     })
     feed.onEnd(release)
     feeds.watchCaller(feed, access, options)
     return feed
-  }
-
-  /** Whether the node itself can decide which rows the caller may read. */
-  async #isDirect(
-    { device, tables, acceptsClosed }: CopyRequest,
-    { namespace, caller }: { readonly namespace: string; readonly caller: RowCaller },
-  ): Promise<boolean> {
-    const { sql, tables: histories } = this.#components
-    const wanted = tables.map(({ name, schema }) => ({ name, schema, where: [] }))
-    const read = { device, acceptsClosed, caller, onlyDescribes: true, tables: wanted }
-    for await (const piece of sql.copy(namespace, read)) {
-      if (piece.type !== 'schema') continue
-      return rowLocalRulesIn(piece, caller, await histories.schemaOf(namespace).refresh()) !== undefined
-    }
-    return false
   }
 
   /** Only for tables with conditions. */

@@ -112,7 +112,7 @@ class Side {
       ...{ sql, applied, namespace: 'n', schema, caller: CALLER, log: '0123abcd', named: OPEN_TABLES },
       ...{ wantsState: true, continues: false, check: () => {} },
       selection: selectionOf({ tables: OPEN_TABLES }, () => schema.current),
-      changes: async (select) => history.subscribe({ since: this.#index, select }),
+      changes: async (watch) => history.subscribe({ since: this.#index, ...watch }),
     })
     this.#history = history
     this.#feed = feed

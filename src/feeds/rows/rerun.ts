@@ -1,0 +1,89 @@
+/**
+ * There are two kinds of row feed. One filters the history's changes. The other, this one, runs a read again and compares:
+ * after a commit to a table that it reads, and at intervals if its rows can change without one. A costly read pauses
+ * between runs. Live queries, restricted callers' feeds and local replicas each format the difference in their own way.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { FeedEvent } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
+import { monotonicMs, type TablesRead } from '../../sql/index.ts'
+import type { Subscription } from '../core/subscriber.ts'
+import { LIVE_QUERY_LIMITS } from '../limits.ts'
+
+const { cheapMs, clockMs, lookMs, restFactor } = LIVE_QUERY_LIMITS
+/** The cost is the shortest of this many runs, because others may have waited for the CPU. */
+const RUNS = 3
+
+export class Rerun<Change> {
+  /** The tables that the result depends on. */
+  reads: TablesRead = { names: new Set(), isSilent: false, usesClock: false }
+  /** The result includes everything up to this index. */
+  index = 0
+  /** The pause after each run. */
+  intervalMs = 0
+  protected changes: Subscription<Change> | undefined
+  readonly #applied: () => number
+  readonly #lifetime = new AbortController()
+  #costsMs: number[] = []
+  #ranMs = 0
+  #poll: NodeJS.Timeout | undefined
+  #isExpired = false
+
+  /** Everything up to `applied()` has been applied. */
+  constructor(applied: () => number) {
+    this.#applied = applied
+  }
+
+  get signal(): AbortSignal {
+    return this.#lifetime.signal
+  }
+
+  /** Call this once, before the first run. */
+  async open(changes: Promise<Subscription<Change>>): Promise<void> {
+    this.changes = await changes
+    if (this.signal.aborted) await this.changes.close()
+  }
+
+  /** Call this after each run, once `reads` is up to date. */
+  hasRun(index: number, costMs: number): void {
+    this.index = index
+    this.#ranMs = monotonicMs()
+    this.#isExpired = false
+    this.#costsMs = [...this.#costsMs, costMs].slice(-RUNS)
+    const leastMs = Math.min(...this.#costsMs)
+    // Rounded to powers of two, so that subscribers are not notified after every run.
+    this.intervalMs = leastMs <= cheapMs ? 0 : 2 ** Math.ceil(Math.log2(leastMs * restFactor))
+    clearInterval(this.#poll)
+    const { isSilent, usesClock } = this.reads
+    if (this.signal.aborted || !(isSilent || usesClock)) return
+    const poll = (): void => {
+      this.#isExpired = usesClock && (!isSilent || monotonicMs() >= this.#ranMs + clockMs)
+      if (this.isDue) this.changes?.seek(this.#applied())
+    }
+    this.#poll = setInterval(poll, isSilent ? lookMs : clockMs).unref()
+  }
+
+  /** Whether the result may have changed in a way that the history does not record: by time, or in a virtual table. */
+  get isDue(): boolean {
+    return this.#isExpired || (this.reads.isSilent && this.#applied() > this.index)
+  }
+
+  /** Waits for events of the history. There is one at the latest when a run {@link isDue}. */
+  async read(): Promise<readonly FeedEvent<never, Change>[]> {
+    const events = (await this.changes?.read()) ?? []
+    if (events.length > 0) return events
+    throw new DebrosError('NODE_STOPPED', 'the feed has ended', { retryable: true })
+  }
+
+  /** Call this before running again. */
+  async rest(): Promise<void> {
+    const leftMs = this.#ranMs + this.intervalMs - monotonicMs()
+    if (leftMs > 0) await sleep(leftMs, undefined, { signal: this.signal })
+  }
+
+  stop(reason?: Error): void {
+    this.#lifetime.abort(reason)
+    clearInterval(this.#poll)
+    void this.changes?.close()
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Turns a subquery of a read rule into a query for the caller's set of values, such as the ids of its teams. SQLite runs
+ * that query. If the subquery depends on the row in any other way than expected, the query does not compile, and the
+ * rule is left to SQLite as a whole.
+ */
+import type { SqlStatement, SqlValue } from '../../sql/index.ts'
+import { namesIn, type RowCaller, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
+import { LIVE_QUERY_LIMITS } from '../limits.ts'
+import { type ColumnComparison, type DescribedTable, ROW_IDS } from './schema-cache.ts'
+
+type Words = readonly SqlWord[]
+
+/** Thrown for a rule that only SQLite can evaluate. */
+export const UNKNOWN = new Error('only SQLite understands this')
+
+/** These change the affinity, the collation or the meaning of a rewritten query, or are not deterministic. */
+const KEYWORDS = /^(?:union|intersect|except|values|with|group|having|window|order|limit|collate)$/
+const FUNCTIONS = /^(?:random|randomblob|changes|total_changes|last_insert_rowid)$/
+
+/** `SELECT result FROM sources WHERE conditions`, over ordinary tables. */
+export class Subquery {
+  /** The tables that it may read. */
+  readonly tables: readonly DescribedTable[]
+  /** Set if it selects from a single table. `alias` is that table's name in {@link where}. */
+  readonly source: { readonly table: DescribedTable; readonly alias: string } | undefined
+  readonly #text: string
+  readonly #sources: Words
+  #result: Words
+  /** Joined by AND. */
+  #conditions: readonly Words[]
+
+  /** `words` are part of `text`. Throws {@link UNKNOWN}. */
+  constructor(text: string, words: Words, schema: readonly DescribedTable[]) {
+    this.#text = text
+    const [[select, ...result] = [], rest = [], ...more] = split(words, 'from')
+    const [sources = [], where = []] = split(rest, 'where')
+    const names = namesIn(this.#textOf(words))
+    this.tables = schema.filter(({ name }) => names.has(name.toLowerCase()))
+    const isPlain =
+      select?.word === 'select' &&
+      more.length === 0 &&
+      this.tables.every(({ type }) => type === 'table') &&
+      !words.some(({ word, name }) => KEYWORDS.test(word) || FUNCTIONS.test(name)) &&
+      // The columns of subqueries and table-valued functions are not in the schema.
+      sources.every(
+        ({ symbol }, i) => symbol !== '(' || /^(?:on|using|caller)$/.test(sources[i - 1]?.word ?? ''),
+      )
+    if (!isPlain) throw UNKNOWN
+    this.#result = result[0]?.word === 'distinct' ? result.slice(1) : result
+    this.#sources = sources
+    const isConjunction = ['or', 'between', 'case'].every((word) => split(where, word).length === 1)
+    this.#conditions = (isConjunction ? split(where, 'and') : [where]).filter(({ length }) => length > 0)
+    const named = sources.filter(({ word }) => word !== 'as')
+    const table = this.tables.find(({ name }) => name.toLowerCase() === named[0]?.name)
+    this.source = table && named.length <= 2 ? { table, alias: named.at(-1)?.name ?? '' } : undefined
+  }
+
+  get where(): string {
+    return this.#conditions.map((words) => `(${this.#textOf(words)})`).join(' AND ') || '1'
+  }
+
+  /**
+   * For EXISTS: removes the condition `inner = outer`, and selects `inner` instead. Returns the name of the outer column,
+   * or undefined if there is no such condition.
+   */
+  decorrelate(outerTable: string): string | undefined {
+    if (!/^(?:\d+|\*|null)$/i.test(this.#textOf(this.#result))) throw UNKNOWN // an aggregate always yields a row
+    const visible = this.source === undefined ? this.#sources.map(({ name }) => name) : [this.source.alias]
+    const isOuter = (side: Words): boolean =>
+      side.length === 1
+        ? this.#comparisonsOf(side).length === 0
+        : side[0]?.name === outerTable && !visible.includes(outerTable)
+    for (const condition of this.#conditions) {
+      const sides = split(condition, '=').filter(({ length }) => length > 0)
+      const [outer, inner] = [sides.find(isOuter), sides.find((side) => !isOuter(side))]
+      if (outer === undefined || inner === undefined || sides.length > 2 || !sides.every(isColumn)) continue
+      this.#conditions = this.#conditions.filter((other) => other !== condition)
+      this.#result = inner
+      return outer.at(-1)?.name
+    }
+    return undefined
+  }
+
+  /**
+   * Selects the values as SQLite converts them to compare them with the `outer` column; without one, 1 if there is any
+   * row. Throws {@link UNKNOWN} if SQLite would convert the outer column instead, or might use another collation.
+   */
+  statement(outer: ColumnComparison | undefined, caller: RowCaller): SqlStatement {
+    let value = '1'
+    if (outer !== undefined) {
+      const isNumber = outer.affinity === 'number'
+      const inner = isColumn(this.#result) ? this.#comparisonsOf(this.#result) : []
+      const fits = (one: ColumnComparison | undefined): boolean =>
+        one?.collation === outer.collation && (isNumber || one.affinity !== 'number')
+      if (inner.length === 0 || !inner.every(fits)) throw UNKNOWN
+      value = this.#textOf(this.#result)
+      const number = `CAST(${value} AS NUMERIC)`
+      if (isNumber) value = `iif(${value} = ${number}, ${number}, ${value})`
+    }
+    const rows = `FROM ${this.#textOf(this.#sources)} WHERE ${this.where}`
+    const limit = outer === undefined ? 1 : LIVE_QUERY_LIMITS.setValuesMax + 1
+    return bound(`SELECT DISTINCT ${value} COLLATE BINARY ${rows} LIMIT ${limit}`, caller)
+  }
+
+  /** For each source with a column of this name. Undefined stands for generated columns and row ids. */
+  #comparisonsOf(column: Words): (ColumnComparison | undefined)[] {
+    const name = column.at(-1)?.name ?? ''
+    return this.tables
+      .filter((table) => this.#sources.some((word) => word.name === table.name.toLowerCase()))
+      .filter((table) => table.comparisons.has(name) || table.generated.has(name) || ROW_IDS.includes(name))
+      .map(({ comparisons }) => comparisons.get(name))
+  }
+
+  #textOf(words: Words): string {
+    return this.#text.slice(words[0]?.start ?? 0, words.at(-1)?.end ?? 0)
+  }
+}
+
+/** Splits at a keyword or symbol outside of parentheses. */
+export function split(words: Words, separator: string): SqlWord[][] {
+  const parts: SqlWord[][] = [[]]
+  let depth = 0
+  for (const word of words) {
+    if (depth === 0 && (word.word || word.symbol) === separator) parts.push([])
+    else parts.at(-1)?.push(word)
+    depth += Number(word.symbol === '(') - Number(word.symbol === ')')
+  }
+  return parts
+}
+
+function isColumn(words: Words): boolean {
+  return /^(?:(?:word|quoted)\.)?(?:word|quoted)$/.test(
+    words.map(({ kind, symbol }) => symbol || kind).join(''),
+  )
+}
+
+/** The value of `claim(name)`. */
+export function claimOf({ claims = {} }: RowCaller, name: string): SqlValue {
+  const claim = Object.hasOwn(claims, name) ? claims[name] : undefined
+  return typeof claim === 'boolean' ? Number(claim) : (claim ?? null)
+}
+
+/** Like a rule, the query must see all rows. So it runs unrestricted, with the caller's values as parameters. */
+function bound(text: string, caller: RowCaller): SqlStatement {
+  const words = wordsOf(text)
+  const positional: SqlValue[] = []
+  let sql = ''
+  let copied = 0
+  for (const [i, { name, start, end }] of words.entries()) {
+    if (words[i + 1]?.symbol === '(' && (name === 'caller' || name === 'claim')) {
+      const [argument, close] = name === 'claim' ? words.slice(i + 2) : [undefined, words[i + 2]]
+      if (close?.symbol !== ')' || (argument !== undefined && argument.kind !== 'string')) throw UNKNOWN
+      const claim = argument && text.slice(argument.start + 1, argument.end - 1).replaceAll("''", "'")
+      positional.push(claim === undefined ? (caller.id ?? null) : claimOf(caller, claim))
+      sql += `${text.slice(copied, start)} ? `
+      copied = close.end
+    } else if (text[start] === '"') {
+      // SQLite would take a column of the outer row in double quotes for a string.
+      const quoted = text.slice(start + 1, end - 1).replaceAll('""', '"')
+      sql += `${text.slice(copied, start)} \`${quoted.replaceAll('`', '``')}\` `
+      copied = end
+    }
+  }
+  return { sql: sql + text.slice(copied), positional, named: {} }
+}

@@ -1,0 +1,298 @@
+/**
+ * Filters the history down to the rows that one caller may read, and says when its rows must be read again instead.
+ *
+ * A team rule needs the caller's sets as they were at each entry, but SQLite only knows the present. So sets count for a
+ * range of the log only if no entry in it touches the rows that they are made of. After such an entry they are computed
+ * again. If they are the same, they may still have differed in between, so the entries up to there are merged into one
+ * step: both of its ends are filtered by the right sets.
+ */
+import type { Cursor } from '../../api/index.ts'
+import type { Holder } from '../../base/index.ts'
+import {
+  type CopiedEvent,
+  DEVICES_TABLE,
+  RULED_QUESTIONS,
+  RULES_TABLE,
+  type SqlMachine,
+  type SqlResult,
+  tablesRead,
+} from '../../sql/index.ts'
+import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
+import { parseCursor } from '../core/cursor.ts'
+import type { Interest } from '../core/interests.ts'
+import type { Subscription, Watch } from '../core/subscriber.ts'
+import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { Rerun } from './rerun.ts'
+import {
+  allRows,
+  keyOf,
+  type Lookup,
+  type RowMatch,
+  type RuleSet,
+  readRule,
+  rowsWith,
+} from './row-local-rule.ts'
+import type { SchemaCache } from './schema-cache.ts'
+import { plain } from './touched-rows.ts'
+
+const { rowsMax, runMs, setValuesMax } = LIVE_QUERY_LIMITS
+/** Roughly the memory that a set's value takes besides its text, including its place in the index. */
+const VALUE_BYTES = 200
+
+export interface VisibleChangesInit {
+  readonly sql: Pick<SqlMachine, 'queryAt'>
+  readonly namespace: string
+  readonly schema: Pick<SchemaCache, 'refresh'>
+  /** Set if row-level security restricts the caller. */
+  readonly caller: RowCaller | undefined
+  readonly holder?: Holder
+  /** Everything up to this index has been applied. */
+  readonly applied: () => number
+  /** Subscribes to the namespace's changes of rows. */
+  readonly changes: (watch: Watch<CopiedEvent>) => Promise<Subscription<CopiedEvent>>
+  /** Counts the feed as a query while it reads tables again. Returns the release function, or throws `RPC_BUSY`. */
+  readonly takeQuery?: () => () => void
+}
+
+/** `stale`: the rows must be read again before the next call of `next`. */
+export type Step =
+  | { readonly type: 'live'; readonly index: number }
+  | { readonly type: 'stale'; readonly timeMs: number; readonly reason: string }
+  | {
+      readonly type: 'changes'
+      readonly index: number
+      readonly timeMs: number
+      readonly changes: readonly CopiedEvent[]
+    }
+
+export class VisibleChanges extends Rerun<CopiedEvent> {
+  /** The readable rows of the tables that are filtered, by lower-case name. */
+  rules: ReadonlyMap<string, RowMatch> = new Map()
+  /** Whether some table is not filtered, but read again after each change. */
+  isRereading = false
+  readonly #init: VisibleChangesInit
+  readonly #hasTable: (name: string) => boolean
+  /** The row of `debros_devices` to report, if any. */
+  readonly #device: readonly RowMatch[]
+  #sets: readonly RuleSet[] = []
+  /** The rows that the sets are made of. */
+  #members: readonly RowMatch[] = []
+  /** Everything that is selected, by lower-case table name. */
+  #matches = new Map<string, RowMatch[]>()
+  #interests: readonly Interest<CopiedEvent>[] = []
+  /** Rules and sets are those of an index from this one on. Undefined once they are known to hold at `index`. */
+  #preparedAt: number | undefined
+  #releases: ((() => void) | undefined)[] = []
+
+  /** `hasTable`: whether a change of this table's definition concerns the subscriber. */
+  constructor(init: VisibleChangesInit, hasTable: (name: string) => boolean, device?: string) {
+    super(init.applied)
+    this.#init = init
+    this.#hasTable = hasTable
+    this.#device = device === undefined ? [] : [rowsWith(DEVICES_TABLE, 0, device)]
+  }
+
+  /** Whether the caller's rows can change although none of them is written, and no rule or table is altered. */
+  get isIndirect(): boolean {
+    return this.isRereading || this.#sets.length > 0
+  }
+
+  async subscribe(from?: Cursor): Promise<void> {
+    const select: Watch<CopiedEvent>['select'] = ({ changes }) => changes.filter((one) => this.#selects(one))
+    await this.open(this.#init.changes({ select, from, interests: () => this.#interests }))
+  }
+
+  /**
+   * Call this before each read of these tables. `unfiltered` is given those whose rules only SQLite can evaluate, and
+   * returns all that are to be read again after changes.
+   */
+  async prepare(
+    tables: readonly string[],
+    unfiltered: (names: string[]) => readonly string[],
+  ): Promise<void> {
+    const { applied, caller, holder, namespace, schema, sql, takeQuery } = this.#init
+    const names = tables.map((name) => name.toLowerCase())
+    this.#release()
+    if (caller === undefined) return this.#watch(new Map(names.map((name) => [name, allRows(name)])))
+    this.#preparedAt = applied()
+    const { tables: described } = await schema.refresh()
+    const { results } = await sql.queryAt(namespace, RULED_QUESTIONS, { signal: this.signal })
+    const texts = results[2]?.kind === 'rows' ? results[2].values : []
+    const rules = new Map<string, ReturnType<typeof readRule>>()
+    for (const [on, allow] of texts) {
+      const name = String(on).toLowerCase()
+      const table = described.find((one) => one.name.toLowerCase() === name)
+      if (table === undefined || !names.includes(name)) continue
+      const rule = readRule(String(allow), table, caller, described)
+      const own = { kind: 'rows', values: [[name, String(allow)]] } as const
+      const { isSilent, usesClock } = tablesRead(quoteIdentifier(name), [...results.slice(0, 2), own])
+      rules.set(name, rule?.sets.length && (isSilent || usesClock) ? undefined : rule)
+    }
+    const sets = [...rules.values()].flatMap((rule) => rule?.sets ?? [])
+    const { found } = await this.#compute(sets)
+    const bytes = found
+      .flatMap((keys) => [...(keys ?? [])])
+      .reduce((sum, key) => sum + key.length + VALUE_BYTES, 0)
+    const releaseMemory = feedMemory.take(holder, bytes)
+    this.#releases.push(releaseMemory)
+    for (const [i, { keys }] of sets.entries()) for (const key of found[i] ?? []) keys.add(key)
+    const isKnown = (set: RuleSet): boolean =>
+      releaseMemory !== undefined && found[sets.indexOf(set)] !== undefined
+    const others = unfiltered([...rules].flatMap(([name, rule]) => (rule?.sets.every(isKnown) ? [] : [name])))
+    const filtered = [...rules].flatMap(([name, rule]) => (rule && !others.includes(name) ? [rule] : []))
+    this.isRereading = others.length > 0
+    if (this.isRereading) this.#releases.push(takeQuery?.())
+    if (this.signal.aborted) this.#release()
+    this.reads = tablesRead(others.map(quoteIdentifier).join(), results)
+    this.#sets = filtered.flatMap((rule) => rule.sets)
+    this.#members = filtered.flatMap((rule) => rule.members)
+    this.#watch(new Map(filtered.map((rule) => [rule.table, rule])))
+  }
+
+  #watch(rules: ReadonlyMap<string, RowMatch>): void {
+    const reread = [...this.reads.names].map(allRows)
+    const matches = [...rules.values(), ...this.#members, ...this.#device, ...reread]
+    this.rules = rules
+    this.#matches = Map.groupBy(matches, ({ table }) => table)
+    this.#interests = [
+      SCHEMA,
+      ...matches.flatMap(({ table, lookups }) => lookups.map((one) => interestIn(table, one))),
+    ]
+  }
+
+  /** A set is undefined if its query fails, or its values are too many or cannot be told apart. */
+  async #compute(sets: readonly RuleSet[]): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
+    const { applied, caller, namespace, sql } = this.#init
+    const before = applied()
+    if (sets.length === 0) return { index: before, found: [] }
+    const statements = sets.map(({ statement }) => statement)
+    const options = { runMs, publicCaller: caller, signal: this.signal }
+    const { index, results } = await sql.queryAt(namespace, statements, options)
+    return { index: Math.max(before, index), found: sets.map((set, i) => keysIn(results[i], set)) }
+  }
+
+  /**
+   * Continues after `from`, which was applied before `prepare`, instead of after a run that has read no rows. Returns
+   * false unless the history shows that the same rules and sets held all the time: a cursor proves nothing, because the
+   * subscriber can make it up.
+   */
+  async resume(from: number): Promise<boolean> {
+    const through = this.index
+    const { isSilent, usesClock } = this.reads
+    if (isSilent || usesClock) return false
+    const holds = (change: CopiedEvent): boolean => !this.#isStale(change) && !this.#isMember(change)
+    if (this.#preparedAt !== undefined && !(await this.#scan(from, through, holds))) return false
+    this.#preparedAt = undefined
+    this.index = from
+    this.changes?.seek(through, from)
+    return true
+  }
+
+  /** Waits for the next steps. May return none. */
+  async next(): Promise<readonly Step[]> {
+    const stale = (reason: string, timeMs = Date.now()): Step => ({ type: 'stale', timeMs, reason })
+    const changed = 'the tables have changed, or what you may read of them'
+    if (this.#preparedAt !== undefined) {
+      // The read has seen these entries, but `prepare` may not have.
+      const holds = (change: CopiedEvent): boolean => !isDefinition(change) && !this.#isMember(change)
+      if (!(await this.#scan(this.#preparedAt, this.index, holds))) return [stale(changed)]
+      this.#preparedAt = undefined
+      return [{ type: 'live', index: this.index }]
+    }
+    const events = await this.read()
+    if (this.isDue) return [stale(changed)]
+    const steps: Step[] = []
+    for (const event of events) {
+      const { index } = parseCursor(event.cursor)
+      if (event.type === 'reset') return [...steps, stale(event.message)]
+      if (event.type === 'live' && index >= this.index) steps.push({ type: 'live', index })
+      if (event.type === 'changes' && index > this.index) {
+        const { changes, timeMs } = event
+        if (changes.some((change) => this.#isStale(change))) return [...steps, stale(changed, timeMs)]
+        if (changes.some((change) => this.#isMember(change)))
+          return [...steps, (await this.#merged(index - 1, timeMs)) ?? stale(changed, timeMs)]
+        steps.push({ type: 'changes', index, timeMs, changes })
+      }
+      this.index = Math.max(this.index, index)
+    }
+    return steps
+  }
+
+  /** All later changes as one step. Undefined if the sets have changed, or the changes are too many. */
+  async #merged(after: number, timeMs: number): Promise<Step | undefined> {
+    const { index, found } = await this.#compute(this.#sets)
+    if (!this.#sets.every(({ keys }, i) => found[i]?.symmetricDifference(keys).size === 0)) return undefined
+    const changes: CopiedEvent[] = []
+    const add = (change: CopiedEvent): boolean => !this.#isStale(change) && changes.push(change) <= rowsMax
+    if (!(await this.#scan(after, index, add))) return undefined
+    this.index = index
+    return { type: 'changes', index, timeMs, changes }
+  }
+
+  /** Whether the history has this range, and all its selected changes pass. Reading continues after the range. */
+  async #scan(after: number, through: number, passes: (change: CopiedEvent) => boolean): Promise<boolean> {
+    this.changes?.seek(through, after)
+    for (let index = after; index < through; ) {
+      for (const event of await this.read()) {
+        index = parseCursor(event.cursor).index
+        if (event.type === 'reset') return false
+        if (event.type === 'changes' && index <= through && !event.changes.every(passes)) return false
+        if (index >= through) break
+      }
+    }
+    this.changes?.seek(undefined, through)
+    return true
+  }
+
+  #selects(change: CopiedEvent): boolean {
+    if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
+    // Any view may be behind a rule that is left to SQLite.
+    const concerns = (name: string): boolean => this.#hasTable(name) || this.#matches.has(name.toLowerCase())
+    return this.isRereading || change.tables.some(concerns)
+  }
+
+  #isStale(change: CopiedEvent): boolean {
+    return change.kind === 'schema' || this.reads.names.has(change.table.toLowerCase())
+  }
+
+  #isMember(change: CopiedEvent): boolean {
+    return change.kind === 'row' && matches(change, this.#members)
+  }
+
+  #release(): void {
+    for (const release of this.#releases.splice(0)) release?.()
+  }
+
+  override stop(): void {
+    super.stop()
+    this.#release()
+  }
+}
+
+function isDefinition(change: CopiedEvent): boolean {
+  return change.kind === 'schema' || change.table.toLowerCase() === RULES_TABLE
+}
+
+function matches(change: Extract<CopiedEvent, { kind: 'row' }>, among: readonly RowMatch[] = []): boolean {
+  const { before, after } = change
+  const name = change.table.toLowerCase()
+  return among.some(({ table, has }) => table === name && ((before && has(before)) || (after && has(after))))
+}
+
+function keysIn(result: SqlResult | undefined, { collation }: RuleSet): Set<string> | undefined {
+  if (result?.kind !== 'rows' || result.values.length > setValuesMax) return undefined
+  const keys = result.values.map(([value = null]) => keyOf(value, collation))
+  // Invalid UTF-8 is decoded as U+FFFD, and NOCASE ignores what follows a NUL.
+  return keys.some((key) => key.includes('\uFFFD') || key.includes('\0')) ? undefined : new Set(keys)
+}
+
+const SCHEMA: Interest<CopiedEvent> = { name: '', keysOf: ({ kind }) => [kind], keys: ['schema'] }
+
+function interestIn(table: string, { column, collation, keys }: Lookup): Interest<CopiedEvent> {
+  const keysOf = (change: CopiedEvent): string[] => {
+    if (change.kind !== 'row' || change.table.toLowerCase() !== table) return []
+    const rows = [change.before, change.after].filter((row) => row !== undefined)
+    return rows.map((row) => keyOf(column === undefined ? 1 : plain(row[column] ?? null), collation))
+  }
+  return { name: `${column} ${collation} ${table}`, keysOf, keys }
+}

@@ -1,0 +1,103 @@
+/** Shares the reader threads among the local replicas whose tables are being read. */
+import { DebrosError, FairScheduler, type Sharer } from '../../base/index.ts'
+import type { CopyPiece } from '../../sql/index.ts'
+import { COPY_LIMITS } from '../limits.ts'
+
+const WAITING_MAX = 10_000
+const WAIT_MS = 600_000
+
+/** For all copies of this process. */
+const turns = turnsFor(COPY_LIMITS.comparingMax)
+
+export function turnsFor(count: number): FairScheduler {
+  const message = `${WAITING_MAX} sync clients are already waiting for this node; use another node`
+  const busy = (): Error => new DebrosError('RPC_BUSY', message, { retryable: true })
+  return new FairScheduler({
+    capacity: 2 * count,
+    shareCapacity: count,
+    callerCapacity: 1,
+    waitingMax: 2 * WAITING_MAX,
+    busy,
+  })
+}
+
+/**
+ * Limits how many local replicas are compared at a time, for each share. A comparison occupies a reader thread, and after an outage all
+ * clients reconnect together, so other reads would find none. `begin` is called when a slot is free. The first rows
+ * release it, because they flow at the client's pace.
+ */
+export async function* inTurn(
+  begin: () => Promise<AsyncIterable<CopyPiece>>,
+  sharer: Sharer,
+  signal: AbortSignal,
+  scheduler = turns,
+): AsyncGenerator<CopyPiece, void> {
+  let endTurn: ((usedMs: number) => void) | undefined = await scheduler.take(sharer, {
+    timeoutMs: WAIT_MS,
+    signal,
+  })
+  const beganMs = performance.now()
+  const end = (): void => {
+    endTurn?.(performance.now() - beganMs)
+    endTurn = undefined
+  }
+  try {
+    for await (const piece of await begin()) {
+      if (piece.type === 'rows' && piece.bytes.length > 0) end()
+      yield piece
+    }
+  } finally {
+    end()
+  }
+}
+
+/** For all copies of this process. */
+const ahead = { bytes: 0 }
+
+/** Buffers pieces for a slow client, because the reader thread is occupied until all are read. */
+export async function* readAhead(
+  pieces: AsyncIterable<CopyPiece>,
+  { aheadBytesMax } = COPY_LIMITS,
+): AsyncGenerator<CopyPiece, void> {
+  const waiting: CopyPiece[] = []
+  let end: { readonly error?: unknown } | undefined
+  let wakeReader = (): void => {}
+  let wakeDevice = (): void => {}
+  const read = async (): Promise<void> => {
+    for await (const piece of pieces) {
+      if (end !== undefined) return
+      waiting.push(piece)
+      ahead.bytes += sizeOf(piece)
+      wakeDevice()
+      // One piece always waits, so that each copy goes on.
+      while (end === undefined && waiting.length > 0 && ahead.bytes > aheadBytesMax) {
+        await new Promise<void>((resolve) => (wakeReader = resolve))
+      }
+    }
+  }
+  const reading = read().then(
+    () => (end ??= {}),
+    (error: unknown) => (end ??= { error }),
+  )
+  reading.finally(() => wakeDevice())
+  try {
+    for (;;) {
+      const piece = waiting.shift()
+      if (piece !== undefined) {
+        ahead.bytes -= sizeOf(piece)
+        wakeReader()
+        yield piece
+      } else if (end === undefined) await new Promise<void>((resolve) => (wakeDevice = resolve))
+      else if ('error' in end) throw end.error
+      else return
+    }
+  } finally {
+    end ??= {}
+    for (const piece of waiting.splice(0)) ahead.bytes -= sizeOf(piece)
+    wakeReader()
+  }
+}
+
+function sizeOf(piece: CopyPiece): number {
+  return piece.type === 'rows' ? piece.bytes.length : 0
+}
