@@ -9,6 +9,7 @@ import {
   mkdirSync,
   openSync,
   readSync,
+  realpathSync,
   writeSync,
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -33,15 +34,15 @@ export async function openNodeThread(init: ReplicaThreadInit): Promise<ReplicaTh
   return { close: async () => await host.close() }
 }
 
-/** A directory that only one process can have open. Rejects with `REPLICA_IN_USE` and `REPLICA_STORAGE_FAILED`. */
+/** A directory that can be open only once at a time. Rejects with `REPLICA_IN_USE` and `REPLICA_STORAGE_FAILED`. */
 export async function openNodeStorage(directory: string): Promise<DeviceStorage> {
-  const lock = await lockDirectory(directory)
+  const unlock = await lockDirectory(directory)
   const files = deviceFiles((name) => new NodeFile(join(directory, name)))
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
     closing ??= (async () => {
       for (const file of Object.values(files)) file.close()
-      await lock.close()
+      await unlock()
     })()
     return closing
   }
@@ -55,17 +56,32 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
   }
 }
 
-/** An empty LevelDB, for its lock: the system releases it when the process ends, however that happens. */
-async function lockDirectory(directory: string): Promise<Level> {
+/**
+ * Takes two locks. `lock` excludes other processes, but a second attempt on it from this process would release it: POSIX
+ * drops a process's lock when any descriptor of the file is closed. So only the holder of `gate` tries. For that,
+ * LevelDB's own list of locked paths suffices, which all threads share.
+ */
+async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))
-  const lock = new Level(join(directory, 'lock'))
+  const path = attempt(() => realpathSync.native(directory))
+  const gate = await openLock(path, 'gate')
+  const lock = await openLock(path, 'lock').catch(async (error: unknown) => {
+    await gate.close()
+    throw error
+  })
+  return () => lock.close().finally(() => gate.close())
+}
+
+/** An empty LevelDB, for its lock: the system releases it when the process ends, however that happens. */
+async function openLock(directory: string, name: string): Promise<Level> {
+  const lock = new Level(join(directory, name))
   try {
     await lock.open()
     return lock
   } catch (error) {
     const reason = error instanceof Error && error.cause instanceof Error ? error.cause : error
     if (!hasErrorCode(reason, 'LEVEL_LOCKED')) throw failed(reason)
-    const message = `another process has opened the replica in ${directory}; close it, or use another directory`
+    const message = `the replica in ${directory} is already open; close it, or use another directory`
     throw new DebrosError('REPLICA_IN_USE', message, { retryable: true })
   }
 }
