@@ -14,6 +14,10 @@ const DIRECTORY = 'debros'
 /** The worker of a tab that was just closed may still be ending. */
 const RELEASE_MS = 10_000
 const RETRY_MS = 20
+/** The errors for a file that has another handle: the standard's, and Safari's. */
+const HELD = ['NoModificationAllowedError', 'InvalidStateError']
+/** Chromium can return its error number -8, unsigned, as the count of bytes written. */
+const NO_SPACE = 2 ** 32 - 8
 
 type Files = Readonly<Record<DeviceFileName, DeviceFile>>
 
@@ -21,12 +25,12 @@ type Files = Readonly<Record<DeviceFileName, DeviceFile>>
 export async function openPrivateFiles(name: string): Promise<DeviceStorage | undefined> {
   const parent = await parentDirectory()
   if (parent === undefined) return undefined
-  const directory = await parent.getDirectoryHandle(directoryName(name), { create: true })
   const handles: FileSystemSyncAccessHandle[] = []
   const close = async (): Promise<void> => {
     for (const handle of handles.splice(0)) handle.close()
   }
   try {
+    const directory = await parent.getDirectoryHandle(directoryName(name), { create: true })
     const files: Partial<Record<DeviceFileName, DeviceFile>> = {}
     for (const file of DEVICE_FILES) {
       const handle = await openExclusively(await directory.getFileHandle(file, { create: true }))
@@ -68,13 +72,14 @@ async function openExclusively(file: FileSystemFileHandle): Promise<FileSystemSy
     try {
       return await file.createSyncAccessHandle()
     } catch (error) {
-      const isHeld = error instanceof DOMException && error.name === 'NoModificationAllowedError'
+      const isHeld = error instanceof DOMException && HELD.includes(error.name)
       if (!isHeld || performance.now() > end) throw error
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }
   }
 }
 
+/** Browsers do not always throw when a call fails, so every result is checked. */
 class PrivateFile implements DeviceFile {
   readonly #handle: FileSystemSyncAccessHandle
   /** Asking the browser for it is slow. */
@@ -83,6 +88,7 @@ class PrivateFile implements DeviceFile {
   constructor(handle: FileSystemSyncAccessHandle) {
     this.#handle = handle
     this.#size = handle.getSize()
+    if (!Number.isSafeInteger(this.#size) || this.#size < 0) throw storageFailure(`a size is ${this.#size}`)
   }
 
   get size(): number {
@@ -90,22 +96,27 @@ class PrivateFile implements DeviceFile {
   }
 
   read(target: Uint8Array<ArrayBuffer>, position: number): number {
-    return attempt(() => this.#handle.read(target, { at: position }))
+    const count = attempt(() => this.#handle.read(target, { at: position }))
+    // A short read would pass for a file that a crash has cut off, and its pending writes would be dropped.
+    const expected = Math.max(0, Math.min(target.length, this.#size - position))
+    if (count >= expected && count <= target.length) return expected
+    throw storageFailure(`read ${count} of ${expected} bytes`)
   }
 
   write(bytes: Uint8Array<ArrayBuffer>, position: number): void {
-    for (let done = 0; done < bytes.length; ) {
-      const count = attempt(() => this.#handle.write(bytes.subarray(done), { at: position + done }))
-      // Some browsers write less instead of throwing when the device is full.
-      if (count === 0) throw storageFailure(new DOMException('nothing was written', 'QuotaExceededError'))
-      done += count
-      this.#size = Math.max(this.#size, position + done)
+    if (bytes.length === 0) return
+    const count = attempt(() => this.#handle.write(bytes, { at: position }))
+    if (count !== bytes.length) {
+      const name = count < bytes.length || count === NO_SPACE ? 'QuotaExceededError' : 'UnknownError'
+      throw storageFailure(new DOMException(`wrote ${count} of ${bytes.length} bytes`, name))
     }
+    this.#size = Math.max(this.#size, position + count)
   }
 
   truncate(size: number): void {
     attempt(() => this.#handle.truncate(size))
-    this.#size = size
+    this.#size = attempt(() => this.#handle.getSize())
+    if (this.#size !== size) throw storageFailure(`a file has ${this.#size} bytes instead of ${size}`)
   }
 
   async flush(): Promise<void> {
