@@ -2,14 +2,16 @@
 import type { ClusterSide, CopyEvent, CopyRequest, DeviceWrites } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { ChannelCalls } from './channel-calls.ts'
+import { running, watchdog } from './watchdog.ts'
 
 /**
  * The cluster, as the thread with the replica reaches it: through the pages of the app, which have the connections. It uses one of
- * them until that fails or is closed.
+ * them until that fails, is closed, or stops responding.
  */
 export class PageCluster implements ClusterSide {
   /** The next one to use is first. */
   #pages: ChannelCalls<ClusterHandlers>[] = []
+  #lastFeed = 0
 
   add(page: ChannelCalls<ClusterHandlers>): void {
     this.#pages.push(page)
@@ -23,26 +25,43 @@ export class PageCluster implements ClusterSide {
     { signal }: { readonly signal: AbortSignal },
   ): AsyncGenerator<CopyEvent> {
     const page = this.#page()
-    const options = { signal, isBackground: true }
+    const { options, stop } = this.#watch(page, signal)
+    const id = ++this.#lastFeed
     try {
-      const id = await page.call('cluster/follow', request, options)
-      try {
-        for (;;) {
-          const events = await page.call('cluster/next', id, options)
-          if (events.length === 0) return
-          yield* events
-        }
-      } finally {
-        page.call('cluster/end', id).catch(() => {}) // the page may be gone
+      await page.call('cluster/follow', { id, request }, options)
+      for (;;) {
+        const events = await page.call('cluster/next', id, options)
+        if (events.length === 0) return
+        yield* events
       }
     } catch (error) {
       this.#failed(page)
       throw error
+    } finally {
+      stop()
+      page.call('cluster/end', id).catch(() => {}) // the page may be gone
     }
   }
 
   async write(writes: DeviceWrites, { signal }: { readonly signal: AbortSignal }): Promise<void> {
-    await this.#page().call('cluster/write', writes, { signal, isBackground: true })
+    const page = this.#page()
+    const { options, stop } = this.#watch(page, signal)
+    await page.call('cluster/write', writes, options).finally(stop)
+  }
+
+  /** Options for calls that give up on a suspended page, if there is another one. */
+  #watch(page: ChannelCalls<ClusterHandlers>, signal: AbortSignal) {
+    const silent = new AbortController()
+    const options = { signal: AbortSignal.any([signal, silent.signal]), isBackground: true }
+    const ping = (onResponse: () => void): void => {
+      if (this.#pages.length === 1) onResponse()
+      else page.call('cluster/ping', undefined, options).then(onResponse, () => {})
+    }
+    const stop = watchdog(ping, () => {
+      const message = 'the tab with the connection does not respond'
+      silent.abort(new DebrosError('REPLICA_OFFLINE', message, { retryable: true, outcome: 'unknown' }))
+    })
+    return { options, stop }
   }
 
   #page(): ChannelCalls<ClusterHandlers> {
@@ -66,12 +85,10 @@ export type ClusterHandlers = ReturnType<typeof clusterHandlers>
 /** `closed`: aborted when the channel ends. */
 export function clusterHandlers(cluster: ClusterSide, closed: AbortSignal) {
   const feeds = new Map<number, RelayedFeed>()
-  let lastId = 0
   return {
-    'cluster/follow': (request: CopyRequest) => {
-      const id = ++lastId
+    'cluster/ping': (_: undefined) => running(),
+    'cluster/follow': ({ id, request }: { readonly id: number; readonly request: CopyRequest }) => {
       feeds.set(id, new RelayedFeed(cluster, request, closed))
-      return id
     },
     'cluster/next': async (id: number) => (await feeds.get(id)?.next()) ?? [],
     'cluster/end': (id: number) => {

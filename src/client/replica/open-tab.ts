@@ -2,11 +2,24 @@
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { type Channel, PortChannel } from './channel.ts'
 import type { ReplicaThread, ReplicaThreadInit } from './open-replica.ts'
-import { ended, type FromWorker, PROTOCOL, type ReplicaWorker, Tab, type ToWorker } from './tabs.ts'
+import {
+  ended,
+  type FromWorker,
+  PROTOCOL,
+  type ReplicaWorker,
+  removalName,
+  Tab,
+  type ToWorker,
+} from './tabs.ts'
+import { unanswered, unansweredHost } from './unanswered-host.ts'
 import { type Port, type WebWorker, web } from './web.ts'
 
-/** Only another tab that the system has suspended takes so long. */
+/** Only a worker that cannot open its storage takes so long. */
 const OPEN_MS = 30_000
+const REMOVED = 'the local replica was removed from this device, for example by a logout'
+
+/** `kill` ends it like a crash: the files hold every write that was acknowledged. */
+type OwnWorker = ReplicaWorker & { kill(): void }
 
 /** Resolves after the first call of `onChannel`. Rejects instead of calling `onFailure` before that. */
 export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
@@ -15,37 +28,63 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     const message = 'this browser is too old for a local replica, or the page was not served over https'
     throw new DebrosError('REPLICA_UNSUPPORTED', message)
   }
-  const url = worker ?? (await codeUrl())
+  // This tab may first need a connection when the site is out of reach, and some browsers never retry a failed import.
+  const connecting = Promise.allSettled([import('../link/dialer.ts'), import('../link/web-peer.ts')])
+  const [url] = await Promise.all([worker ?? codeUrl(), connecting])
   const opened = Promise.withResolvers<void>()
+  const closing = new AbortController()
+  const removal = new web.BroadcastChannel(removalName(copy))
   let isOpen = false
-  const tab = new Tab({
-    copy,
-    startThread: () => startWorker(copy, url),
-    onChannel(channel) {
-      isOpen = true
-      opened.resolve()
-      onChannel(channel)
-    },
-    onFailure: (error) => (isOpen ? onFailure(error) : opened.reject(error)),
-  })
-  const timer = setTimeout(() => opened.reject(unanswered()), OPEN_MS)
-  try {
-    await Promise.all([tab.open(), opened.promise])
-  } catch (error) {
-    void tab.close()
-    throw error
-  } finally {
-    clearTimeout(timer)
+  /** Undefined while the page is suspended. */
+  let tab: Tab | undefined
+  let own: OwnWorker | undefined
+  const close = async (): Promise<void> => {
+    closing.abort()
+    removal.close()
+    await tab?.close()
   }
+  const fail = (error: unknown): void => {
+    if (isOpen) onFailure(error)
+    else opened.reject(error)
+    void close()
+  }
+  const resume = (): void => {
+    if (tab !== undefined) return
+    tab = new Tab({
+      copy,
+      startThread() {
+        own = startWorker(copy, url)
+        return own
+      },
+      onChannel(channel) {
+        isOpen = true
+        opened.resolve()
+        onChannel(channel)
+      },
+      onSilent: () => (isOpen ? onChannel(unansweredHost()) : fail(unanswered('not-applied'))),
+      onFailure: fail,
+    })
+    tab.open().catch(fail)
+  }
+  // A suspended page would keep its locks and files, and could neither serve other tabs nor relay for them.
+  const suspend = (): void => {
+    void tab?.close()
+    own?.kill() // it cannot finish before the page is suspended
+    tab = undefined
+  }
+  removal.onmessage = () => fail(new DebrosError('REPLICA_REMOVED', REMOVED))
+  const { signal } = closing
+  web.addEventListener('pagehide', ({ persisted }) => persisted && suspend(), { signal })
+  web.addEventListener('pageshow', resume, { signal })
+  web.document?.addEventListener('freeze', suspend, { signal })
+  web.document?.addEventListener('resume', resume, { signal })
+  web.addEventListener('online', onNetwork, { signal })
+  resume()
+  const timer = setTimeout(() => fail(unanswered('not-applied')), OPEN_MS)
+  await opened.promise.finally(() => clearTimeout(timer))
   // Otherwise, the browser may delete the replica when the device gets full.
   void web.navigator.storage?.persist?.().catch(() => {})
-  web.addEventListener('online', onNetwork)
-  return {
-    async close() {
-      web.removeEventListener('online', onNetwork)
-      await tab.close()
-    },
-  }
+  return { close }
 }
 
 let madeUrl: Promise<string> | undefined
@@ -61,13 +100,8 @@ function codeUrl(): Promise<string> {
   return madeUrl
 }
 
-function unanswered(): DebrosError {
-  const message = 'another tab has this replica open and does not respond; close the other tabs of this site'
-  return new DebrosError('REPLICA_UNANSWERED', message, { retryable: true })
-}
-
 /** Starts the replica's worker from its script. */
-function startWorker(copy: string, url: string | URL): ReplicaWorker {
+function startWorker(copy: string, url: string | URL): OwnWorker {
   const id = crypto.randomUUID()
   const worker = openWorker(copy, url)
   const { port1, port2 } = new web.MessageChannel()
@@ -98,7 +132,8 @@ function startWorker(copy: string, url: string | URL): ReplicaWorker {
   }
   ready.promise.catch(ignore) // also if nobody waits for it any more
   tell({ type: 'start', protocol: PROTOCOL, copy, worker: id, port: port2 }, port2)
-  return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }) }
+  const kill = (): void => finish('ended', replicaClosed())
+  return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }), kill }
 }
 
 function openWorker(copy: string, url: string | URL): WebWorker {

@@ -5,22 +5,26 @@
  * A tab cannot pass a `MessagePort` to another, but both can open a `BroadcastChannel` by name. One, the bus, is for finding
  * each other: workers say that they have the replica, and tabs ask to join. Each tab then has a channel of its own. Closing a tab
  * sends no message, so each tab and each worker holds a lock as long as it lives.
+ *
+ * A tab that is told of its suspension leaves (`open-tab.ts`). One that just stops running keeps the files open, so the others
+ * can only detect that, with pings, and wait.
  */
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, PortChannel } from './channel.ts'
+import { running, watchdog } from './watchdog.ts'
 import { type Port, web } from './web.ts'
 
 /**
  * The version of all messages between a tab and the worker, including those in the other files here. Tabs of an app can have
  * loaded different versions of it.
  */
-export const PROTOCOL = 2
+export const PROTOCOL = 3
 
 /** On the bus. */
 export type BusMessage =
   | { readonly type: 'serving'; readonly worker: string }
-  /** Somebody has logged out. */
-  | { readonly type: 'removed' }
+  /** The worker and its tab both respond: either may be busy for long, with a query or a dialog. */
+  | { readonly type: 'ping' | 'pong' }
   | { readonly type: 'join'; readonly tab: string; readonly connection: string; readonly protocol: number }
 
 /** The first message on a tab's channel. */
@@ -54,6 +58,8 @@ export type FromWorker =
 export const leaderLock = (copy: string): string => `debros/${copy}`
 const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
+/** Tells of a logout. Suspended tabs listen only here, because any message evicts a page from the back/forward cache. */
+export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
 /** Holds a lock until the returned function is called, or this tab or worker ends. */
@@ -88,6 +94,8 @@ interface TabInit {
   readonly startThread: () => ReplicaWorker
   /** A channel to the thread that has the replica. It replaces the last one. */
   readonly onChannel: (channel: Channel) => void
+  /** The tab that has the replica does not respond. `onChannel` is called once it does, or another has taken over. */
+  readonly onSilent: () => void
   /** Without another call of `onChannel`, the replica stays unusable. */
   readonly onFailure: (error: unknown) => void
 }
@@ -122,11 +130,24 @@ export class Tab {
       this.#end()
       return
     }
+    let onPong = (): void => {}
+    const ping = (onResponse: () => void): void => {
+      onPong = onResponse
+      if (this.#own === undefined) this.#tell({ type: 'ping' })
+      else onResponse()
+    }
+    const stop = watchdog(ping, () => {
+      this.#worker = undefined
+      this.#join()
+      this.#init.onSilent()
+    })
+    this.#closing.signal.addEventListener('abort', stop)
     this.#bus.onmessage = ({ data }) => {
       const message = data as BusMessage
+      if (message.type === 'pong') onPong()
+      if (message.type === 'ping' && this.#own) void running().then(() => this.#tell({ type: 'pong' }))
       const isKnown = (worker: string): boolean => worker === this.#worker || worker === this.#own?.id
       if (message.type === 'serving' && !isKnown(message.worker)) this.#join()
-      if (message.type === 'removed') this.#fail(removed())
     }
     this.#join()
     this.#lead().catch((error) => this.#fail(error))
@@ -195,7 +216,7 @@ export class Tab {
   }
 
   #tell(message: BusMessage): void {
-    this.#bus.postMessage(message)
+    if (!this.#closing.signal.aborted) this.#bus.postMessage(message)
   }
 
   #use(worker: string, channel: Channel): void {
@@ -216,13 +237,6 @@ export class Tab {
 function outdated(): DebrosError {
   const message = 'another tab has a newer version of this app; load this page again'
   return new DebrosError('REPLICA_PAGE_OUTDATED', message)
-}
-
-function removed(): DebrosError {
-  return new DebrosError(
-    'REPLICA_REMOVED',
-    'the local replica was removed from this device, for example by a logout',
-  )
 }
 
 interface ServeTabsInit {
@@ -253,6 +267,7 @@ export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): Tab
 
   bus.onmessage = ({ data }) => {
     const message = data as BusMessage
+    if (message.type === 'ping') tell({ type: 'pong' })
     if (message.type !== 'join') return
     const { tab, connection, protocol } = message
     if (protocol > PROTOCOL) {
@@ -290,7 +305,9 @@ export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): Tab
   return {
     end,
     async remove() {
-      tell({ type: 'removed' })
+      const removal = new web.BroadcastChannel(removalName(copy))
+      removal.postMessage(null)
+      removal.close()
       await new Promise<void>((resolve) => {
         onEmpty = resolve
         if (tabs.size === 0) resolve()

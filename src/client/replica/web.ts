@@ -14,9 +14,17 @@ export interface WebWorker {
   terminate(): void
 }
 
-interface Web {
-  addEventListener(type: 'online', listener: () => void): void
-  removeEventListener(type: 'online', listener: () => void): void
+interface Events {
+  addEventListener(
+    type: 'online' | 'pagehide' | 'pageshow' | 'freeze' | 'resume',
+    listener: (event: { readonly persisted?: boolean }) => void,
+    options: { readonly signal: AbortSignal },
+  ): void
+}
+
+interface Web extends Events {
+  /** Undefined in workers. */
+  readonly document?: Events
   readonly BroadcastChannel: new (name: string) => Port
   readonly MessageChannel: new () => { readonly port1: Port; readonly port2: Port }
   readonly Worker: new (url: string | URL, options?: { readonly name?: string }) => WebWorker

@@ -12,6 +12,7 @@ import {
   live,
   PROTOCOL,
   type ReplicaWorker,
+  removalName,
   serveTabs,
   Tab,
 } from '../../../src/client/replica/tabs.ts'
@@ -78,6 +79,7 @@ class Copy {
           () => {},
         )
       },
+      onSilent: () => {},
       onFailure: (error) => failures.push(error),
     })
     return {
@@ -127,9 +129,12 @@ test('a copy that was removed - ends in all tabs, and none of them makes a new o
   const tabs = [copy.tab(), copy.tab(), copy.tab()]
   await Promise.all(tabs.map(({ tab }) => tab.open()))
   for (const one of tabs) await one.ask('a')
+  const removal = new BroadcastChannel(removalName(copy.name))
+  const told = new Promise((resolve) => removal.addEventListener('message', resolve))
   copy.threads[0]?.remove()
-  for (const { failures } of tabs) await until(() => failures.length === 1)
-  expect(tabs.map(({ failures }) => failures)).toMatchObject(tabs.map(() => [{ code: 'REPLICA_REMOVED' }]))
+  await told
+  removal.close()
+  await Promise.all(tabs.map(({ tab }) => tab.close())) // as `openTab` does
   await until(() => copy.open === 0)
   expect(copy.threads).toHaveLength(1)
 })

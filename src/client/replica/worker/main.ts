@@ -81,6 +81,7 @@ function wrongVersion(): DebrosError {
  * replica that began in IndexedDB stays there once the browser supports them: it may hold pending writes.
  */
 async function openStorage(name: string): Promise<DeviceStorage> {
+  await live(`files/${name}`) // a terminated worker may run a little longer, and IndexedDB would let it write
   const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name)
   return stored ?? (await openIndexedFiles(name))
 }
