@@ -50,6 +50,7 @@ export async function startLoginProvider({
   const start = async () => {
     server = createServer((request, response) => {
       if (request.url === '/jwks') keyRequests++
+      response.setHeader('content-security-policy', "style-src 'unsafe-inline'") // its pages import a web font
       answer(request, response)
     })
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))

@@ -1,7 +1,7 @@
 // Notes of people who log in. They are kept on the device, so the page also works on a plane: see docs/offline-sync.md.
 // The page has no server of its own: notes.sql says who sees which rows.
 import { newClient, sql } from 'debros/client'
-import { UserManager, WebStorageStateStore } from 'oidc-client-ts'
+import { ErrorResponse, UserManager, WebStorageStateStore } from 'oidc-client-ts'
 
 const page = location.origin + location.pathname
 const users = new UserManager({
@@ -9,22 +9,42 @@ const users = new UserManager({
   client_id: 'notes',
   redirect_uri: page,
   scope: 'openid email offline_access',
+  prompt: 'consent', // without it, providers ignore offline_access, and send no refresh token
+  automaticSilentRenew: false, // the client asks for a token when it needs one
   userStore: new WebStorageStateStore({ store: localStorage }), // so people stay logged in
 })
 const client = newClient({
   appName: 'notes',
-  async getAccessToken() {
-    const user = await users.getUser()
-    return (user.expired ? await users.signinSilent() : user).id_token
-  },
+  // A refresh token works only once, so tabs take turns.
+  getAccessToken: () => navigator.locks.request('login', idToken),
 })
 const find = (selector) => document.querySelector(selector)
 const [status, form] = [find('[role=status]'), find('form')]
 
+/** Renews the login in its last minute. If the provider has ended it, the notes stay until the user logs in again. */
+async function idToken() {
+  const user = await users.getUser()
+  if (user.profile.exp * 1000 > Date.now() + 60_000) return user.id_token
+  try {
+    return (await users.signinSilent()).id_token
+  } catch (error) {
+    if (error instanceof ErrorResponse || !user.refresh_token) find('#log-in').hidden = false
+    throw error
+  }
+}
+
+function showProgress({ progress }) {
+  const bar = find('progress')
+  bar.hidden = progress === undefined
+  if (progress?.rowsTotal) bar.value = progress.rows / progress.rowsTotal
+  else bar.removeAttribute('value')
+}
+
 /** Shows this person's notes from the device, and sends what they write there when there is a network. */
 async function open({ sub, email }) {
-  const local = await client.replica({ tables: ['notes'], owner: sub })
+  const local = await client.replica({ tables: ['notes'], owner: sub, onStatus: showProgress })
   const me = `accounts:${sub}`
+  form.hidden = false
 
   form.onsubmit = async (event) => {
     event.preventDefault()
@@ -49,8 +69,8 @@ async function open({ sub, email }) {
   })
   let notes = []
   async function show() {
-    const { isConnected, waiting, problem = '' } = local.status
-    status.title = problem
+    const { isConnected, waiting, problem } = local.status
+    status.title = problem?.message ?? ''
     status.textContent = `${email}${isConnected ? '' : ', offline'}${waiting > 0 ? `, ${waiting} to send` : ''}`
     const unsent = new Set((await local.waiting()).map((write) => noteOf(write).id))
     find('#notes').replaceChildren(
@@ -80,8 +100,9 @@ async function open({ sub, email }) {
   })
 }
 
+/** Goes on after a failure: calls fail while another tab has the notes and does not respond. */
 async function follow(changes, show) {
-  for await (const change of changes) await show(change)
+  for await (const change of changes) await show(change).catch(report)
 }
 
 function item(text, about, actions) {
@@ -102,8 +123,10 @@ function item(text, about, actions) {
 async function keepPage() {
   await navigator.serviceWorker.register('offline.js')
   const files = performance.getEntriesByType('resource').map(({ name }) => name)
+  // Only scripts: Firefox also lists the icon that it did not find, and one missing file fails `addAll`.
+  const scripts = files.filter((name) => name.startsWith(new URL('bundle/', page).href))
   const cache = await caches.open('notes')
-  await cache.addAll([page, ...new Set(files.filter((name) => name.startsWith(location.origin)))])
+  await cache.addAll([page, ...new Set(scripts)])
 }
 
 async function start() {
@@ -114,10 +137,13 @@ async function start() {
   const user = await users.getUser()
   find('#log-in').hidden = user !== null
   find('#log-in').onclick = () => users.signinRedirect()
-  find('#log-out').hidden = form.hidden = user === null
+  find('#log-out').hidden = user === null
   if (user === null) status.textContent = 'Log in to see your notes'
   else await open(user.profile)
-  await keepPage().catch(() => {}) // without a network, what was kept before stays
+  await keepPage().catch(({ message }) => {
+    find('[role=alert]').textContent = `This page may not open offline: ${message}`
+  })
 }
-window.onunhandledrejection = ({ reason }) => status.replaceChildren(reason.message)
+const report = ({ message }) => status.replaceChildren(message)
+window.onunhandledrejection = ({ reason }) => report(reason)
 start()

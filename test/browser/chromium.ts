@@ -14,6 +14,7 @@ export async function startChromium(): Promise<Browser> {
 export interface SiteFile {
   readonly type: 'text/html' | 'text/javascript'
   readonly text: string
+  readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
 }
 
@@ -29,7 +30,7 @@ export async function startSite(files: Readonly<Record<string, SiteFile>> = {}):
   const served = new Map(Object.entries(files))
   const server = createServer(({ url = '/' }, response) => {
     const file = served.get(new URL(url, 'http://localhost').pathname) ?? served.get('/')
-    response.writeHead(200, { 'content-type': file?.type ?? 'text/html', ...file?.headers })
+    response.writeHead(file?.status ?? 200, { 'content-type': file?.type ?? 'text/html', ...file?.headers })
     response.end(file?.text ?? '<!doctype html><title>Test</title>')
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
