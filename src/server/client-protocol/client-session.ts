@@ -106,6 +106,7 @@ export class ClientSession {
       if (nowMs - this.#openedMs > REFUSAL_MS) this.#answerer.abort(this.#refusal.message)
       return
     }
+    this.#answerer.reportProgress()
     const silentMs = this.#answerer.silentMs()
     if (!this.#isKnown && nowMs - this.#openedMs > greetingMs)
       this.#answerer.abort('no valid credential in time')

@@ -119,6 +119,7 @@ class WorkerSession {
   checkActivity(): void {
     if (this.#hasCalled) this.#pass(SIGN_OF_LIFE)
     this.#hasCalled = false
+    this.#answerer.reportProgress()
     const isSilent = this.#answerer.silentMs() > (this.#own?.parts.limits.stallMs ?? Infinity)
     if (isSilent && this.#answerer.waitsForCaller) this.#answerer.abort('the client neither reads nor sends')
   }

@@ -11,6 +11,9 @@ import { IncomingMessage, OutgoingMessage, OutgoingStream, TurnSender } from './
 /** The most bytes of refusals that a peer may leave unread. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
+/** Callers of all versions ignore a frame for a call that does not exist, but count its bytes as a sign of life. */
+const PROGRESS = RpcFrame.encode({ call: 0, responsePart: new Uint8Array() })
+
 /** The resources that calls use here. */
 export interface CallLoad {
   readonly calls: number
@@ -88,6 +91,7 @@ export class Answerer {
   readonly #sender: TurnSender
   /** When bytes were last sent or received, and the total at that time. */
   #activity = { ms: performance.now(), bytes: 0 }
+  #reportedBytes = 0
 
   constructor(components: FrameStreamComponents & { readonly logger: Logger }, init: AnswererInit) {
     this.#logger = components.logger
@@ -126,6 +130,17 @@ export class Answerer {
     const bytes = this.bytesSent + this.#stream.bytesReceived
     if (bytes !== this.#activity.bytes) this.#activity = { ms: nowMs, bytes }
     return nowMs - this.#activity.ms
+  }
+
+  /**
+   * Call this regularly. Tells the caller that a long request is arriving: buffers hide that from it, and its pings wait
+   * behind the request. Complete requests do not count, or a node that no longer handles any would seem alive.
+   */
+  reportProgress(): void {
+    const { bytesReceived, queuedBytes, isWithinFrame } = this.#stream
+    if (bytesReceived === this.#reportedBytes || queuedBytes > 0) return
+    if (isWithinFrame || this.waitsForCaller) this.send(PROGRESS)
+    this.#reportedBytes = bytesReceived
   }
 
   /** Sends a frame of the other answerer. Returns false if that should wait for `onDrained`. */

@@ -11,6 +11,12 @@ import { takeShortcuts } from './libp2p/shortcuts.ts'
  */
 const WRITE_BYTES = 128 * 1024
 
+/**
+ * A receiver sees nothing of a write until all of it has arrived, so on a slow link a large one looks like silence.
+ * Therefore each second begins with small writes, and flow control keeps a slow link from getting past those.
+ */
+const SMALL_WRITES = { bytes: 16 * 1024, bytesPerSecond: 512 * 1024 }
+
 /** A write of this size need not wait for more data. */
 const LARGE_BYTES = 16 * 1024
 
@@ -62,6 +68,7 @@ export class FrameStream {
   #queuedBytes = 0
   #bytesSent = 0
   #bytesReceived = 0
+  #second = { number: -1, bytesBefore: 0 }
   #writeScheduled = false
   #writing = false
   #closing: PromiseWithResolvers<void> | undefined
@@ -97,6 +104,10 @@ export class FrameStream {
 
   get bytesReceived(): number {
     return this.#bytesReceived
+  }
+
+  get isWithinFrame(): boolean {
+    return !this.#decoder.idle
   }
 
   get closed(): boolean {
@@ -174,7 +185,7 @@ export class FrameStream {
   readonly #scheduleWrite = (): void => {
     if (this.#writeScheduled) return
     this.#writeScheduled = true
-    if (this.#waitsForTurn && this.#queuedBytes < LARGE_BYTES) afterReads(this.#write)
+    if (this.#waitsForTurn && !this.#writing && this.#queuedBytes < LARGE_BYTES) afterReads(this.#write)
     else queueMicrotask(this.#write)
   }
 
@@ -186,7 +197,7 @@ export class FrameStream {
 
   readonly #write = (): void => {
     this.#writeScheduled = false
-    while (!this.#closed && this.#queuedBytes > 0) {
+    if (!this.#closed && this.#queuedBytes > 0) {
       // libp2p still has earlier bytes. Its 'drain' or 'idle' event continues this.
       if (this.#stream.writableNeedsDrain || this.#stream.writeBufferLength > 0) {
         this.#stream.addEventListener('idle', this.#onIdle)
@@ -195,20 +206,25 @@ export class FrameStream {
       this.#writing = true
       try {
         this.#stream.send(this.#takeBytes())
+        // The rest in another microtask, or the connection would join the writes again.
+        if (this.#queuedBytes > 0) this.#scheduleWrite()
       } catch (error) {
         this.abort(toError(error))
       } finally {
         this.#writing = false
       }
     }
-    if (this.#closed) return
+    if (this.#closed || this.#queuedBytes > 0) return
     this.#closing?.resolve()
     this.#onDrained?.()
   }
 
   /** The next bytes of the queue together, so that each write is encrypted once, instead of each frame. */
   #takeBytes(): Uint8Array | Uint8ArrayList {
-    const length = Math.min(WRITE_BYTES, this.#queuedBytes)
+    const number = Math.floor(performance.now() / 1_000)
+    if (number !== this.#second.number) this.#second = { number, bytesBefore: this.#bytesSent }
+    const isSmall = this.#bytesSent - this.#second.bytesBefore < SMALL_WRITES.bytesPerSecond
+    const length = Math.min(isSmall ? SMALL_WRITES.bytes : WRITE_BYTES, this.#queuedBytes)
     const pieces: Uint8Array[] = []
     let missing = length
     for (const piece of this.#queue) {

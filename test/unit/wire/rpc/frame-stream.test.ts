@@ -66,7 +66,7 @@ test('frame stream - frames sent together leave in few writes', async () => {
     writes += 1
     return send(data)
   }
-  for (let i = 0; i < 1_000; i += 1) a.frames.send(Buffer.alloc(20, i))
+  for (let i = 0; i < 1_000; i += 1) a.frames.send(Buffer.alloc(15, i))
   await until(() => b.received.length === 1_000)
   expect(writes).toBe(1)
 })
@@ -82,7 +82,7 @@ test('frame stream - frames of several callbacks leave in one write if they may 
       return send(data)
     }
     for (let i = 0; i < 10; i += 1) {
-      a.frames.send(Buffer.alloc(20, i))
+      a.frames.send(Buffer.alloc(15, i))
       await Promise.resolve()
     }
     await until(() => b.received.length === 10)
