@@ -48,7 +48,7 @@ export interface CopyService {
 
 /** A sync event in transit. Nodes do not decode its rows. */
 export type CopyMessage =
-  | Exclude<CopyEvent, { readonly type: 'rows' }>
+  | Exclude<CopyEvent, { readonly type: 'rows' | 'progress' }>
   /** `bytes`: see `decodeRows`. */
   | {
       readonly type: 'rows'
@@ -151,6 +151,8 @@ export type CopyEvent =
       readonly changes: readonly CopyChange[]
       readonly device?: DeviceState
     }
+  /** Part of a large event has arrived. */
+  | { readonly type: 'progress' }
   /** Subscribe again, with digests of the replica's rows. */
   | { readonly type: 'reset'; readonly reason: string }
 

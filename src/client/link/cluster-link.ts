@@ -26,6 +26,8 @@ export interface LinkCall {
   readonly isRead: boolean
   /** The call has no request ID, so it is not retried if it may have been applied. */
   readonly isUnnamed?: boolean
+  /** The caller does the retrying. */
+  readonly isTriedOnce?: boolean
   /**
    * The method for retrying the call if it may have been applied. It rejects if the cluster cannot deduplicate the
    * call; the first error is then final.
@@ -100,7 +102,8 @@ export class ClusterLink {
   #newNode(address: string): NodeLink {
     const caller = new RpcCaller({
       open: async (frames, signal) => {
-        this.#dialer ??= this.#init.openDialer()
+        // After a failure, its code may load once the network is back.
+        this.#dialer = this.#dialer?.catch(() => this.#init.openDialer()) ?? this.#init.openDialer()
         return await (await this.#dialer).open(address, frames, signal)
       },
       greeting: () => ({ method: GREETING, request: this.#init.greeting() }),
@@ -287,6 +290,7 @@ export class ClusterLink {
             error.retryable ||
             UNSETTLED.has(error.code) ||
             (!isGreeting && this.#isOutdated(error, presented))) &&
+          call.isTriedOnce !== true &&
           !(isUnnamed && error.outcome === 'unknown') &&
           // If the write may have been applied, the next leader can tell.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))

@@ -39,7 +39,7 @@ export async function createDialer(): Promise<Dialer> {
   const peerFor = (address: string, place: Multiaddr): Promise<DialingPeer> => {
     const kind = place.getComponents().some(({ name }) => /^wss?$/.test(name)) ? 'ws' : 'tcp'
     if (kind === 'tcp' && isBrowser()) throw undialable(address)
-    const peer = peers.get(kind) ?? PEERS[kind]()
+    const peer = peers.get(kind)?.catch(PEERS[kind]) ?? PEERS[kind]() // a failed import may succeed now
     peers.set(kind, peer)
     return peer
   }
@@ -64,7 +64,7 @@ export async function createDialer(): Promise<Dialer> {
       }
     },
     async stop() {
-      await Promise.all([...peers.values()].map(async (peer) => await (await peer).stop()))
+      await Promise.allSettled([...peers.values()].map(async (peer) => await (await peer).stop()))
     },
   }
 }

@@ -36,10 +36,11 @@ export function mayWorkLater(error: unknown): boolean {
   return error instanceof DebrosError && (error.retryable || NODE_FAILED.has(error.code))
 }
 
-/** Yields the messages that have arrived together, except those that decode to undefined. */
+/** Yields the messages that have arrived together, except those that decode to undefined; or else `progress`. */
 export async function* decodeStream<T>(
   chunks: AsyncIterable<Uint8Array>,
   decode: (message: Uint8Array) => T | undefined,
+  progress?: T,
 ): AsyncGenerator<readonly T[]> {
   const decoder = new FrameDecoder({ frameBytesMax: RPC_RESPONSE_BYTES_MAX })
   for await (const chunk of chunks) {
@@ -49,6 +50,7 @@ export async function* decodeStream<T>(
       if (one !== undefined) received.push(one)
     })
     if (received.length > 0) yield received
+    else if (progress !== undefined) yield [progress]
   }
 }
 

@@ -14,6 +14,7 @@ import { DebrosError } from '../../base/index.ts'
 import { ClientReadLevel, ClientSqlRequest, decodeFrame } from '../../wire/index.ts'
 import { decodeStream, mayWorkLater } from './network-feed.ts'
 import { type NetworkCallOptions, RemoteService, readCall, type ServiceContext } from './service-call.ts'
+import { upload } from './upload.ts'
 
 /** Limits of one call, unless a single write is larger. Nodes reject calls with more writes. */
 const CALL_WRITES_MAX = 500
@@ -27,6 +28,7 @@ export async function sendDeviceWrites(
   context: ServiceContext,
   { writes, ...device }: DeviceWrites,
   options?: NetworkCallOptions,
+  prepare?: typeof upload,
 ): Promise<void> {
   let waiting: DeviceWrites['writes'][number][] = []
   let bytes = 0
@@ -34,7 +36,7 @@ export async function sendDeviceWrites(
     if (waiting.length === 0) return
     const request = encode({ ...device, writes: waiting })
     const call = readCall(context, { method: 'sql/from-device', request }, options)
-    await context.link().call({ ...call, isRead: false })
+    await context.link().call({ ...call, ...(await prepare?.(context, call)), isRead: false })
     waiting = []
     bytes = 0
   }
@@ -67,7 +69,7 @@ function sizeOf({ statements }: DeviceWrites['writes'][number]): number {
 
 export class RemoteCopies extends RemoteService implements ClusterSide {
   write(writes: DeviceWrites, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    return sendDeviceWrites(this.context, writes, options)
+    return sendDeviceWrites(this.context, writes, options, upload)
   }
 
   async *follow(
@@ -77,8 +79,9 @@ export class RemoteCopies extends RemoteService implements ClusterSide {
     const what = { method: 'copy/follow', request: copyRequestToWire(request) }
     const decode = (message: Uint8Array) => decodeFrame('sync event', () => copyEventFromWire(message))
     try {
-      const chunks = await this.context.link().stream(readCall(this.context, what, { signal }))
-      for await (const events of decodeStream(chunks, decode)) yield* events
+      const call = await upload(this.context, readCall(this.context, what, { signal }))
+      const chunks = await this.context.link().stream(call)
+      for await (const events of decodeStream(chunks, decode, { type: 'progress' })) yield* events
     } catch (error) {
       throw copyError(error)
     }

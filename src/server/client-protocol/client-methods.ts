@@ -37,6 +37,7 @@ import { DATA_METHODS, readSql } from './data-methods.ts'
 import { FEED_METHODS } from './feed-methods.ts'
 import { KEY_METHODS, LOGIN_METHODS, WALLET_METHODS } from './identity-methods.ts'
 import { PUBSUB_METHODS } from './pubsub-methods.ts'
+import { uploadMethod } from './uploads.ts'
 
 /** For a node that does not respond, or has an older version. Missing fields are not sent. */
 const UNREGISTERED = {} as NodeRegistration
@@ -156,6 +157,7 @@ export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
       const entry = await services.storage.changed(key, revision || undefined, optionsOf(call))
       return KvReadResponse.encode({ entries: entry === undefined ? [] : [kvEntryToWire(entry)] })
     },
+    upload: uploadMethod((name) => (name === 'upload' ? undefined : CLIENT_METHODS.get(name))),
     ...CLUSTER_METHODS,
     ...FEED_METHODS,
     ...KEY_METHODS,

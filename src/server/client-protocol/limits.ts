@@ -22,6 +22,9 @@ export const CLIENT_LIMITS = Object.freeze({
   /** Responses waiting to be sent, per connection and in total. */
   responsesBytesMax: 64 * 1024 * 1024,
   allResponsesBytesMax: 256 * 1024 * 1024,
+  /** Requests that arrive in pieces: their total size, and how long one is kept after its last piece. */
+  uploadsBytesMax: 128 * 1024 * 1024,
+  uploadIdleMs: 300_000,
   /** Time for the first frame, which presents a credential. */
   greetingMs: 10_000,
   /** How long a client may neither read its responses nor complete its requests. */

@@ -1,0 +1,59 @@
+/** Requests that arrive in pieces (see `ClientUpload`). They outlive their connection, within their caller's share. */
+import { DebrosError, FairSlots } from '../../base/index.ts'
+import { ClientUpload, ClientUploaded, decodeFrame, malformed } from '../../wire/index.ts'
+import { type ClientMethod, NO_RESULT } from './client-call.ts'
+import { CLIENT_LIMITS } from './limits.ts'
+
+/** Smaller uploads count as this much, which bounds their number. */
+const COUNTED_BYTES_MIN = 16 * 1024
+
+/** For all nodes of this process. */
+const room = new FairSlots(CLIENT_LIMITS.uploadsBytesMax)
+const uploads = new Map<
+  string,
+  { request: Uint8Array; offset: number; isRunning: boolean; expiry: NodeJS.Timeout; forget(): void }
+>()
+
+/** Stores a piece, or calls the method that `methodOf` finds with the complete request. */
+export function uploadMethod(methodOf: (name: string) => ClientMethod | undefined): ClientMethod {
+  return async (components, bytes, call) => {
+    const { id, sizeBytes, offset, data, method } = decodeFrame('upload', () => ClientUpload.decode(bytes))
+    const holder = components.services.identity.holderOf?.(call.principal) ?? { share: '' }
+    const key = JSON.stringify([components.peerId, holder.share, holder.caller, ...id.subarray(0, 32)])
+    let upload = uploads.get(key)
+    if (method !== undefined) {
+      const run = methodOf(method)
+      // One call at a time, because each decodes its own copy.
+      if (!run || !upload || upload.offset < upload.request.length || upload.isRunning)
+        throw new DebrosError('RPC_STREAM_EXPIRED', 'the upload is not ready on this node; send it again')
+      upload.isRunning = true
+      try {
+        const response = await run(components, upload.request, call)
+        upload.forget() // only now, so that a retry after a failure need not send it again
+        return response
+      } finally {
+        upload.isRunning = false
+      }
+    }
+    if (upload === undefined) {
+      const isAllowed = sizeBytes <= CLIENT_LIMITS.requestBytesMax
+      const release = isAllowed && room.take(holder, Math.max(sizeBytes, COUNTED_BYTES_MIN))
+      if (!release) return NO_RESULT
+      const forget = (): void => {
+        clearTimeout(expiry)
+        if (uploads.get(key) === upload) uploads.delete(key)
+        release()
+      }
+      const expiry = setTimeout(forget, CLIENT_LIMITS.uploadIdleMs).unref()
+      upload = { request: Buffer.alloc(sizeBytes), offset: 0, isRunning: false, expiry, forget }
+      uploads.set(key, upload)
+    }
+    if (offset + data.length > upload.request.length) throw malformed('more data than announced')
+    if (offset === upload.offset && data.length > 0) {
+      upload.request.set(data, offset)
+      upload.offset += data.length
+      upload.expiry.refresh()
+    }
+    return ClientUploaded.encode({ offset: upload.offset })
+  }
+}
