@@ -36,6 +36,7 @@ async function idToken() {
 function showProgress({ progress }) {
   const bar = find('progress')
   bar.hidden = progress === undefined
+  if (progress && form.hidden) status.textContent = `Downloading: ${progress.rows} notes so far`
   if (progress?.rowsTotal) bar.value = progress.rows / progress.rowsTotal
   else bar.removeAttribute('value')
 }

@@ -84,6 +84,7 @@ test.skipIf(!HAS_FIREFOX)(
     await owner.database().query("UPDATE debros_rules SET allow = '0' WHERE action = 'insert'")
     await click('form button', { text: 'Not allowed' })
     await text('#refused').toContain('Not allowed')
+    await text('#notes').not.toContain('Not allowed')
     if (process.env.SCREENSHOT) {
       const { data } = (await tab.send('browsingContext.captureScreenshot')) as { data: string }
       await writeFile(`${process.env.SCREENSHOT}-firefox.png`, data, 'base64')
