@@ -47,6 +47,16 @@ export const COPIES: readonly Bug[] = [
         ],
       },
       {
+        what: 'a second open through a symbolic link releases the lock',
+        edits: [edit(`${HOST}/node-thread.ts`, 'realpathSync.native(directory)', 'directory')],
+        caughtBy: [
+          unit(
+            'unit/client/replica/directory-lock',
+            'a second attempt in the same process - is rejected, and leaves the directory locked',
+          ),
+        ],
+      },
+      {
         what: 'whoever logs in next gets the copy of the first',
         edits: [edit(`${HOST}/replica-store.ts`, 'state.owner !== this.#init.owner', 'false')],
         caughtBy: [unit(TESTS, 'is not opened for somebody else, and stays for its owner')],
