@@ -120,6 +120,18 @@ function clientOn(connection, greeting) {
 const outcomeOf = (promise) => promise.catch(({ code, message, outcome }) => ({ code, message, outcome }))
 
 describe('a front thread for light clients', () => {
+  test('tells the client that a long request is arriving', async () => {
+    const { dialFront } = await serve()
+    const stream = await (await dialFront()).newStream(CLIENT_PROTOCOL, {})
+    const frames = []
+    const init = { frameBytesMax: 1_024, onFrame: (frame) => frames.push(RpcFrame.decode(frame)), onClosed() {} }
+    new FrameStream({ stream, allows: () => true }, init)
+    // The beginning of a frame, of which the main thread sees nothing.
+    stream.send(Uint8Array.of(100, 8, 1))
+    await vi.waitUntil(() => frames.length > 0)
+    expect(frames[0].call).toBe(0)
+  })
+
   test('reports its calls to the main thread', async () => {
     const { node, connect } = await serve()
     const client = await connect()

@@ -23,10 +23,10 @@ afterAll(async () => {
   await node.stop()
 })
 
-async function device(kind: string, table: string) {
+async function device(kind: string, table: string, key = apiKey) {
   await admin.database().query(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, photo BLOB)`)
   const link = await thinLink(addressOf(kind))
-  const client = newClient({ appName: 'album', apiKey, bootstrapPeers: [link.address] })
+  const client = newClient({ appName: 'album', apiKey: key, bootstrapPeers: [link.address] })
   onTestFinished(async () => {
     await client.disconnect()
     link.close()
@@ -53,6 +53,26 @@ describe.each(['tcp', 'ws'])('thin link over %s', (kind) => {
     expect(Buffer.compare(values[0][0], photo)).toBe(0)
     expect(link.drops).toBeGreaterThan(1)
   })
+
+  test('the first download resumes', async () => {
+    const { link, open } = await device(kind, `down_${kind}`)
+    await admin.database().query(`WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < 500)
+      INSERT INTO down_${kind} SELECT i, randomblob(1000) FROM i`)
+    link.dropsAfter.down = 250_000
+    const all = `SELECT id, hex(photo) FROM down_${kind} ORDER BY id`
+    expect((await (await open()).query(all)).values).toEqual((await admin.database().query(all)).values)
+    expect(link.drops).toBeGreaterThan(1)
+  })
+})
+
+test('thin link - a large write with a read-only key is reported, and can be cancelled', async () => {
+  const { text } = await admin.keys().issue({ rights: ['read'] })
+  const replica = await (await device('tcp', 'shown', text)).open()
+  const write = await replica.write({ sql: 'INSERT INTO shown VALUES (1, ?)', positional: [randomBytes(50_000)] })
+  await expect.poll(() => replica.status.problem).toMatchObject({ code: 'NOT_AUTHORIZED' })
+  await expect.poll(() => replica.cancel(write.id)).toBe(true)
+  expect(await write.outcome).toMatchObject({ kind: 'refused', code: 'WRITE_CANCELLED' })
+  expect((await replica.query('SELECT id FROM shown')).values).toEqual([])
 })
 
 test('thin link - WebSocket messages, which a browser sees only whole, are small in both directions', async () => {
