@@ -140,7 +140,8 @@ export interface LocalReplica extends AsyncDisposable {
 
 export interface WriteResult {
   readonly results: readonly SqlResult[]
-  readonly timeMs: number
+  /** Undefined for local-only tables, whose writes are done once stored. */
+  readonly timeMs: number | undefined
 }
 
 interface ReplicaInit {
@@ -158,6 +159,8 @@ type HostCalls = ChannelCalls<HostHandlers>
 /** Only browsers know whether there is a network. */
 const device = globalThis as { readonly navigator?: { readonly onLine?: boolean } }
 
+/** How long the first open waits for a table that does not exist. A migration may be creating it. */
+const MIGRATION_MS = 3_000
 const UNKNOWN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
 
 export class ChannelReplica implements LocalReplica {
@@ -278,7 +281,10 @@ export class ChannelReplica implements LocalReplica {
       throw new DebrosError('REQUEST_INVALID', 'a write has at least one statement')
     const id = crypto.randomUUID()
     const { results, timeMs } = await this.ask('write', { id, statements })
-    const ask = (): Promise<WriteOutcome> => this.ask('outcome', { id, timeMs }).then(withSqlCode)
+    const ask = (): Promise<WriteOutcome> =>
+      timeMs === undefined
+        ? Promise.resolve({ kind: 'done' })
+        : this.ask('outcome', { id, timeMs }).then(withSqlCode)
     return {
       id,
       results: queryResultsOf(results, undefined),
@@ -376,9 +382,10 @@ export class ChannelReplica implements LocalReplica {
         const isOffline = device.navigator?.onLine === false || (problem !== undefined && !progress)
         if (isReady && (!missingTables || isOffline || problem?.retryable === false)) return known
         if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
-        if (progress?.receivedMs === before) continue
+        const isMissing = problem?.code === 'FEED_FILTER_INVALID'
+        if (progress?.receivedMs === before && !isMissing) continue
         clearTimeout(timer)
-        timer = setTimeout(() => late.abort(), timeoutMs)
+        timer = setTimeout(() => late.abort(), isMissing ? Math.min(timeoutMs, MIGRATION_MS) : timeoutMs)
       }
     } catch (error) {
       if (error !== late.signal.reason) throw error

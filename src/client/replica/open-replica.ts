@@ -12,6 +12,8 @@ import { tablesOf, warnOfUnknown } from './replica-options.ts'
 export interface ReplicaOptions {
   /** The tables to sync: names, or names with row conditions. Each table needs a PRIMARY KEY. */
   readonly tables: readonly (string | CopiedTable)[]
+  /** CREATE statements for the device alone: local-only tables, views, indexes and FTS5 indexes. @default none */
+  readonly schema?: readonly string[]
   /**
    * The replica's owner, such as the user's id. Each owner has a separate replica. If the cluster identifies a
    * different caller than the one the replica was synced for, the replica closes with `REPLICA_OWNER_OTHER`.
@@ -68,7 +70,17 @@ interface OpenReplicaInit {
 
 /** How long a stored replica waits for the cluster to name the caller. */
 const CHECK_MS = 2_000
-const OPTIONS = ['tables', 'owner', 'directory', 'inMemory', 'worker', 'timeoutMs', 'onStatus', 'signal']
+const OPTIONS = [
+  'tables',
+  'schema',
+  'owner',
+  'directory',
+  'inMemory',
+  'worker',
+  'timeoutMs',
+  'onStatus',
+  'signal',
+]
 
 /** Rejects with `REPLICA_NOT_COMPLETE` if there is no replica yet, and none arrives in time. */
 export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions): Promise<LocalReplica> {
@@ -94,7 +106,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
   })
   const replica: ChannelReplica = new ChannelReplica({
     cluster,
-    what: { owner, tables },
+    what: { owner, tables, schema: options.schema },
     timeoutMs,
     onStatus: options.onStatus,
     onClosed: async () => {

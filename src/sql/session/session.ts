@@ -43,9 +43,9 @@ export class SessionFactory {
   /** Its connection is closed. */
   #released: SqliteSession | undefined
 
-  constructor(binary: SqliteBinary, foreignKeys: boolean, locking: Locking = 'exclusive') {
+  constructor(binary: SqliteBinary, foreignKeys: boolean, locking: Locking = 'exclusive', recurses = false) {
     this.#binary = binary
-    this.#options = { foreignKeys, locking }
+    this.#options = { foreignKeys, locking, recurses }
     this.origins = new ColumnOrigins(binary)
   }
 
@@ -71,6 +71,7 @@ export class SessionFactory {
 interface SessionOptions {
   readonly foreignKeys: boolean
   readonly locking: Locking
+  readonly recurses: boolean
 }
 
 /** Whether statements are unrestricted, or subject to row-level security. */

@@ -49,6 +49,8 @@ interface ConnectionInit {
   readonly foreignKeys: boolean
   readonly generator: RandomGenerator
   readonly locking: Locking
+  /** For local replicas, whose triggers must also fire for REPLACE and for each other. @default false */
+  readonly recurses?: boolean
   readonly sticky: Sticky
 }
 
@@ -96,7 +98,7 @@ export class Connection extends RawConnection {
 
   constructor(
     instance: SqliteInstance,
-    { authorizer, foreignKeys, generator, locking, sticky }: ConnectionInit,
+    { authorizer, foreignKeys, generator, locking, recurses, sticky }: ConnectionInit,
   ) {
     super(instance, DATABASE_NAME, authorizer)
     this.#generator = generator
@@ -106,6 +108,7 @@ export class Connection extends RawConnection {
     const bytesMax = authorizer === undefined ? SQL_FIRST_DATABASE_BYTES_MAX : SQL_DATABASE_BYTES_MAX
     this.run(`PRAGMA max_page_count = ${bytesMax / this.#pageBytes()}`)
     this.run(`PRAGMA foreign_keys = ${foreignKeys ? 'ON' : 'OFF'}`)
+    if (recurses === true) this.run('PRAGMA recursive_triggers = ON')
     const valueBytesMax = locking === 'normal' ? SQL_READ_VALUE_BYTES_MAX : SQL_VALUE_BYTES_MAX
     instance.api._sqlite3_limit(this.handle, LIMIT_LENGTH, valueBytesMax)
     instance.api._sqlite3_limit(this.handle, LIMIT_PATTERN_LENGTH, SQL_PATTERN_BYTES_MAX)

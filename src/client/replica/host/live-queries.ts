@@ -10,6 +10,7 @@ import {
 import { DebrosError } from '../../../base/index.ts'
 import { TABLES_QUESTIONS, tablesRead } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
+import { statement } from './local-tables.ts'
 import type { Touched } from './replica-state.ts'
 
 /** An update for one subscriber: all rows first, and then the changes since. */
@@ -20,6 +21,11 @@ export type LiveUpdate =
 /** After a costly run, the query pauses for this many times as long. */
 const REST_FACTOR = 10
 const CHEAP_MS = 10
+
+/** Through foreign-key actions, a table depends on its parents as a view does on its tables. */
+const PARENTS = statement(
+  `SELECT name, quote("table") FROM sqlite_schema, pragma_foreign_key_list(name) WHERE type = 'table'`,
+)
 
 interface LocalQuerySource {
   readonly read: (statements: readonly SqlStatement[]) => readonly SqlResult[]
@@ -75,7 +81,7 @@ export class LocalQuery {
   }
 
   #run(): RowList {
-    const questions = this.#tables === undefined ? TABLES_QUESTIONS : []
+    const questions = this.#tables === undefined ? [...TABLES_QUESTIONS, PARENTS] : []
     const beganMs = performance.now()
     const [result, ...answers] = this.#init.read([this.#statement, ...questions])
     if (result?.kind !== 'rows') {

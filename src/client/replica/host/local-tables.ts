@@ -184,7 +184,7 @@ export class LocalTables {
   }
 }
 
-function statement(sql: string, positional: readonly SqlParameter[] = []): SqlStatement {
+export function statement(sql: string, positional: readonly SqlParameter[] = []): SqlStatement {
   return { sql, positional, named: {} }
 }
 
@@ -193,7 +193,6 @@ function dropIndex(name: string): string {
 }
 
 function run(database: LocalDatabase, statements: readonly SqlStatement[]): void {
-  if (statements.length === 0) return
   // The cluster has accepted these rows, but a CHECK can depend on the caller or the time, or have been ignored.
   // Changing a setting is slow, so that is only the second attempt.
   const failed =
@@ -202,11 +201,12 @@ function run(database: LocalDatabase, statements: readonly SqlStatement[]): void
   if (failed !== undefined) throw differs(failed)
 }
 
-function failureOf(database: LocalDatabase, statements: readonly SqlStatement[]): string | undefined {
+export function failureOf(database: LocalDatabase, statements: readonly SqlStatement[]): string | undefined {
+  if (statements.length === 0) return undefined
   return database.apply({ statements, timeMs: 0, seed: 0 }).find((result) => result.kind === 'error')?.message
 }
 
-function rowsOf(database: LocalDatabase, query: SqlStatement): readonly (readonly SqlValue[])[] {
+export function rowsOf(database: LocalDatabase, query: SqlStatement): readonly (readonly SqlValue[])[] {
   const [result] = database.read([query])
   if (result?.kind === 'rows') return result.values
   throw differs(result?.kind === 'error' ? result.message : 'it has no rows')

@@ -33,7 +33,7 @@ const SAVE_AGAIN_MS = 30_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
 
 /** Given by the first page that opens the replica. Other pages must give the same. */
-export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables'> {
+export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables' | 'schema'> {
   /** How often `setTables` has been called. Pages are told, so that the next thread continues with the newest tables. */
   readonly revision?: number
 }
@@ -99,7 +99,7 @@ export class ReplicaHost {
       const { first, what: current } = this.#opened
       const { revision = 0 } = what
       const fits = revision > 0 || [first, current.tables].some((tables) => areEqual(what.tables, tables))
-      if (what.owner !== current.owner || !fits) {
+      if (what.owner !== current.owner || !fits || !areEqual(what.schema ?? [], current.schema ?? [])) {
         const message =
           'another tab has opened this local replica with other tables; close or reload that tab'
         throw new DebrosError('REPLICA_TABLES_OTHER', message)
@@ -222,8 +222,8 @@ export class ReplicaHost {
       cancel: (id, signal) => this.#cancel(id, signal),
       synced: (_, signal) => this.#synced(signal),
       tables: (tables) => {
-        const { owner, revision = 0 } = this.#parts.what
-        this.#change({ owner, tables, revision: revision + 1 })
+        const { revision = 0, ...what } = this.#parts.what
+        this.#change({ ...what, tables, revision: revision + 1 })
       },
       waiting: () => this.#parts.copy.waiting(),
       refused: () => this.#parts.copy.queue.refused,
@@ -265,11 +265,11 @@ export class ReplicaHost {
     try {
       await stored
     } catch (error) {
-      this.#touch('all')
+      this.#onUpdate('all')
       throw error
     }
     this.#parts.sync.wake()
-    return { results, timeMs: added.timeMs }
+    return { results, timeMs: added?.timeMs }
   }
 
   async #cancel(id: string, signal: AbortSignal): Promise<boolean> {

@@ -20,12 +20,13 @@ import type {
   Cursor,
   DeviceState,
 } from '../../../api/index.ts'
-import { DebrosError } from '../../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import type { RowCaller, RowPartsInit } from '../../../sql/portable/index.ts'
 import type { DeviceStorage } from '../device-storage.ts'
 import type { ReplicaProgress, ReplicaStatus } from '../local-replica.ts'
+import { LocalSchema, writeLocally } from './local-schema.ts'
 import { LocalTables } from './local-tables.ts'
 import { OptimisticView, type ViewContext } from './optimistic-view.ts'
 import { encodeRecord, RecordFile } from './record-file.ts'
@@ -39,6 +40,8 @@ export interface ReplicaStateInit {
   readonly storage: DeviceStorage
   readonly sqlite: SqliteBinary
   readonly tables: readonly CopiedTable[]
+  /** See `ReplicaOptions`. */
+  readonly schema?: readonly string[] | undefined
   /** Whose copy it is. */
   readonly owner: string
   /** Milliseconds since the epoch. @default Date.now */
@@ -70,6 +73,7 @@ const NOTHING_DECIDED: DeviceState = { last: 0, mark: '', refused: [] }
 export class ReplicaState {
   readonly #init: ReplicaStateInit
   readonly #store: ReplicaStore
+  readonly #local: LocalSchema
   readonly queue: ReplicaWriteQueue
   #confirmed: Copied
   #cursor: Cursor | undefined
@@ -102,6 +106,7 @@ export class ReplicaState {
     const { files } = init.storage
     this.#store = new ReplicaStore(init)
     const stored = this.#store.load()
+    this.#local = new LocalSchema(init.schema ?? [], () => this.#store.create())
     this.queue = new ReplicaWriteQueue(new RecordFile([files['writes-0'], files['writes-1']]))
     this.#tables = stored?.state.tables ?? init.tables
     this.#wanted = this.#tables
@@ -123,13 +128,16 @@ export class ReplicaState {
 
   /** The tables of later requests. End the current subscription, too. */
   want(tables: readonly CopiedTable[]): void {
+    this.#local.check(tables)
     this.#wanted = areEqual(tables, this.#tables) ? this.#tables : tables
     const missing = tables.filter((table) => !this.#tables.some((other) => areEqual(table, other)))
     this.#missing = missing.map(({ name }) => name)
   }
 
-  get status(): Pick<ReplicaStatus, 'progress' | 'missingTables' | 'closedTables'> {
+  get status(): Pick<ReplicaStatus, 'progress' | 'missingTables' | 'closedTables' | 'problem'> {
+    const message = this.isComplete && this.#missing.length === 0 ? this.#local.problem : undefined
     return {
+      ...(message !== undefined && { problem: { code: 'SQL_FAILED', message, retryable: false } }),
       ...(this.#progress !== undefined && { progress: this.#progress }),
       ...(this.#missing.length > 0 && { missingTables: this.#missing }),
       ...(this.#closed.length > 0 && { closedTables: this.#closed }),
@@ -139,8 +147,10 @@ export class ReplicaState {
   /** Undefined if the device has corrupted it. */
   #restored({ database, state }: StoredReplica): Copied | undefined {
     try {
+      if (database !== undefined) this.#local.install(database, state.schema)
       return database && this.#copied(database, state.schema)
-    } catch {
+    } catch (error) {
+      if (hasErrorCode(error, 'REQUEST_INVALID') && !this.#store.isDamaged) throw error
       this.#store.startOver()
       return undefined
     }
@@ -239,13 +249,16 @@ export class ReplicaState {
    * retried call with the same id does nothing. Throws `SQL_FAILED` if a statement fails, and nothing has happened then.
    */
   write({ id, statements }: NewWrite): {
-    readonly write: ReplicaWrite
+    /** Undefined for local-only tables. */
+    readonly write?: ReplicaWrite
     readonly results: readonly SqlResult[]
     readonly stored: Promise<void>
   } {
     const known = this.queue.find(id)
     if (known !== undefined) return { write: known, results: [], stored: this.queue.save() }
     if (!this.isComplete) throw notComplete()
+    if (this.#local.isLocal(statements, this.#confirmed.tables.schema))
+      return this.#writeLocally({ id, statements })
     this.queue.checkRoom()
     const timeMs = this.#now
     const seed = this.queue.seedFor(timeMs, (this.#init.randomBytes ?? randomBytes)(16))
@@ -261,6 +274,20 @@ export class ReplicaState {
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
     const { write, stored } = this.queue.add({ id, ...pending, effects })
     return { write, results, stored: this.#keep(id, stored) }
+  }
+
+  #writeLocally({ id, statements }: NewWrite): ReturnType<ReplicaState['write']> {
+    const bytes = (this.#init.randomBytes ?? randomBytes)(16)
+    const write = { statements, timeMs: this.#now, seed: 0, deviceSeed: { bytes } }
+    const results = this.#checked(() => writeLocally(this.#confirmed.database, id, write))
+    this.#view.invalidate()
+    this.#isChanged = true
+    this.#checked(() => this.#staged && writeLocally(this.#staged.database, id, write))
+    const stored = this.save().catch((error: unknown) => {
+      const message = `the write is visible, but not stored yet: ${errorMessage(error)}`
+      throw new DebrosError('REPLICA_STORAGE_FULL', message, { outcome: 'unknown' })
+    })
+    return { results, stored }
   }
 
   async #keep(id: string, stored: Promise<void>): Promise<void> {
@@ -293,10 +320,16 @@ export class ReplicaState {
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
     const { device } = this.queue
-    const whole = { device, tables: this.#wanted }
+    // Before the first sync, a missing table is most likely a typo.
+    const whole = {
+      device,
+      tables: this.#wanted,
+      acceptsClosed: this.#cursorMs > 0 || this.queue.sentThrough > 0,
+    }
     if (isNew) {
       this.#staged?.database.discard()
-      this.#staged = this.#copied()
+      this.#staged = undefined
+      this.#reshape((tables) => tables.keepOnly([]))
       return whole
     }
     const { tables: copied } = this.#staged ?? this.#confirmed
@@ -307,12 +340,12 @@ export class ReplicaState {
     })
     // Staged rows are from no single point in time.
     const from = this.#staged === undefined && !this.#hasOtherTables && !isCompared ? this.#cursor : undefined
-    if (from !== undefined) return { device, tables, from }
+    if (from !== undefined) return { ...whole, tables, from }
     const digests = copied.digests(this.#init.createHash).map((table) => {
       const isPrefix = !this.isComplete || this.#filling.has(table.name.toLowerCase())
       return isPrefix ? table : { ...table, rows: 0 }
     })
-    return { device, tables, have: { tables: digests } }
+    return { ...whole, tables, have: { tables: digests } }
   }
 
   get #hasOtherTables(): boolean {
@@ -338,11 +371,9 @@ export class ReplicaState {
     }
     this.#isChanged ||= !this.isComplete
     switch (event.type) {
-      case 'schema': {
-        const { database, tables } = this.#staging()
-        this.#staged = { database, tables: tables.define(event.tables) }
+      case 'schema':
+        this.#reshape((tables) => tables.define(event.tables))
         return NOTHING
-      }
       case 'parts':
         this.#staging().tables.removeParts(event.table, event.parts, event.differing)
         if (event.differing.length === event.parts) this.#filling.add(event.table.toLowerCase())
@@ -353,6 +384,12 @@ export class ReplicaState {
       default:
         return NOTHING
     }
+  }
+
+  #reshape(change: (tables: LocalTables) => LocalTables): void {
+    const { database, tables } = this.#staging()
+    this.#local.remove(database, tables.schema)
+    this.#staged = { database, tables: change(tables) }
   }
 
   #staging(): Copied {
@@ -369,8 +406,9 @@ export class ReplicaState {
     const staged = this.#hasOtherTables ? this.#staging() : this.#staged
     ;(staged ?? this.#confirmed).tables.apply(changes)
     if (staged !== undefined) {
-      this.#confirmed.database.discard()
       const tables = staged.tables.keepOnly(this.#wanted.map(({ name }) => name))
+      this.#local.install(staged.database, tables.schema)
+      this.#confirmed.database.discard()
       this.#confirmed = { database: staged.database, tables }
       this.#staged = undefined
       this.#filling.clear()

@@ -1,0 +1,249 @@
+/**
+ * What a replica has besides the synced tables. It all lives in the confirmed state, and so in every branch of it.
+ *
+ * Local-only tables keep their rows. Everything else is derived, and rebuilt after any change of the schema: the app's
+ * views and indexes, and the triggers that maintain full-text indexes and foreign-key actions.
+ */
+import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
+import { DebrosError } from '../../../base/index.ts'
+import { AnalysisCache, type LocalDatabase, type LocalTransaction } from '../../../sql/embedded.ts'
+import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
+import { namesIn, quoteIdentifier as quote, quoteString, wordsOf } from '../../../sql/portable/index.ts'
+import { failureOf, rowsOf, statement } from './local-tables.ts'
+
+const OBJECTS = `SELECT type, name, sql FROM sqlite_schema WHERE sql NOTNULL AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`
+const KINDS = new Set(['table', 'view', 'index', 'virtual'])
+/** How many ids of local-only writes are kept, so that a call that is retried in another tab is applied once. */
+const WRITE_IDS_MAX = 1_000
+
+export class LocalSchema {
+  readonly #statements: readonly string[]
+  readonly #create: () => LocalDatabase
+  readonly #texts = new AnalysisCache()
+  readonly #tables: readonly { readonly name: string; readonly sql: string; readonly columns: string[] }[]
+  /** The tables and views that the cluster does not have, in lower case. */
+  #names = new Set<string>()
+  /** Why a view or index is missing. */
+  problem: string | undefined
+
+  /** Throws `REQUEST_INVALID`. `create` returns an empty database. */
+  constructor(statements: readonly string[], create: () => LocalDatabase) {
+    const isAllowed = (sql: string): boolean =>
+      typeof sql === 'string' && KINDS.has(kindOf(sql)) && this.#texts.get(sql).segments.length === 1
+    if (!Array.isArray(statements) || !statements.every(isAllowed))
+      throw invalid('each entry must be one CREATE TABLE, VIEW, INDEX (not UNIQUE) or VIRTUAL TABLE')
+    this.#statements = statements
+    this.#create = create
+    const tables = statements.filter((sql) => kindOf(sql) === 'table')
+    this.#tables =
+      tables.length === 0
+        ? []
+        : this.#inEmpty(tables, (database) =>
+            textsOf(database, OBJECTS).map(([, name = '', sql = '']) => ({
+              name,
+              sql,
+              columns: columnsOf(database, name),
+            })),
+          )
+  }
+
+  #inEmpty<T>(definitions: readonly string[], use: (database: LocalDatabase) => T): T {
+    const database = this.#create()
+    try {
+      must(database, definitions)
+      return use(database)
+    } finally {
+      database.discard()
+    }
+  }
+
+  /** Throws if syncing these tables would replace a local-only one. */
+  check(synced: readonly CopiedTable[]): void {
+    const both = this.#tables.find(({ name }) => synced.some((table) => isNamed(table, name)))
+    if (both !== undefined) throw invalid(`${both.name} is also among the synced tables`)
+  }
+
+  /** Drops everything derived. Call this before synced tables change. */
+  remove(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
+    const kept = new Set(synced.flatMap(({ sql }) => sql))
+    const derived = textsOf(database, OBJECTS).filter(
+      ([, , sql = '']) => kindOf(sql) !== 'table' && !kept.has(sql),
+    )
+    must(
+      database,
+      derived.map(([type, name = '']) => `DROP ${type} IF EXISTS ${quote(name)}`),
+    )
+  }
+
+  /** Does nothing if the database is up to date. Throws `REQUEST_INVALID` if a local-only table cannot keep its rows. */
+  install(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
+    const linked = synced.filter(({ enforcesForeignKeys }) => enforcesForeignKeys)
+    const version = JSON.stringify([this.#statements, synced.map(({ sql }) => sql), linked.length])
+    const [installed] = database.read([statement('SELECT * FROM debros_local_version')])
+    if (installed?.kind !== 'rows' || installed.values[0]?.[0] !== version) {
+      this.remove(database, synced)
+      must(
+        database,
+        this.#tables.flatMap((table) => migrationOf(database, table)),
+      )
+      const problems = [
+        ...this.#statements.map((sql) => (kindOf(sql) === 'table' ? undefined : derive(database, sql))),
+        ...linked.map((child) => run(database, actionsOf(database, child, synced))),
+      ]
+      this.problem = problems.find((problem) => problem !== undefined)
+      if (problems.length > 0 && this.problem === undefined)
+        must(database, [`CREATE VIEW debros_local_version AS SELECT ${quoteString(version)}`])
+    }
+    this.#names = new Set(textsOf(database, OBJECTS).map(([, name = '']) => name.toLowerCase()))
+    for (const { name } of synced) this.#names.delete(name.toLowerCase())
+  }
+
+  /** Whether a write is for local-only tables. Throws `SQL_FAILED` if the cluster could not run it either. */
+  isLocal(statements: readonly SqlStatement[], synced: readonly CopiedSchema[]): boolean {
+    if (statements.every(({ sql }) => namesIn(sql).isDisjointFrom(this.#names))) return false
+    const parts = statements.flatMap(({ sql }) => this.#texts.get(sql).segments)
+    // A name can also be a column or a string, so SQLite compiles the write with each kind of table alone.
+    const fits = (definitions: readonly string[]): boolean =>
+      this.#inEmpty(definitions, (database) =>
+        database.read(parts.map(({ sql }) => statement(`EXPLAIN ${sql}`))),
+      ).every((result) => result.kind !== 'error' || !result.message.startsWith('no such table'))
+    if (fits(synced.map(({ sql: [table = ''] }) => table))) return false
+    if (fits(this.#tables.map(({ sql }) => sql))) return true
+    const message =
+      'a write may use synced tables or local-only tables, but not both, and no views or full-text indexes'
+    throw new DebrosError('SQL_FAILED', message)
+  }
+}
+
+/** Applies a write to local-only tables, unless the database has it already. */
+export function writeLocally(
+  database: LocalDatabase,
+  id: string,
+  write: LocalTransaction,
+): readonly SqlResult[] {
+  const note = [
+    statement('INSERT INTO debros_local_writes VALUES (?)', [id]),
+    statement(`DELETE FROM debros_local_writes WHERE rowid <= last_insert_rowid() - ${WRITE_IDS_MAX}`),
+  ]
+  const [known] = database.read([statement('SELECT 1 FROM debros_local_writes WHERE id = ?', [id])])
+  if (known?.kind !== 'rows') must(database, ['CREATE TABLE debros_local_writes (id PRIMARY KEY)'])
+  else if (known.values.length > 0) return []
+  const results = database.apply({ ...write, statements: [...write.statements, ...note] })
+  const failed = results.find((result) => result.kind === 'error')
+  if (failed !== undefined) throw new DebrosError('SQL_FAILED', failed.message)
+  return results.slice(0, -note.length)
+}
+
+/** A changed definition keeps the values of the columns that remain. */
+function migrationOf(
+  database: LocalDatabase,
+  { name, sql, columns }: { name: string; sql: string; columns: string[] },
+): string[] {
+  const [, , before] = textsOf(database, OBJECTS).find(([, other = '']) => isNamed({ name }, other)) ?? []
+  if (before === undefined || before === sql) return before === sql ? [] : [sql]
+  const kept = columnsOf(database, name)
+    .filter((old) => columns.some((name) => isNamed({ name }, old)))
+    .map(quote)
+  return [
+    `CREATE TABLE debros_old AS SELECT * FROM ${quote(name)}; DROP TABLE ${quote(name)}`,
+    sql,
+    `INSERT OR ABORT INTO ${quote(name)} (${kept}) SELECT ${kept} FROM debros_old; DROP TABLE debros_old`,
+  ]
+}
+
+/** Creates a view, an index, or a full-text index that follows its `content` table. Returns the reason if it fails. */
+function derive(database: LocalDatabase, sql: string): string | undefined {
+  if (kindOf(sql) !== 'virtual') return run(database, [sql])
+  const words = wordsOf(sql)
+  const option = (key: string): string | undefined =>
+    words.find((_, i) => words[i - 2]?.word === key && words[i - 1]?.symbol === '=')?.name
+  const name = words.find((_, i) => words[i + 1]?.word === 'using' && words[i + 2]?.name === 'fts5')?.name
+  const content = option('content')
+  if (!name || !content) return "a virtual table must be an FTS5 index with content='table'"
+  const failure = run(database, [sql])
+  if (failure !== undefined) return failure
+  const [index, columns] = [quote(name), columnsOf(database, name).map(quote)]
+  const valuesOf = (row: string): string[] =>
+    [quote(option('content_rowid') ?? 'rowid'), ...columns].map((column) => `${row}.${column}`)
+  const insert = `INSERT INTO ${index} (rowid, ${columns}) VALUES (${valuesOf('new')});`
+  const remove = `INSERT INTO ${index} (${index}, rowid, ${columns}) VALUES ('delete', ${valuesOf('old')});`
+  const triggers = Object.entries({ INSERT: insert, DELETE: remove, UPDATE: remove + insert }).map(
+    ([event, body]) =>
+      `CREATE TRIGGER ${quote(`debros ${name} ${event}`)} AFTER ${event} ON ${quote(content)} BEGIN ${body} END`,
+  )
+  return run(database, [`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, ...triggers])
+}
+
+const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
+  coalesce("to", (SELECT name FROM pragma_table_info("table") WHERE pk = seq + 1)),
+  (SELECT coalesce(dflt_value, 'NULL') FROM pragma_table_xinfo(?1) WHERE name = "from") FROM pragma_foreign_key_list(?1)`
+
+/**
+ * Triggers for the actions of a table's foreign keys. SQLite's own enforcement would reject rows whose parents are not
+ * synced. They only act on pending writes: confirmed rows, which include the cluster's actions, are applied at time 0.
+ */
+function actionsOf(
+  database: LocalDatabase,
+  { name }: CopiedSchema,
+  synced: readonly CopiedSchema[],
+): string[] {
+  const keys = Map.groupBy(textsOf(database, FOREIGN_KEYS, name), ([id]) => id)
+  return [...keys.values()].flatMap((rows) => {
+    const [id, parent = '', onDelete = '', onUpdate = ''] = rows[0] ?? []
+    if (!synced.some((table) => isNamed(table, parent))) return []
+    const each = (term: (from: string, to: string, initial?: string) => string): string[] =>
+      rows.map(([, , , , from = '', to = '', initial]) => term(quote(from), quote(to), initial))
+    return Object.entries({ DELETE: onDelete, UPDATE: onUpdate }).flatMap(([event, action]) => {
+      if (action === 'NO ACTION' || action === 'RESTRICT') return []
+      const set = each(
+        (from, to, initial) =>
+          `${from} = ${{ CASCADE: `new.${to}`, 'SET DEFAULT': initial }[action] ?? 'NULL'}`,
+      )
+      const verb =
+        action === 'CASCADE' && event === 'DELETE'
+          ? `DELETE FROM ${quote(name)}`
+          : `UPDATE ${quote(name)} SET ${set}`
+      const isChanged = event === 'DELETE' ? '1' : each((_, to) => `old.${to} IS NOT new.${to}`).join(' OR ')
+      return `CREATE TRIGGER ${quote(`debros ${name} ${id} ${event}`)} AFTER ${event} ON ${quote(parent)}
+        WHEN unixepoch() > 0 AND (${isChanged})
+        BEGIN ${verb} WHERE ${each((from, to) => `old.${to} = ${from}`).join(' AND ')}; END`
+    })
+  })
+}
+
+/** The word after CREATE. */
+function kindOf(sql: string): string {
+  const [verb, kind] = wordsOf(sql)
+  return verb?.word === 'create' ? (kind?.word ?? '') : ''
+}
+
+function isNamed({ name }: { readonly name: string }, other: string): boolean {
+  return name.toLowerCase() === other.toLowerCase()
+}
+
+function textsOf(database: LocalDatabase, sql: string, ...positional: string[]): string[][] {
+  return rowsOf(database, statement(sql, positional)).map((row) => row.map(String))
+}
+
+function columnsOf(database: LocalDatabase, table: string): string[] {
+  return textsOf(database, 'SELECT name FROM pragma_table_info(?)', table).flat()
+}
+
+function run(database: LocalDatabase, texts: readonly string[]): string | undefined {
+  return failureOf(
+    database,
+    texts.map((sql) => statement(sql)),
+  )
+}
+
+function must(database: LocalDatabase, texts: readonly string[]): void {
+  const failure = run(database, texts)
+  if (failure !== undefined) throw invalid(failure)
+}
+
+function invalid(reason: string): DebrosError {
+  return new DebrosError(
+    'REQUEST_INVALID',
+    `the \`schema\` of the local replica cannot be applied: ${reason}`,
+  )
+}
