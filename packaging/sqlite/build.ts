@@ -11,6 +11,7 @@ import { createHash } from 'node:crypto'
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { DEVICE_WRITES } from './device-writes.ts'
 import { METER } from './meter.ts'
 import { ROW_SECURITY } from './row-security.ts'
 
@@ -89,6 +90,7 @@ const ROW_SECURITY_HELPERS = [
   'new_statement',
   'pin_rule',
 ]
+const DEVICE_HELPERS = ['device_mode', 'device_clear', 'device_add']
 const METER_HELPERS = ['meter_begin', 'meter_enter', 'meter_leave']
 const withHelpers = (names: readonly string[]): string[] => [
   ...functions,
@@ -108,8 +110,8 @@ const BUILDS: readonly Build[] = [
   {
     name: 'rules-5',
     options: [...EXTENDED, 'DEBROS_ROW_SECURITY', 'DEBROS_METER'],
-    functions: withHelpers([...HELPERS, ...ROW_SECURITY_HELPERS, ...METER_HELPERS]),
-    changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...METER],
+    functions: withHelpers([...HELPERS, ...ROW_SECURITY_HELPERS, ...DEVICE_HELPERS, ...METER_HELPERS]),
+    changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...DEVICE_WRITES, ...METER],
   },
 ]
 

@@ -262,6 +262,7 @@ static void rlsRead(Parse *pParse, SrcItem *pItem){
   Table *pTab = pItem->pSTab;
   if( IsView(pTab) || rlsIsValueTable(pTab) ) return;
   if( rls.pTest ) rls.pTest->reads |= rlsBitOf(pTab);
+  devRead(pParse, pItem);
   if( !rlsRestricts(pParse) ) return;
   pItem->fg.isRuled = 1;
   /* The planner may drop the table, but a closed one is an error all the same. */
@@ -400,9 +401,11 @@ static ExprList *rlsAppendTerms(Parse *pParse, ExprList *pTerms, Expr *p, int iE
   return w.eCode ? pTerms : sqlite3ExprListAppend(pParse, pTerms, sqlite3ExprDup(pParse->db, p, 0));
 }
 
+static ExprList *devAppendFilter(Parse*, ExprList*, Table*, RlsRows*);
+
 /*
-** The terms that a row must pass before the caller's own see it: the read rule, and for the target of UPDATE or DELETE,
-** what that rule says about the old row. They live as long as pParse. 0 if there are none.
+** The terms that a row must pass before the caller's own see it: the read rule, for the target of UPDATE or DELETE what
+** that rule says about the old row, and a sync client's filter. They live as long as pParse. 0 if there are none.
 */
 static ExprList *rlsGuardOf(Parse *pParse, SrcItem *pItem){
   Table *pTab = pItem->pSTab;
@@ -411,12 +414,13 @@ static ExprList *rlsGuardOf(Parse *pParse, SrcItem *pItem){
   ExprList *pTerms = 0;
   if( !pItem->fg.isRuled && action==RLS_READ ) return 0;
   rows.iNew = pParse->nTab++;
-  if( !IsView(pTab) ){
+  if( !IsView(pTab) && pParse->db==rls.db ){
     pTerms = rlsAppendTerms(pParse, pTerms, rlsRule(pParse, pTab, RLS_READ, rlsRuleOf(pTab, RLS_READ), &rows), -2);
   }
   if( action!=RLS_READ ){
     pTerms = rlsAppendTerms(pParse, pTerms, rlsRule(pParse, pTab, action, rlsRuleOf(pTab, action), &rows), rows.iNew);
   }
+  if( pItem->fg.isOwn ) pTerms = devAppendFilter(pParse, pTerms, pTab, &rows);
   pItem->colUsed |= rows.colUsed;
   return pTerms ? sqlite3ParserAddCleanup(pParse, sqlite3ExprListDeleteGeneric, pTerms) : 0;
 }
@@ -521,6 +525,7 @@ static int rlsWrite(Parse *pParse, SrcItem *pItem, int op){
   int action = op==TK_INSERT ? RLS_INSERT : op==TK_UPDATE ? RLS_UPDATE : RLS_DELETE;
   Table *pTab = pItem->pSTab;
   RlsRows rows = {0, 0, 0, 0};
+  devWrite(pParse, pItem, op);
   if( !rlsRestricts(pParse) ) return 0;
   rlsRule(pParse, pTab, action, rlsRuleOf(pTab, action), &rows);
   if( !IsView(pTab) && (op!=TK_INSERT || pParse->bReturning) ){

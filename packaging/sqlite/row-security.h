@@ -1,4 +1,4 @@
-/* What the changes in row-security.ts call. All of it is in row-security.c. */
+/* What the changes in row-security.ts call. All of it is in row-security.c, except for the last part. */
 struct Expr;
 struct NameContext;
 struct Parse;
@@ -8,6 +8,7 @@ struct Table;
 struct Vdbe;
 struct WhereInfo;
 struct WhereTerm;
+struct sqlite3_context;
 
 static int rlsRestricts(struct Parse*);
 static int rlsTakeSelect(struct Parse*, struct Select*);
@@ -26,3 +27,16 @@ static void rlsCodeWritten(struct Parse*);
 static void rlsCodeProposed(struct Parse*, struct Table*, int op, int reg);
 static void rlsCodeEnd(struct Parse*);
 static void rlsHalt(struct Vdbe*);
+
+/* The same for device-writes.ts and device-writes.c. */
+static int devIsOwn(struct Parse*);
+static int devHides(struct Parse*, const struct Table*, int iCol);
+static void devUse(struct Parse*, const struct Table*, int iCol);
+static void devUseItem(struct Parse*, const struct SrcItem*, int iCol);
+static int devRefusesLastRowid(struct sqlite3_context*);
+static void devRead(struct Parse*, struct SrcItem*);
+static void devCodeGuard(struct Parse*, struct Table*, int iCursor);
+static void devWrite(struct Parse*, struct SrcItem*, int op);
+static int devIsFixed(const struct Select*);
+static void devInsert(struct Parse*, struct Table*, const int *aMap, const struct Select*);
+static void devChanged(struct Vdbe*, int op, struct Table*);

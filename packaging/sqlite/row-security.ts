@@ -3,10 +3,10 @@
  * one of these places has changed does not build. With such a version, also look for new ways to reach a row without a
  * loop of `sqlite3WhereBegin`: test/property has a test for that.
  */
-type Change = readonly [found: string, replacement: string]
+export type Change = readonly [found: string, replacement: string]
 
-const before = (found: string, added: string): Change => [found, `${added}\n${found}`]
-const after = (found: string, added: string): Change => [found, `${found}\n${added}`]
+export const before = (found: string, added: string): Change => [found, `${added}\n${found}`]
+export const after = (found: string, added: string): Change => [found, `${found}\n${added}`]
 
 const TARGET = '  pTab = sqlite3SrcListLookup(pParse, pTabList);\n'
 const target = (next: string, op: string, cleanup: string): Change => [

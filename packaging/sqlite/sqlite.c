@@ -86,6 +86,7 @@ int emscripten_resize_heap(size_t size){
 
 #ifdef DEBROS_ROW_SECURITY
 #include "row-security.c"
+#include "device-writes.c"
 #endif
 
 #ifdef DEBROS_METER

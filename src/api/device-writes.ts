@@ -2,6 +2,7 @@
  * Writes that a device made while it was offline. On their way to the cluster, they are one request with all of their
  * statements, which says how many belong to each.
  */
+import { DebrosError } from '../base/index.ts'
 import type { DeviceBatch, SqlStatement, WriteEffects } from '../sql/index.ts'
 
 /** A sync client's writes, in order. Each write is a transaction with its own outcome. */
@@ -40,8 +41,9 @@ interface DeviceRequest {
 
 /** `owner`: the caller that uses the device. Clients need not say that. */
 export function deviceRequestOf({ device: id, known, writes }: DeviceWrites, owner = ''): DeviceRequest {
-  const batch = writes.map(({ number, after = number - 1, timeMs, seed, statements }) => {
-    return { number, after, timeMs, seed, count: statements.length }
+  const batch = writes.map(({ number, after = number - 1, timeMs, seed, statements, effects }) => {
+    const json = effects === undefined ? undefined : { effects: JSON.stringify(effects) }
+    return { number, after, timeMs, seed, count: statements.length, ...json }
   })
   return {
     device: { id, owner, known, writes: batch },
@@ -51,10 +53,21 @@ export function deviceRequestOf({ device: id, known, writes }: DeviceWrites, own
 
 export function deviceWritesOf({ device, statements }: DeviceRequest): DeviceWrites {
   let from = 0
-  const writes = device.writes.map(({ count, ...write }) => {
+  const writes = device.writes.map(({ count, effects, ...write }) => {
     const own = statements.slice(from, from + count)
     from += count
-    return { ...write, statements: own }
+    return { ...write, statements: own, ...(effects !== undefined && { effects: effectsOf(effects) }) }
   })
   return { device: device.id, known: device.known, writes }
+}
+
+/** Their fields are checked when the write is applied. */
+function effectsOf(json: string): WriteEffects {
+  try {
+    const effects: WriteEffects = JSON.parse(json)
+    JSON.stringify(effects) // fails for deep nesting, which parsing allows
+    return effects
+  } catch {
+    throw new DebrosError('REQUEST_INVALID', 'invalid offline writes: their effects must be JSON')
+  }
 }

@@ -101,6 +101,9 @@ export const TENANT_LEVEL = 5
 /** The feature level from which sync clients cannot repeat writes that a restore undid. */
 export const UNDONE_WRITES_LEVEL = 5
 
+/** The feature level from which offline writes are checked against what they did on the device. */
+export const WRITE_EFFECTS_LEVEL = 5
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel

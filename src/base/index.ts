@@ -59,6 +59,7 @@ export {
   TENANT_LEVEL,
   TIMELINE_LEVEL,
   UNDONE_WRITES_LEVEL,
+  WRITE_EFFECTS_LEVEL,
 } from './feature-levels.ts'
 export {
   CONNECTING,

@@ -10,5 +10,6 @@ export {
 export type { DurableDisk } from './pages/page-disk.ts'
 export { namesIn } from './portable/index.ts'
 export { compileSqlite, type SqliteBinary } from './sqlite/sqlite-binary.ts'
+export { tagOf, WriteRun } from './sync/write-run.ts'
 export { AnalysisCache } from './text/analysis-cache.ts'
 export { TABLES_QUESTIONS, type TablesRead, tablesRead } from './text/tables-read.ts'

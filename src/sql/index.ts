@@ -70,5 +70,6 @@ export type {
   SqlStreamOptions,
   SqlValue,
   SqlWriteLimits,
+  TablePart,
   WriteEffects,
 } from './types.ts'

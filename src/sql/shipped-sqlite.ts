@@ -29,7 +29,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-5': {
-    sha256: '0af9800148b73fd5110bf5e3b6d5a19ad25bff602243f3b43689c3ebe34dbaa4',
+    sha256: 'ca741a42cbec75d1d234f7e284aeff5f432971435dd7798bf6fdc958b7abd020',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -21,9 +21,7 @@ export const DEVICES: readonly Bug[] = [
       },
       {
         what: 'a refusal is forgotten when the next write comes',
-        edits: [
-          edit(WRITES, 'filter(({ number }) => number > known)', 'filter(({ number }) => number > last)'),
-        ],
+        edits: [edit(WRITES, 'Math.min(known, last)', 'last')],
         caughtBy: [
           unit(
             TESTS,
@@ -37,6 +35,11 @@ export const DEVICES: readonly Bug[] = [
         caughtBy: [
           unit(TESTS, 'device writes - one that was removed is told, and never repeats what was applied'),
         ],
+      },
+      {
+        what: 'a key counts as held if any row has it, even if the write has added its own under another',
+        edits: [edit('src/sql/sync/write-run.ts', 'written.isSubsetOf(shown) && ', '')],
+        caughtBy: [unit('unit/sql/sync/write-effects', 'write effects - generated keys that are taken')],
       },
     ],
   },

@@ -9,7 +9,7 @@ import {
   sqlRequestToWire,
 } from '../../api/index.ts'
 import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
-import { checkNamespace, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
+import { checkNamespace, DebrosError, TENANT_LEVEL, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
@@ -92,7 +92,10 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const { timeLimits, servedBy } = this.#init
     await untilSessions(featureLevel, proposal, limits)
     const timeMs = Date.now()
-    const content = request instanceof EncodedRequest ? { content: request.content } : request
+    const content =
+      request instanceof EncodedRequest
+        ? { content: request.content }
+        : atLevel(request, featureLevel.inForce)
     const asked = { ...content, ...timeLimits.ofWrite(request) }
     const trial = limits.isTrial === true && trialOf(asked.stepsMax)
     const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
@@ -189,6 +192,13 @@ export function classified<Write extends Pick<Prepared, 'request' | 'principal'>
   if (principal === MAINTAINER) return { ...write, request: { ...request, isMaintenance: true } }
   const publicCaller = identity.logins.publicCaller(principal, request.namespace)
   return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
+}
+
+/** Members with a released version would ignore the effects of offline writes, and come to other results. */
+function atLevel(request: SqlRequest, level: number): SqlRequest {
+  const { device } = request
+  if (device === undefined || level >= WRITE_EFFECTS_LEVEL) return request
+  return { ...request, device: { ...device, writes: device.writes.map(({ effects: _, ...write }) => write) } }
 }
 
 /** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */

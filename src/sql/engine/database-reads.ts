@@ -29,10 +29,12 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
   /** The most bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
+  /** For the queries of an app on its local replica. */
+  readonly scope?: SqlCommand['scope']
 }
 
 /** Options for reading a request. */
-interface Reading extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller'> {
+interface Reading extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller' | 'scope'> {
   readonly limit?: ExecutionLimit | undefined
   readonly qualifyColumns?: boolean | undefined
   /** Whether the request as a whole is a transaction, which its statements can neither begin nor end. */
@@ -166,6 +168,7 @@ export class DatabaseReads {
       budget: init.budget ?? new ResultBudget(reading.resultBytesMax),
       handOver: handOver && ((values, columns) => handOver(results.length, values, columns)),
       mode: 'query',
+      scope: reading.scope && session.scoped(reading.scope),
       keeper: new RowKeeper({ isWanted: true }),
       seed: reading.seed,
       elapsedMs: this.#database.components.elapsedMs,

@@ -252,6 +252,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       writes: command.transaction ? undefined : () => session.vfs.writes,
       origins: originsFor(this.components, session, command),
       rowSecurity: session.rowSecurity,
+      scope: command.scope && session.scoped(command.scope),
       changes,
       transactionChanges,
     })
@@ -259,7 +260,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (command.transaction) {
         return runTransaction(connection, runner, statements, recorder, {
           isSetting: (statement) => usesSession && onlySets(statement, this.components.analyses),
-          close: closing === undefined ? undefined : () => connection.run(closing),
+          close: closing === undefined ? undefined : () => connection.run(closing()),
           meter: guard?.meter,
         })
       }

@@ -21,6 +21,7 @@ import type { ChangeKeeping, TransactionChanges } from '../session/change-keepin
 import type { Connection } from '../sqlite/connection.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import type { Statement } from '../sqlite/statement.ts'
+import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
@@ -76,6 +77,8 @@ export interface StatementRunnerInit {
   readonly handOver?: ((values: SqlValue[][], columns: Columns) => void) | undefined
   /** For writes of a restricted caller. */
   readonly rowSecurity?: RowSecurity | undefined
+  /** For statements of a sync client. */
+  readonly scope?: BoundScope | undefined
   /** Notified of rollbacks, if changes are captured. */
   readonly changes?: ChangeKeeping | undefined
   /** The same, if statements may start and end transactions. */
@@ -178,8 +181,8 @@ export class StatementRunner {
 
   /** Whether {@link #runAgain} can run a text that had this outcome. */
   #isRepeatable({ isPlainWrite, segments }: SqlText, { kind }: Outcome): boolean {
-    const { changes, isTransaction, keepStatements, mode, rowSecurity } = this.#init
-    const isSimple = kind === 'write' && isPlainWrite && segments.length === 1 && rowSecurity === undefined
+    const { changes, isTransaction, keepStatements, mode, rowSecurity, scope } = this.#init
+    const isSimple = kind === 'write' && isPlainWrite && segments.length === 1 && !rowSecurity && !scope
     const needsNothing = !this.#isRecorded || changes?.needsNothing === true
     return isSimple && needsNothing && keepStatements && isTransaction === true && mode !== 'query'
   }
@@ -213,11 +216,30 @@ export class StatementRunner {
     for (let i = 0; i <= last; i++) {
       const place = { segment: segments[i] as SqlSegment, at, i, isLast: i === last } // there are so many
       const isPlain = this.#init.rowSecurity === undefined && !place.segment.reshapes
+      const before = this.#init.scope?.write && this.#connection.sticky.totalChanges
       outcome = isPlain ? this.#runOnce(place, parameters) : this.#runUnderRules(place, parameters)
+      if (before !== undefined) this.#check(place, before)
     }
     this.#repeatable = this.#isRepeatable(text, outcome) ? statement.sql : undefined
     outcome.time = this.#secondsSince(startedMs)
     return outcome as SqlResult // with its time
+  }
+
+  /** Ends a segment of a sync client's write. `changes()` is that of an earlier one if the total has not moved. */
+  #check({ segment, at, i }: Place, totalBefore: bigint): void {
+    const { guard, scope } = this.#init
+    const { changes, totalChanges } = this.#connection.sticky
+    const count = segment.effect === 'read' || totalChanges === totalBefore ? 0 : Number(changes)
+    scope?.write?.end(at, i, count, (sql) => {
+      const { refusal } = this.#analyses.get(sql)
+      if (refusal !== undefined) throw new StatementError(refusal)
+      const query = this.#connection.prepare(sql, guard?.meter)
+      try {
+        return query?.step(guard) ? Number(query.row()[0]) : 0
+      } finally {
+        query?.release()
+      }
+    })
   }
 
   #runOnce(place: Place, parameters: Parameters): Outcome {
@@ -237,7 +259,10 @@ export class StatementRunner {
 
   #runSeeded({ segment, at, i, isLast }: Place, parameters: Parameters): Outcome {
     this.#seed(at, i)
-    return this.#runSegment(segment, parameters, isLast)
+    const { scope } = this.#init
+    if (scope === undefined) return this.#runSegment(segment, parameters, isLast)
+    scope.write?.begin()
+    return scope.within(() => this.#runSegment(segment, parameters, isLast))
   }
 
   #seed(statement: number, segment: number): void {

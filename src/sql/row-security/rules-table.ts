@@ -101,7 +101,7 @@ const SCHEMA = "SELECT type, name, sql FROM main.sqlite_schema WHERE type IN ('t
 
 const TIME = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
 const CURRENT = ['current_date', 'current_time', 'current_timestamp']
-const NONDETERMINISTIC: ReadonlySet<string> = new Set([...TIME, ...CURRENT, 'random', 'randomblob'])
+const RANDOM = ['random', 'randomblob']
 
 /** The rules of a database for one version of its schema. It outlives the connections that need it. */
 export class RuleSet {
@@ -109,7 +109,7 @@ export class RuleSet {
   /** Type, name and CREATE statement of all tables, views and triggers. */
   readonly schema: readonly (readonly string[])[]
   readonly #version: string
-  #reliesOnChance: boolean | undefined
+  #reliesOn: RuleSet['reliesOn'] | undefined
 
   constructor(connection: Connection) {
     this.#version = versionOf(connection)
@@ -118,15 +118,15 @@ export class RuleSet {
   }
 
   /**
-   * Whether a caller that chooses the time and the random values of its statements, as sync clients do, could mislead a
+   * Whether a caller that chooses the time or the random values of its statements, as sync clients do, could mislead a
    * rule, a view, a trigger, or the default of an unreadable table. Examples are a rule with `expires > unixepoch()`,
    * and a secret that a trigger generates. Any use of such a function's name counts.
    */
-  get reliesOnChance(): boolean {
-    this.#reliesOnChance ??= this.#hidden().some((sql) =>
-      [...namesIn(sql)].some((name) => NONDETERMINISTIC.has(name)),
-    )
-    return this.#reliesOnChance
+  get reliesOn(): { readonly time: boolean; readonly random: boolean } {
+    const uses = (functions: readonly string[]): boolean =>
+      this.#hidden().some((sql) => [...namesIn(sql)].some((name) => functions.includes(name)))
+    this.#reliesOn ??= { time: uses([...TIME, ...CURRENT]), random: uses(RANDOM) }
+    return this.#reliesOn
   }
 
   #hidden(): string[] {

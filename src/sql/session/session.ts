@@ -23,6 +23,7 @@ import { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import { type DatabaseFile, MemoryVfs } from '../sqlite/memory-vfs.ts'
 import { RandomGenerator, statementSeed } from '../sqlite/random.ts'
 import type { SqliteBinary, SqliteInstance } from '../sqlite/sqlite-binary.ts'
+import { type BoundScope, DeviceHooks, type DeviceScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
 
@@ -96,6 +97,7 @@ export class SqliteSession {
   #connection: Connection
   #watch: ChangeWatch | undefined
   #changes: ChangeSource | undefined
+  #deviceHooks: DeviceHooks | undefined
 
   constructor(
     instance: SqliteInstance,
@@ -159,10 +161,17 @@ export class SqliteSession {
     return this.#rows instanceof RowSecurity ? this.#rows : undefined
   }
 
+  /** For the next statements of a sync client, from feature level 5 on. */
+  scoped(scope: DeviceScope): BoundScope {
+    assert(this.#functions !== undefined, 'this build has the functions of callers')
+    this.#deviceHooks ??= new DeviceHooks(this.#instance, this.#functions)
+    return this.#deviceHooks.bind(this.#connection, scope)
+  }
+
   /** See `RuleSet`. Call {@link admit} before. */
-  get reliesOnChance(): boolean {
+  get reliesOn(): RuleSet['reliesOn'] {
     this.#renewRules()
-    return this.#ruleSet?.reliesOnChance ?? true
+    return this.#ruleSet?.reliesOn ?? { time: true, random: true }
   }
 
   /** Reloads the rules if another thread has changed them. A restricted connection cannot change them itself. */

@@ -93,6 +93,9 @@ const SETTINGS: readonly string[] = [
 export class Connection extends RawConnection {
   readonly #generator: RandomGenerator
   readonly #statements = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
+  /** Set while SQLite compiles statements differently, for a sync client. They are cached apart, under this prefix. */
+  variant: string | undefined
+  readonly #variants = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
   /** Whether the database has virtual tables. The connection is closed when the schema changes. */
   #virtualTables: boolean | undefined
 
@@ -218,7 +221,9 @@ export class Connection extends RawConnection {
   /** Like {@link prepare}, but the statement may have been used before, and may be used again. */
   prepareToKeep(sql: string, meter?: ExecutionGuard): Statement | undefined {
     if (sql.length > STATEMENT_LENGTH_MAX) return this.prepare(sql, meter)
-    const known = this.#statements.get(sql)
+    const cache = this.variant === undefined ? this.#statements : this.#variants
+    const key = this.variant === undefined ? sql : this.variant + sql
+    const known = cache.get(key)
     if (known !== undefined) {
       this.onUse?.(sql)
       return known
@@ -226,7 +231,7 @@ export class Connection extends RawConnection {
     const statement = this.prepare(sql, meter)
     if (statement === undefined) return undefined
     statement.keep()
-    this.#statements.set(sql, statement)
+    cache.set(key, statement)
     return statement
   }
 
@@ -251,7 +256,7 @@ export class Connection extends RawConnection {
 
   /** Rolls back the open transaction. The instance can open another connection afterwards. */
   override close(): void {
-    for (const statement of this.#statements.values()) statement.finalize()
+    for (const statement of [...this.#statements.values(), ...this.#variants.values()]) statement.finalize()
     super.close()
   }
 

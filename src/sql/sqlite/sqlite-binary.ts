@@ -129,6 +129,10 @@ export interface SqliteApi {
   _debros_denial?(): Pointer
   _debros_new_statement?(): void
   _debros_pin_rule?(db: Handle, table: Pointer, action: number, rule: Pointer): Pointer
+  /** The next three are in packaging/sqlite/device-writes.c, from feature level 5 on. */
+  _debros_device_mode?(db: Handle, mode: number, tell: Pointer): void
+  _debros_device_clear?(): void
+  _debros_device_add?(table: Pointer, text: Pointer, isColumn: number): number
   /** The next three are in packaging/sqlite/meter.c, from feature level 5 on. */
   _debros_meter_begin?(
     units: number,

@@ -8,7 +8,7 @@ type Write = DeviceBatch['writes'][number]
 
 /** A field's number and its wire type, as in `entry-codec.ts`. */
 const DEVICE = { id: 0x0a, owner: 0x12, known: 0x18, write: 0x22 } as const
-const WRITE = { number: 0x08, after: 0x10, timeMs: 0x18, seed: 0x22, count: 0x28 } as const
+const WRITE = { number: 0x08, after: 0x10, timeMs: 0x18, seed: 0x22, count: 0x28, effects: 0x32 } as const
 
 export function writeDeviceBatch(writer: ByteWriter, { id, owner, known, writes }: DeviceBatch): void {
   const putCount = (field: number, count: number): void => {
@@ -22,7 +22,7 @@ export function writeDeviceBatch(writer: ByteWriter, { id, owner, known, writes 
     writer.text(text)
   }
   putCount(DEVICE.known, known)
-  for (const { number, after, timeMs, seed, count } of writes) {
+  for (const { number, after, timeMs, seed, count, effects } of writes) {
     writer.byte(DEVICE.write)
     const from = writer.open()
     putCount(WRITE.number, number)
@@ -31,6 +31,10 @@ export function writeDeviceBatch(writer: ByteWriter, { id, owner, known, writes 
     writer.byte(WRITE.seed)
     writer.bytes(seed)
     putCount(WRITE.count, count)
+    if (effects !== undefined) {
+      writer.byte(WRITE.effects)
+      writer.text(effects)
+    }
     writer.close(from)
   }
 }
@@ -54,6 +58,7 @@ export function readDeviceBatch(reader: ByteReader): DeviceBatch {
 function readWrite(reader: ByteReader): Write {
   const write = { number: 0, after: 0, timeMs: 0, count: 0 }
   let seed = new Uint8Array(0)
+  let effects: string | undefined
   const end = messageEnd(reader)
   while (reader.at < end) {
     const field = reader.byte()
@@ -62,9 +67,10 @@ function readWrite(reader: ByteReader): Write {
     else if (field === WRITE.timeMs) write.timeMs = reader.count()
     else if (field === WRITE.count) write.count = reader.count()
     else if (field === WRITE.seed) seed = reader.bytes()
+    else if (field === WRITE.effects) effects = reader.text()
     else skipField(reader, field)
   }
   checkEnd(reader, end)
   if (seed.length !== DEVICE_SEED_BYTES) throw unreadableCommand()
-  return { ...write, seed }
+  return { ...write, seed, ...(effects !== undefined && { effects }) }
 }

@@ -4,11 +4,12 @@
  * write that fails only records the reason in that table.
  *
  * The client has already applied the write optimistically. It runs here with the same time and random values, so that
- * it produces the same rows.
+ * it produces the same rows. If it no longer has the effects that the user saw, it is rejected, see `write-run.ts`.
  *
  * A client registers with an empty write, and waits for its outcome. That write is idempotent, so a client that was
  * evicted from the table cannot apply anything twice.
  */
+import { WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
@@ -20,7 +21,17 @@ import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
 import type { DeviceRow, RefusalRecord } from './copy-read.ts'
-import { DEVICES_TABLE, findDevice, isFull, registration, saving, withRefusal } from './devices-table.ts'
+import {
+  DEVICES_TABLE,
+  findDevice,
+  isFull,
+  registration,
+  type StoredDevice,
+  saving,
+  withRefusal,
+} from './devices-table.ts'
+import { undoneRefusal } from './restored-devices.ts'
+import { parseEffects, tagOf, WRITE_CONFLICT, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
 export interface DeviceTarget {
@@ -51,6 +62,8 @@ interface DeviceAnswer {
 type Write = DeviceBatch['writes'][number]
 
 const MARK_BYTES = 8
+/** See `StoredDevice`. */
+const LOST_MAX = 200
 /** As statement-runner.ts words it. */
 const TIMEOUT = 'execute timeout'
 /** A lower limit would be counted exactly, for which each write needs a new connection. */
@@ -89,6 +102,8 @@ class DeviceWrites {
   readonly #command: SqlCommand
   readonly #batch: DeviceBatch
   readonly #recorder: ChangeRecorder | undefined
+  /** Whether the entry's feature level has effects of writes, and writes that a restore undid. */
+  readonly #isChecked: boolean
   #sharesLeft: number
 
   constructor(
@@ -100,6 +115,7 @@ class DeviceWrites {
     this.#command = { ...command, mode: 'execute', transaction: true, qualifyColumns: false }
     this.#batch = device
     this.#recorder = recorder
+    this.#isChecked = (command.featureLevel ?? 0) >= WRITE_EFFECTS_LEVEL
     this.#sharesLeft = deviceWritesMax(command)
   }
 
@@ -124,8 +140,12 @@ class DeviceWrites {
       if (row.owner !== owner || isCopy) return { problem: 'taken', last }
       if (write.number <= last) continue
       if (write.after !== last) return { problem: 'gap', last }
-      row = { ...row, refused: row.refused.filter(({ number }) => number > known) }
-      if (isFull(row.refused)) return { problem: 'full', last }
+      // A rejection beyond `last` stands for the writes that a restore undid.
+      const isNew = ({ number }: { number: number }) =>
+        number > (this.#isChecked ? Math.min(known, last) : known)
+      const { counts = [], lost = [] }: Partial<StoredDevice> = this.#isChecked ? row : {}
+      row = { ...row, refused: row.refused.filter(isNew), counts: counts.filter(isNew), lost }
+      if (isFull(row)) return { problem: 'full', last }
       if (this.#sharesLeft-- <= 0) break
       const next = this.#write(row, write, { statements, isFirst: last === before })
       if (next === undefined) return { problem: undefined, last }
@@ -152,10 +172,10 @@ class DeviceWrites {
    * undefined. With `countsWork`, the first also tries its share, and is the last if it needs more.
    */
   #write(
-    before: DeviceRow,
+    before: StoredDevice,
     write: Write,
     { statements, isFirst }: { readonly statements: readonly SqlStatement[]; readonly isFirst: boolean },
-  ): DeviceRow | undefined {
+  ): StoredDevice | undefined {
     const { timeMs, stepsMax: allMax = 0, countsWork } = this.#command
     const share = countsWork
       ? Math.floor(allMax / Math.min(this.#batch.writes.length, deviceWritesMax(this.#command)))
@@ -163,17 +183,31 @@ class DeviceWrites {
     const getsAll = isFirst && (!countsWork || this.#sharesLeft < 0)
     const stepsMax = getsAll ? allMax : Math.min(share, allMax)
     const isTooLong = countsWork && stepsOfTexts(statements) > stepsMax
-    const done: DeviceRow = { ...before, last: write.number, mark: markOf(write) }
+    const { number } = write
+    const effects = this.#isChecked ? parseEffects(write.effects ?? '{}') : {}
+    const lost = effects?.followsPending === true ? (before.lost ?? []) : []
+    const done = { ...before, last: number, mark: markOf(write), lost }
+    const run = new WriteRun({ expected: effects, lost })
+    const applied = (): StoredDevice => {
+      const { counts } = run.effects
+      const isSame = counts.every((count, at) => count === (effects?.counts?.[at] ?? count))
+      return isSame ? done : { ...done, counts: [...(done.counts ?? []), { number, counts }] }
+    }
     const problem =
+      (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
+      (effects === undefined
+        ? { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
+        : undefined) ??
       (isTooLong ? { code: 'SQL_FAILED', message: TIMEOUT } : this.#refusalOf(statements)) ??
       this.#run({
         ...this.#command,
         ...this.#chanceOf(write),
         statements,
         stepsMax,
-        closing: saving(done, timeMs),
+        scope: this.#isChecked ? { parts: effects?.parts ?? [], write: run } : undefined,
+        closing: () => saving(applied(), timeMs),
       })
-    if (problem === undefined) return done
+    if (problem === undefined) return applied()
     const isSlow = problem.message === TIMEOUT
     if (isSlow && stepsMax < allMax) {
       this.#sharesLeft = -1
@@ -181,9 +215,14 @@ class DeviceWrites {
     }
     if (isSlow && this.#command.isTrial === true) return undefined
     const limit = this.#limitBehind(problem.message)
-    const refusal = { number: write.number, code: problem.code, message: problem.message + limit }
-    const refused = { ...done, refused: withRefusal(done.refused, refusal) }
-    this.#must({ ...this.#command, statements: [], closing: saving(refused, timeMs) })
+    const refusal = { number, code: problem.code, message: problem.message + limit }
+    const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
+    const refused = {
+      ...done,
+      refused: withRefusal(done.refused, refusal),
+      lost: hadKeys ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
+    }
+    this.#must({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
     return refused
   }
 
@@ -215,7 +254,9 @@ class DeviceWrites {
 
   #run(command: SqlCommand): Omit<RefusalRecord, 'number'> | undefined {
     const last = this.#target.apply({ ...command, isTrial: false }, this.#recorder).at(-1)
-    return last?.kind === 'error' ? { code: 'SQL_FAILED', message: last.message } : undefined
+    if (last?.kind !== 'error') return undefined
+    const isConflict = this.#isChecked && last.message.startsWith(WRITE_CONFLICT)
+    return { code: isConflict ? 'WRITE_CONFLICT' : 'SQL_FAILED', message: last.message }
   }
 
   #must(command: SqlCommand): void {
@@ -229,12 +270,13 @@ class DeviceWrites {
    */
   #chanceOf({ number, timeMs, seed }: Write): Pick<SqlCommand, 'timeMs' | 'seed' | 'deviceSeed'> {
     const { caller, timeMs: nowMs, seed: own } = this.#command
-    if (caller !== undefined && this.#session.reliesOnChance) {
+    const { time = false, random = false } = caller === undefined ? {} : this.#session.reliesOn
+    if (random || (time && !this.#isChecked)) {
       // Each write of the batch gets its own seed.
       const ownSeed = (own ^ Math.imul(number, 0x9e3779b1)) >>> 0
       return { timeMs: nowMs, seed: ownSeed, deviceSeed: { bytes: seed, isForAll: false } }
     }
-    return { timeMs: Math.min(timeMs, nowMs), seed: own, deviceSeed: { bytes: seed } }
+    return { timeMs: time ? nowMs : Math.min(timeMs, nowMs), seed: own, deviceSeed: { bytes: seed } }
   }
 }
 

@@ -31,16 +31,24 @@ const CREATE: readonly string[] = [
 ]
 const EXISTS = `SELECT 1 FROM main.sqlite_schema WHERE name = '${DEVICES_TABLE}' COLLATE NOCASE`
 
+/**
+ * `counts` and `lost` share the column `refused`, where released versions skip them. `lost`: the last rejected writes
+ * that had added rows, which later writes may still refer to.
+ */
+export interface StoredDevice extends DeviceRow {
+  readonly lost?: readonly string[]
+}
+
 /** A row as feeds have it. Undefined if it is not in the form above. */
 export function deviceRowOf(values: Readonly<Record<string, SqlValue>>): DeviceRow | undefined {
   const { device, owner, last, mark, refused } = values
   if (typeof device !== 'string' || typeof owner !== 'string' || typeof last !== 'number') return undefined
   if (typeof mark !== 'string' || typeof refused !== 'string') return undefined
-  return { device, owner, last, mark, refused: refusedIn(refused) }
+  return { device, owner, last, mark, ...outcomesIn(refused) }
 }
 
 /** Undefined if the device is not registered. Throws `StatementError` if the table has other columns than ours. */
-export function findDevice(connection: Connection, device: string): DeviceRow | undefined {
+export function findDevice(connection: Connection, device: string): StoredDevice | undefined {
   if (connection.texts(EXISTS).length === 0) return undefined
   const columns = 'owner, last, mark, refused'
   const [row] = connection.texts(
@@ -48,7 +56,7 @@ export function findDevice(connection: Connection, device: string): DeviceRow | 
   )
   if (row === undefined) return undefined
   const [owner = '', last, mark = '', refused = ''] = row
-  return { device, owner, last: Number(last), mark, refused: refusedIn(refused) }
+  return { device, owner, last: Number(last), mark, ...outcomesIn(refused) }
 }
 
 /** Statements that register a device, and remove old ones. */
@@ -66,8 +74,9 @@ export function registration(connection: Connection, row: DeviceRow, timeMs: num
 }
 
 /** A statement that writes the row. */
-export function saving({ device, owner, last, mark, refused }: DeviceRow, timeMs: number): string {
-  const texts = [device, owner, mark, JSON.stringify(refused)].map(quoteString)
+export function saving(row: StoredDevice, timeMs: number): string {
+  const { device, owner, last, mark, refused, counts = [], lost = [] } = row
+  const texts = [device, owner, mark, JSON.stringify([...refused, ...counts, ...lost])].map(quoteString)
   const [deviceText, ownerText, markText, refusedText] = texts
   return `INSERT INTO main.${DEVICES_TABLE} (device, owner, last, mark, day, refused)
 VALUES (${deviceText}, ${ownerText}, ${last}, ${markText}, ${dayOf(timeMs)}, ${refusedText})
@@ -83,19 +92,31 @@ export function withRefusal(
   return [...refused, { number, code, message: shortened }]
 }
 
-/** Whether the device has to learn of its refused writes first. */
-export function isFull(refused: readonly RefusalRecord[]): boolean {
-  return refused.length > 0 && JSON.stringify(refused).length > REFUSED_BYTES_MAX
+/** Whether the device has to learn of its outcomes first. */
+export function isFull({ refused, counts = [] }: DeviceRow): boolean {
+  return JSON.stringify([...refused, ...counts]).length > REFUSED_BYTES_MAX
 }
 
 /** Tolerates any content, because the owner of the database can write to the table. */
-function refusedIn(text: string): readonly RefusalRecord[] {
+function outcomesIn(text: string): Pick<StoredDevice, 'refused' | 'counts' | 'lost'> {
   try {
     const list: unknown = JSON.parse(text)
-    return Array.isArray(list) ? list.filter(isRefusal) : []
+    if (!Array.isArray(list)) return { refused: [] }
+    const [counts, lost] = [list.filter(isCounts), list.filter((item) => typeof item === 'string')]
+    return { refused: list.filter(isRefusal), ...(counts[0] && { counts }), ...(lost[0] && { lost }) }
   } catch {
-    return []
+    return { refused: [] }
   }
+}
+
+function isCounts(value: unknown): value is NonNullable<DeviceRow['counts']>[number] {
+  const { number, counts } = Object(value) as Record<string, unknown>
+  return (
+    Number.isSafeInteger(number) &&
+    Array.isArray(counts) &&
+    counts.every(Number.isSafeInteger) &&
+    !isRefusal(value)
+  )
 }
 
 function isRefusal(value: unknown): value is RefusalRecord {

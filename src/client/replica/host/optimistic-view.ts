@@ -1,15 +1,16 @@
 /** The database that apps read: a branch of the confirmed state, with the pending writes applied optimistically. */
 
-import type { CopiedTable } from '../../../api/index.ts'
-import type { LocalDatabase } from '../../../sql/embedded.ts'
-import type { SqlResult, SqlStatement, WriteEffects } from '../../../sql/index.ts'
-import type { RowCaller } from '../../../sql/portable/index.ts'
+import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
+import { type LocalDatabase, tagOf, WriteRun } from '../../../sql/embedded.ts'
+import type { SqlResult, SqlStatement, TablePart, WriteEffects } from '../../../sql/index.ts'
+import { conditionsToSql, type RowCaller } from '../../../sql/portable/index.ts'
 import type { ReplicaWrite } from './write-queue.ts'
 
 /** Who runs statements, and which parts of the tables the replica has. */
 export interface ViewContext {
   readonly caller?: RowCaller | undefined
   readonly tables?: readonly CopiedTable[]
+  readonly schema?: readonly CopiedSchema[]
 }
 
 export type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'> & ViewContext
@@ -18,21 +19,21 @@ export class OptimisticView {
   #database: LocalDatabase | undefined
   /** Pending writes that fail on the current confirmed state. */
   readonly #hidden = new Set<string>()
-
-  /** Without pending writes, this is the confirmed state itself. Valid until the next {@link invalidate}. */
-  of(confirmed: LocalDatabase, pending: readonly ReplicaWrite[]): LocalDatabase {
-    if (this.#database === undefined && pending.length === 0) return confirmed
-    return this.#rebased(confirmed, pending)
-  }
+  /** See `WriteRun`. */
+  readonly #origins = new Map<number, string>()
+  /** That of the last call, for rebases. The confirmed state has no rows outside of the filters, so it needs none. */
+  #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
   /** Runs the pending writes again on the confirmed state, unless that has been done since the last change. */
   #rebased(confirmed: LocalDatabase, pending: readonly ReplicaWrite[]): LocalDatabase {
     if (this.#database !== undefined) return this.#database
     const branch = confirmed.branch()
     this.#hidden.clear()
+    this.#origins.clear()
     for (const write of pending) {
       // One that fails now may still succeed in the cluster, which decides. Until then, it does not show.
-      if (applyPending(branch, write).some(({ kind }) => kind === 'error')) this.#hidden.add(write.id)
+      const results = this.#apply(branch, write, new WriteRun({ expected: write.effects }))
+      if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
     }
     this.#database = branch
     return branch
@@ -44,8 +45,14 @@ export class OptimisticView {
     pending: readonly ReplicaWrite[],
     write: PendingWrite,
   ): { readonly results: readonly SqlResult[]; readonly effects: WriteEffects } {
-    const results = applyPending(this.#rebased(confirmed, pending), write)
-    return { results, effects: { counts: results.map((r) => (r.kind === 'write' ? r.rowsAffected : 0)) } }
+    this.#use(write)
+    const run = new WriteRun({ origins: this.#origins })
+    const results = this.#apply(this.#rebased(confirmed, pending), write, run)
+    const filters = (write.tables ?? []).flatMap(({ name, where = [] }) =>
+      where.length === 0 ? [] : { table: name, where: conditionsToSql(where) },
+    )
+    const parts = [...filters, ...this.#scope.parts]
+    return { results, effects: { ...run.effects, parts, followsPending: pending.length > 0 } }
   }
 
   /** Runs the app's queries. */
@@ -53,9 +60,33 @@ export class OptimisticView {
     confirmed: LocalDatabase,
     pending: readonly ReplicaWrite[],
     statements: readonly SqlStatement[],
-    _context: ViewContext,
+    context: ViewContext,
   ): readonly SqlResult[] {
-    return this.of(confirmed, pending).read(statements)
+    this.#use(context)
+    const isConfirmed = this.#database === undefined && pending.length === 0
+    return (isConfirmed ? confirmed : this.#rebased(confirmed, pending)).read(statements, {
+      scope: this.#scope,
+    })
+  }
+
+  #use({ caller, schema = [] }: ViewContext): void {
+    const parts = schema.flatMap(({ name, omitted = [] }) =>
+      omitted.length > 0 ? { table: name, omitted } : [],
+    )
+    this.#scope = { caller, parts }
+  }
+
+  /** With the same time and random values as later in the cluster. */
+  #apply(
+    view: LocalDatabase,
+    { statements, timeMs, seed }: PendingWrite,
+    run: WriteRun,
+  ): readonly SqlResult[] {
+    const scope = { ...this.#scope, write: run }
+    const results = view.apply({ statements, timeMs, seed: 0, deviceSeed: { bytes: seed }, scope })
+    const tag = tagOf(seed)
+    if (results.at(-1)?.kind !== 'error') for (const key of run.keys) this.#origins.set(key, tag)
+    return results
   }
 
   /** Whether reads show this pending write. */
@@ -68,9 +99,4 @@ export class OptimisticView {
     if (!isLost) this.#database?.discard()
     this.#database = undefined
   }
-}
-
-/** With the same time and random values as later in the cluster. */
-function applyPending(view: LocalDatabase, { statements, timeMs, seed }: PendingWrite): readonly SqlResult[] {
-  return view.apply({ statements, timeMs, seed: 0, deviceSeed: { bytes: seed } })
 }

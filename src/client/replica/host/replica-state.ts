@@ -302,7 +302,7 @@ export class ReplicaState {
   }
 
   get #context(): ViewContext {
-    return { caller: this.#caller, tables: this.#tables }
+    return { caller: this.#caller, tables: this.#tables, schema: this.#confirmed.tables.schema }
   }
 
   /** The pending writes. `isShown`: whether reads show it. One that fails now may still succeed in the cluster. */

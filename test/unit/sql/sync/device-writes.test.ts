@@ -300,7 +300,8 @@ it.each([
   const now = Math.floor(TIME_MS / 1000)
   expect(careful.map(([, at]) => at)).toEqual([now, now])
   expect(careful.map(([id]) => id)).toEqual(trusted.map(([id]) => id)) // keys stay
-  expect(new Set([...trusted, ...careful].map(([, , x]) => x)).size).toBe(4)
+  // The time alone is no reason to replace the random values.
+  expect(new Set([...trusted, ...careful].map(([, , x]) => x)).size).toBe(sql.includes('random') ? 4 : 2)
 })
 
 it('device writes - followers see what a write changed and its device in one event, and nothing of a refused one', () => {

@@ -1,0 +1,80 @@
+/** Runs a sync client's statements on its part of the tables. SQLite enforces that, see packaging/sqlite/device-writes.c. */
+import type { RowCaller } from '../portable/index.ts'
+import type { CallerFunctions } from '../row-security/caller-functions.ts'
+import type { Connection } from '../sqlite/connection.ts'
+import type { SqliteApi, SqliteInstance } from '../sqlite/sqlite-binary.ts'
+import type { TablePart } from '../types.ts'
+import type { WriteRun } from './write-run.ts'
+
+export interface DeviceScope {
+  readonly parts: readonly TablePart[]
+  /** What `caller()` and `claim()` return on the device, where no rules apply. */
+  readonly caller?: RowCaller | undefined
+  /** Undefined for queries. */
+  readonly write?: WriteRun | undefined
+}
+
+/** The same, in one session. */
+export interface BoundScope extends Pick<DeviceScope, 'write'> {
+  within<T>(run: () => T): T
+}
+
+const MODE = { off: 0, query: 1, write: 2, firstWrite: 3 } as const
+
+export class DeviceHooks {
+  readonly #api: Required<SqliteApi>
+  readonly #functions: CallerFunctions
+  readonly #tell: number
+  #write: WriteRun | undefined
+  /** The parts that SQLite has, as JSON, and how often they have changed. */
+  #parts = '[]'
+  #version = 0
+
+  constructor({ api, memory }: SqliteInstance, functions: CallerFunctions) {
+    this.#api = api as Required<SqliteApi> // the newest build has all functions
+    this.#functions = functions
+    const text = (pointer: number): string => (pointer === 0 ? '' : memory.string(pointer))
+    this.#tell = api.addFunction(
+      (event: number, key: number, row: number, values: number, from: number) =>
+        Number(this.#write?.add(event, { key, row, values: text(values), from: text(from) }) === true),
+      'iiiiii',
+    )
+  }
+
+  /** Valid until the next call. */
+  bind(connection: Connection, { parts, caller, write }: DeviceScope): BoundScope {
+    this.#install(connection, parts)
+    this.#write = write
+    const mode = write === undefined ? MODE.query : write.isFirst ? MODE.firstWrite : MODE.write
+    const within = <T>(run: () => T): T => {
+      if (caller !== undefined) this.#functions.current = caller
+      connection.variant = `${write !== undefined} ${this.#version} `
+      this.#api._debros_device_mode(connection.handle, mode, this.#tell)
+      try {
+        return run()
+      } finally {
+        if (caller !== undefined) this.#functions.current = undefined
+        connection.variant = undefined
+        this.#api._debros_device_mode(connection.handle, MODE.off, 0)
+      }
+    }
+    return { write, within }
+  }
+
+  #install(connection: Connection, parts: readonly TablePart[]): void {
+    const json = JSON.stringify(parts)
+    if (json === this.#parts) return
+    this.#version++
+    this.#parts = ''
+    this.#api._debros_device_clear()
+    const add = (table: string, text: string, isColumn: number): void =>
+      connection.withTexts([table, text], (_, [name = 0, pointer = 0]) => {
+        if (this.#api._debros_device_add(name, pointer, isColumn) !== 0) connection.noMemory()
+      })
+    for (const { table = '', where, omitted = [] } of parts) {
+      if (where !== undefined) add(table, where, 0)
+      for (const column of omitted) add(table, column, 1)
+    }
+    this.#parts = json
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * One run of a sync client's write. The first, on the device, records what the user saw. Later runs, in a rebase or in
+ * the cluster, fail with a conflict if a statement no longer changes anything, or if its rows get other keys.
+ */
+import { StatementError } from '../errors.ts'
+import type { SegmentEffects, WriteEffects } from '../types.ts'
+
+/** The beginning of the error, as in device-writes.c. */
+export const WRITE_CONFLICT = 'write conflict: '
+
+/** In the order of device-writes.c. */
+const EVENT = { keyed: 0, found: 1, reset: 2 } as const
+/** Per statement. Beyond that, the keys of new rows are compared as a whole, and those of deleted rows are a sample. */
+const KEYS_MAX = 1_000
+/** For the keys of all statements of a write, in characters. */
+const KEY_ROOM = 256 * 1024
+const HASH_LENGTH = 12
+
+/** See `devTell` in device-writes.c. */
+interface ToldRow {
+  readonly key: number
+  readonly row: number
+  readonly values: string
+  readonly from: string
+}
+
+interface WriteRunInit {
+  /** Undefined in the first run, and for writes of released clients. */
+  readonly expected?: Pick<WriteEffects, 'segments'> | undefined
+  /** Only for the first run: the pending write that gave a row its key, by the hash of that key. */
+  readonly origins?: ReadonlyMap<number, string>
+  /** Recently rejected writes, see {@link tagOf}. */
+  readonly lost?: readonly string[] | undefined
+}
+
+/** What the running statement has done so far. */
+class Rows {
+  readonly hashes: number[] = []
+  readonly values: string[] = []
+  readonly needs = new Set<string>()
+  keyed = 0
+  sum = 0
+  length = 0
+  from = ''
+  reset: string | undefined
+}
+
+export class WriteRun {
+  /** Hashes of the keys that rows have got. */
+  readonly keys: number[] = []
+  readonly #init: WriteRunInit
+  readonly #segments: SegmentEffects[][] = []
+  #rows = new Rows()
+  #room = KEY_ROOM
+
+  constructor(init: WriteRunInit) {
+    this.#init = init
+  }
+
+  get isFirst(): boolean {
+    return this.#init.origins !== undefined
+  }
+
+  get effects(): WriteEffects {
+    const segments = Array.from(this.#segments, (all = []) => all) // an empty statement leaves a hole
+    return { segments, counts: segments.map((all) => all.reduce((sum, { count = 0 }) => sum + count, 0)) }
+  }
+
+  /** Call this before each attempt at a segment. */
+  begin(): void {
+    this.#rows = new Rows()
+  }
+
+  /** Returns whether there is room for the values of more keys. */
+  add(event: number, { key, row, values, from }: ToldRow): boolean {
+    const rows = this.#rows
+    if (event === EVENT.reset) rows.reset = from
+    else if (event === EVENT.found) {
+      const origin = this.#init.origins?.get(key)
+      if (origin !== undefined) rows.needs.add(origin)
+    } else {
+      rows.sum = (rows.sum + row) | 0
+      if (++rows.keyed <= KEYS_MAX) {
+        rows.hashes.push(row)
+        this.keys.push(key)
+      }
+    }
+    if (values === '') return true
+    rows.length += values.length + HASH_LENGTH
+    if (rows.length > this.#room) return false
+    rows.from = from
+    return rows.values.push(`(${values})`) < KEYS_MAX
+  }
+
+  /** Segment `i` of statement `at` has changed `count` rows. `query` runs a query for one number, as the caller. */
+  end(at: number, i: number, count: number, query: (sql: string) => number): void {
+    const { reset } = this.#rows
+    const expected = this.#init.expected?.segments?.[at]?.[i] ?? {}
+    const problem =
+      reset === undefined
+        ? this.#conflictWith(expected, count, (probe) => query(`SELECT count(*) FROM ${probe}`))
+        : `replaces a row of ${reset}, which would reset its columns that are not synced. Use ON CONFLICT DO UPDATE`
+    if (problem !== undefined)
+      throw new StatementError(`${this.isFirst ? '' : WRITE_CONFLICT}statement ${at + 1} ${problem}`)
+    this.#segments[at] ??= []
+    this.#segments[at][i] = this.isFirst ? this.#recorded(count) : { count }
+  }
+
+  #recorded(count: number): SegmentEffects {
+    const { hashes, keyed, sum, values, from, length, needs } = this.#rows
+    const isListed = keyed === 1 || keyed === values.length
+    // One new row is either written or not, so nobody will look for it.
+    const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
+    if (isProbed) this.#room -= length
+    return {
+      count,
+      ...(keyed > 0 && (isListed ? { keys: hashes } : { sum })),
+      ...(isProbed && { probe: `(VALUES ${values.join()}) debros_key WHERE EXISTS (SELECT 1 FROM ${from})` }),
+      ...(needs.size > 0 && { needs: [...needs] }),
+    }
+  }
+
+  #conflictWith(
+    expected: SegmentEffects,
+    count: number,
+    find: (probe: string) => number,
+  ): string | undefined {
+    const { keys, sum, probe, needs = [] } = expected
+    if (!expected.count) return undefined
+    if (count === 0) {
+      const isDelete = keys === undefined && sum === undefined && probe !== undefined
+      if (isDelete && find(probe) === 0) return undefined
+      return 'changed rows on the device, but none in the cluster: they were changed or deleted, or a rule protects them. Check the current rows, and write again'
+    }
+    const lost = new Set(this.#init.lost)
+    if (needs.some((tag) => lost.has(tag)))
+      return 'is about a row of an earlier write that was rejected, and would change another row with its key. Redo both writes'
+    if (sum === undefined ? this.#holds(keys ?? [], () => (probe ? find(probe) : 0)) : sum === this.#rows.sum)
+      return undefined
+    return 'gives its rows other keys in the cluster than on the device. Write again, with keys that the app generates'
+  }
+
+  /** Rows that were skipped because their keys exist are fine, unless there are other new rows in their place. */
+  #holds(keys: readonly number[], existing: () => number): boolean {
+    const [shown, written] = [new Set(keys), new Set(this.#rows.hashes)]
+    return shown.isSubsetOf(written) || (written.isSubsetOf(shown) && existing() === keys.length)
+  }
+}
+
+/** Names a write independently of its number, which changes when the client registers again. */
+export function tagOf(seed: Uint8Array): string {
+  return Buffer.from(seed.subarray(0, 4)).toString('hex')
+}
+
+const SHAPE: Required<WriteEffects> = {
+  counts: [0],
+  segments: [[{ count: 0, keys: [0], sum: 0, probe: '', needs: [''] }]],
+  parts: [{ table: '', where: '', omitted: [''] }],
+  followsPending: true,
+}
+
+/** Undefined if a client has sent anything else. Any field may be missing. */
+export function parseEffects(json: string): Partial<WriteEffects> | undefined {
+  try {
+    const value: unknown = JSON.parse(json)
+    return fits(value, SHAPE) ? (value as Partial<WriteEffects>) : undefined // as just checked
+  } catch {
+    return undefined
+  }
+}
+
+function fits(value: unknown, shape: unknown): boolean {
+  if (Array.isArray(shape)) return Array.isArray(value) && value.every((item) => fits(item, shape[0]))
+  if (typeof shape !== 'object' || typeof value !== 'object') return typeof value === typeof shape
+  const fields = new Map(Object.entries(shape ?? {}))
+  const isField = ([name, field]: [string, unknown]) => !fields.has(name) || fits(field, fields.get(name))
+  return value !== null && !Array.isArray(value) && Object.entries(value).every(isField)
+}

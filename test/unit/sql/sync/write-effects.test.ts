@@ -1,0 +1,381 @@
+/** A write runs on a device and then in a cluster whose rows have changed: it does what the user saw, or is rejected. */
+import { describe, expect, it } from 'vitest'
+import { deviceRequestOf } from '../../../../src/api/index.ts'
+import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
+import { MemoryFile } from '../../../../src/client/replica/device-storage.ts'
+import { OptimisticView, type ViewContext } from '../../../../src/client/replica/host/optimistic-view.ts'
+import { DeviceDisk } from '../../../../src/client/replica/host/replica-store.ts'
+import type { ReplicaWrite } from '../../../../src/client/replica/host/write-queue.ts'
+import { LocalDatabases } from '../../../../src/sql/embedded.ts'
+import { deviceRowOf, type SqlResult } from '../../../../src/sql/index.ts'
+import { binary, NAMESPACE, resultsOf, statementsOf, TestEngine, TIME_MS } from '../support.ts'
+
+const DEVICE = 'a'.repeat(32)
+const anna = { id: 'anna', claims: { team: 'red' } }
+const databases = new LocalDatabases({ binary, disk: new DeviceDisk(new MemoryFile()), cacheBytes: 2 ** 24 })
+
+const rules = (table: string, given: Record<string, string> = {}): string =>
+  `INSERT INTO debros_rules VALUES ${['read', 'insert', 'update', 'delete']
+    .map((action) => `('${table}', '${action}', '${(given[action] ?? '1').replaceAll("'", "''")}')`)
+    .join()}`
+
+function valuesOf(result: SqlResult | undefined) {
+  if (result?.kind !== 'rows') throw new Error(result?.kind === 'error' ? result.message : 'no rows')
+  return result.values
+}
+
+/** A device and a cluster that start with the same rows. */
+class Pair {
+  readonly cluster = new TestEngine()
+  readonly view = new OptimisticView()
+  readonly confirmed = databases.create()
+  readonly context: ViewContext
+  pending: ReplicaWrite[] = []
+  #number = 1
+  #index = 1_000
+
+  constructor(setup: string[], context: ViewContext = {}) {
+    this.context = context
+    this.others(...setup)
+    this.arrive(...setup)
+    this.#send([{ number: 1, timeMs: TIME_MS, seed: new Uint8Array(16), statements: [] }])
+  }
+
+  others(...statements: string[]): void {
+    expect(this.cluster.execute(...statements).filter(({ kind }) => kind === 'error')).toEqual([])
+  }
+
+  arrive(...statements: string[]): void {
+    this.confirmed.apply({ statements: statementsOf(statements), timeMs: 0, seed: 0 })
+    this.view.invalidate()
+  }
+
+  write(...texts: string[]): readonly number[] {
+    const number = this.#number + 1
+    const write = { statements: statementsOf(texts), timeMs: TIME_MS, seed: new Uint8Array(16).fill(number) }
+    const { results, effects } = this.view.add(this.confirmed, this.pending, { ...write, ...this.context })
+    for (const result of results) if (result.kind === 'error') throw new Error(result.message)
+    this.pending.push({ ...write, id: String(number), number: ++this.#number, effects } as ReplicaWrite)
+    return effects.counts
+  }
+
+  shown(sql: string) {
+    return valuesOf(this.view.read(this.confirmed, this.pending, statementsOf([sql]), this.context)[0])
+  }
+
+  rows(sql: string) {
+    return valuesOf(this.cluster.query(sql)[0])
+  }
+
+  /** Sends each write alone, and acknowledges its outcome: a code, the cluster's counts if they differ, or 'done'. */
+  sync(): unknown[] {
+    return this.pending.splice(0).map((write) => {
+      this.#send([write])
+      const isOwn = ({ number }: { number: number }) => number === write.number
+      return this.row.refused.find(isOwn)?.code ?? this.row.counts?.find(isOwn)?.counts ?? 'done'
+    })
+  }
+
+  get row() {
+    const [[owner, last, mark, refused]] = this.rows('SELECT owner, last, mark, refused FROM debros_devices')
+    return deviceRowOf({ device: DEVICE, owner, last, mark, refused })!
+  }
+
+  #send(writes: Parameters<typeof deviceRequestOf>[0]['writes']): void {
+    const command = {
+      ...deviceRequestOf({ device: DEVICE, known: writes[0].number - 1, writes }),
+      ...({ namespace: NAMESPACE, mode: 'execute', transaction: true, timeMs: TIME_MS, seed: 7 } as const),
+      ...{ featureLevel: NEWEST_LEVEL, caller: this.context.caller, stepsMax: 1e8, countsWork: true },
+    }
+    const [outcome] = this.cluster.engine.apply([{ index: this.#index++, command, wantResults: true }])
+    expect(valuesOf(resultsOf(outcome)[0])).toEqual([[writes[0].number, '']])
+  }
+}
+
+const CONFLICT = 'WRITE_CONFLICT'
+const NOTES = [
+  'CREATE TABLE n (id TEXT PRIMARY KEY, text, done DEFAULT 0)',
+  "INSERT INTO n (id, text) VALUES ('z', 'last'), ('a', 'first')",
+]
+
+describe('write effects - counts', () => {
+  it('an edit of a deleted row rolls the whole write back, also in a rebase', () => {
+    const pair = new Pair(NOTES)
+    const edit = "UPDATE n SET done = 1 WHERE id = 'z'; UPDATE n SET text = 'typed' WHERE id = 'a'"
+    expect(pair.write("INSERT INTO n (id) VALUES ('b')", '', 'SELECT 1', edit)).toEqual([1, 0, 0, 2])
+    pair.others("DELETE FROM n WHERE id = 'a'")
+    pair.arrive("DELETE FROM n WHERE id = 'a'")
+    expect(pair.shown('SELECT id, done FROM n')).toEqual([['z', 0]])
+    expect(pair.sync()).toEqual([CONFLICT])
+    expect(pair.row.refused[0].message).toMatch(/statement 4 changed rows on the device, but none/)
+    expect(pair.rows('SELECT id, done FROM n')).toEqual([['z', 0]])
+  })
+
+  it('other counts are kept until the device knows them', () => {
+    const pair = new Pair(NOTES)
+    pair.write('UPDATE n SET done = done + 1')
+    pair.write("UPDATE n SET done = done + 1 WHERE id = 'z'")
+    pair.others("DELETE FROM n WHERE id = 'a'", 'UPDATE n SET done = 5')
+    expect(pair.sync()).toEqual([[1], 'done'])
+    expect(pair.row.counts).toBeUndefined()
+    expect(pair.rows('SELECT done FROM n')).toEqual([[7]])
+  })
+
+  it.each([
+    ['is gone', "DELETE FROM n WHERE id = 'a'", [0]],
+    ['is hidden', "UPDATE n SET text = 'hidden' WHERE id = 'a'", [0]],
+    ['is protected', "UPDATE n SET text = 'locked' WHERE id = 'a'", CONFLICT],
+    ['no longer matches', "UPDATE n SET done = 1 WHERE id = 'a'", CONFLICT],
+  ])('deleting a row that %s', (_, change, outcome) => {
+    const pair = new Pair(NOTES, { caller: anna })
+    pair.others(rules('n', { read: "text != 'hidden'", delete: "text != 'locked'" }), change)
+    pair.write("DELETE FROM n WHERE id = 'a' AND NOT done")
+    expect(pair.sync()).toEqual([outcome])
+  })
+
+  it('many rows, with and without the same keys', () => {
+    const many = 'WITH s(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM s LIMIT 1500) SELECT i, -i FROM s'
+    const pair = new Pair([
+      'CREATE TABLE t (a, b, PRIMARY KEY (a, b)) WITHOUT ROWID',
+      `INSERT INTO t ${many}`,
+    ])
+    pair.write('INSERT INTO t SELECT b, a FROM t')
+    pair.write('UPDATE t SET b = b + (SELECT count(*) FROM t)')
+    pair.write('DELETE FROM t')
+    const [, update, remove] = pair.pending.splice(0, 3, pair.pending[0])
+    expect(pair.sync()).toEqual(['done'])
+    pair.others('DELETE FROM t WHERE a = 7')
+    pair.pending = [update]
+    expect(pair.sync()).toEqual([CONFLICT])
+    pair.others('DELETE FROM t')
+    pair.pending = [remove]
+    expect(pair.sync()).toEqual([[0]])
+  })
+})
+
+describe('write effects - keys', () => {
+  it.each([
+    'DELETE FROM n WHERE rowid = 2',
+    'DELETE FROM n WHERE id IN (SELECT id FROM n AS x WHERE x.oid = 2)',
+    'UPDATE n SET _rowid_ = 9',
+    "REPLACE INTO n (rowid, id) VALUES (1, 'b')",
+    "INSERT INTO n (id) VALUES ('b') RETURNING rowid",
+    "INSERT INTO n (id) VALUES ('b'); UPDATE n SET text = last_insert_rowid()",
+  ])('rejects %s', (sql) => {
+    const pair = new Pair(NOTES)
+    expect(() => pair.write(sql)).toThrow(/differs? between a local replica and the cluster/)
+    expect(pair.shown('SELECT count(rowid) FROM n')).toEqual([[2]])
+  })
+
+  it('rejects rowids from released devices, but not in triggers', () => {
+    const pair = new Pair(NOTES)
+    pair.others('CREATE TRIGGER x AFTER INSERT ON n BEGIN UPDATE n SET done = 1 WHERE rowid = new.rowid; END')
+    pair.write("INSERT INTO n (id) VALUES ('b')")
+    pair.write('SELECT 1')
+    const statements = statementsOf(['DELETE FROM n WHERE rowid = 1'])
+    pair.pending[1] = { ...pair.pending[1], statements, effects: undefined }
+    expect(pair.sync()).toEqual(['done', 'SQL_FAILED'])
+  })
+
+  const ITEMS = [
+    'CREATE TABLE items (id INTEGER PRIMARY KEY, name UNIQUE, n)',
+    'CREATE TABLE template (name TEXT PRIMARY KEY, n) WITHOUT ROWID',
+    'CREATE TABLE tags (name TEXT PRIMARY KEY, n)',
+    "INSERT INTO template VALUES ('b', 1), ('c', 1)",
+  ]
+  const template = (name: string) => `INSERT INTO template VALUES ('${name}', 1)`
+  const copy = 'INSERT INTO items (name) SELECT name FROM template'
+  const item = "INSERT INTO items VALUES (1, 'x', 1)"
+  const tag = "INSERT INTO tags VALUES ('x', 1)"
+
+  it.each([
+    [copy, 'UPDATE template SET n = 2', 'done'],
+    [copy, template('a'), CONFLICT],
+    [copy, template('d'), [3]],
+    [copy, "DELETE FROM template WHERE name = 'c'", CONFLICT],
+    [`${copy} LIMIT 1`, template('a'), CONFLICT],
+    ['INSERT INTO tags SELECT hex(randomblob(8)), name FROM template', template('a'), CONFLICT],
+    ['INSERT INTO tags SELECT * FROM template', `${template('a')}; UPDATE template SET n = 2`, [3]],
+    ['INSERT INTO items (n) VALUES ((SELECT count(*) FROM template)), (0)', template('a'), 'done'],
+    ['INSERT INTO items (n) SELECT count(*) FROM template', template('a'), 'done'],
+    ['INSERT INTO items (id) SELECT count(*) + 1 FROM items', item, CONFLICT],
+    ["INSERT INTO items (name) VALUES ('x') ON CONFLICT DO UPDATE SET n = 2", item, CONFLICT],
+    ["INSERT INTO tags VALUES ('x', 1) ON CONFLICT DO UPDATE SET n = n + 1", tag, 'done'],
+    ["INSERT OR IGNORE INTO tags VALUES ('x', 1), ('y', 1)", tag, [1]],
+    ["INSERT OR IGNORE INTO items (name) VALUES ('x'), ('y')", item, CONFLICT],
+    ["INSERT INTO items (name) VALUES ('y'); INSERT INTO tags VALUES (last_insert_rowid(), 1)", item, 'done'],
+  ])('%s, after %s', (write, change, outcome) => {
+    const pair = new Pair(ITEMS)
+    pair.write(write)
+    pair.others(change)
+    expect(pair.sync()).toEqual([outcome])
+  })
+
+  it('write effects - generated keys that are taken', () => {
+    const pair = new Pair(ITEMS)
+    pair.write("INSERT INTO items (name) VALUES ('mine'), ('too')")
+    pair.others(`INSERT INTO items (id) VALUES (${pair.shown('SELECT id FROM items')[0][0]})`)
+    expect(pair.sync()).toEqual([CONFLICT])
+  })
+
+  it.each([
+    ['unixepoch() > 0', 'done'],
+    ['random() NOTNULL', CONFLICT],
+  ])('a random default as key, under the rule %s', (insert, outcome) => {
+    const pair = new Pair(['CREATE TABLE r (id PRIMARY KEY DEFAULT (randomblob(8)))'], { caller: anna })
+    pair.others(rules('r', { insert }))
+    pair.write('INSERT INTO r DEFAULT VALUES')
+    expect(pair.sync()).toEqual([outcome])
+  })
+
+  it("later writes about a rejected row do not hit somebody else's", () => {
+    const pair = new Pair(ITEMS)
+    pair.write("INSERT INTO items VALUES (1, 'mine', 1), (2, 'too', 1)")
+    pair.write(tag)
+    pair.write('UPDATE items SET n = 2 WHERE id = 1')
+    pair.write('DELETE FROM items WHERE id = 2')
+    pair.write('DELETE FROM items WHERE id = 1')
+    pair.write('DELETE FROM tags')
+    pair.others(item)
+    expect(pair.sync()).toEqual(['SQL_FAILED', 'done', CONFLICT, [0], CONFLICT, 'done'])
+    expect(pair.rows('SELECT * FROM items')).toEqual([[1, 'x', 1]])
+  })
+})
+
+describe.each([
+  ['unrestricted', undefined, ''],
+  ['restricted', anna, ''],
+  ['restricted, without rowids', anna, 'WITHOUT ROWID'],
+])('write effects - partial replicas, %s', (_, caller, options) => {
+  const where = [{ column: 'list', is: 'in', value: ['mine'] }] as const
+  const open = () => {
+    const pair = new Pair(
+      [
+        `CREATE TABLE t (id INTEGER PRIMARY KEY, list, code UNIQUE, n) ${options}`,
+        "INSERT INTO t VALUES (1, 'mine', 1, 0)",
+      ],
+      { caller, tables: [{ name: 'T', where }] },
+    )
+    pair.others("INSERT INTO t VALUES (2, 'other', 2, 0), (3, 'other', 3, 0)", rules('t', { read: 'n >= 0' }))
+    return pair
+  }
+
+  it.each([
+    ['DELETE FROM t', []],
+    ['UPDATE t SET n = (SELECT count(*) FROM t)', [[1, 1]]],
+    ['UPDATE t SET n = (2 IN (SELECT id FROM t)) + (SELECT max(id) FROM t)', [[1, 1]]],
+    ['UPDATE t SET n = x.id FROM t AS x WHERE x.id >= t.id', [[1, 1]]],
+    ["UPDATE t SET list = 'other', n = 5", [[1, 5]]],
+    ["REPLACE INTO t VALUES (4, 'other', 1, 7)", [[4, 7]]],
+  ])('%s sees only its part', (sql, own) => {
+    const pair = open()
+    pair.write(sql)
+    expect(pair.sync()).toEqual(['done'])
+    expect(pair.rows('SELECT id, n FROM t WHERE id NOT IN (2, 3)')).toEqual(own)
+    expect(pair.rows('SELECT count(*) FROM t WHERE id IN (2, 3) AND n = 0')).toEqual([[2]])
+    // The compiled statement is not reused without the filter, nor the other way round.
+    expect(pair.cluster.apply(['DELETE FROM t'], { caller })).toMatchObject([
+      { rowsAffected: 2 + own.length },
+    ])
+  })
+
+  it.each([
+    "REPLACE INTO t VALUES (2, 'mine', 9, 0)",
+    "REPLACE INTO t VALUES (9, 'mine', 2, 0)",
+    'UPDATE OR REPLACE t SET code = 2',
+    "INSERT INTO t VALUES (2, 'mine', 9, 0) ON CONFLICT DO UPDATE SET n = 1",
+  ])('%s does not reach outside', (sql) => {
+    const pair = open()
+    pair.write(sql)
+    expect(pair.sync()).toEqual([CONFLICT])
+  })
+
+  it('triggers see everything', () => {
+    const pair = open()
+    pair.others('CREATE TRIGGER x AFTER DELETE ON t BEGIN UPDATE t SET n = 9; END')
+    pair.write('DELETE FROM t')
+    expect(pair.sync()).toEqual(['done'])
+    expect(pair.rows('SELECT n FROM t')).toEqual([[9], [9]])
+  })
+
+  it.runIf(caller)('a filter says nothing about hidden rows', () => {
+    const messages = ['mine', 'other'].map((list) => {
+      const pair = open()
+      pair.others(`UPDATE t SET n = -1, list = '${list}' WHERE id = 2`)
+      pair.write("REPLACE INTO t VALUES (2, 'mine', 9, 0)")
+      pair.sync()
+      return pair.row.refused[0].message
+    })
+    expect(messages[0]).toBe(messages[1])
+  })
+
+  it.each([
+    [{ parts: [{ table: 't', where: 'id IN (SELECT id FROM t)' }] }, 'SQL_FAILED'],
+    [{ parts: [{ table: 't', where: '1; DELETE FROM t' }] }, 'SQL_FAILED'],
+    [{ parts: [{ table: 't', where: '"gone" = 1' }] }, 'SQL_FAILED'],
+    [{ parts: [null] }, 'SQL_REFUSED'],
+    [{ segments: [[{ keys: 1 }]] }, 'SQL_REFUSED'],
+    [[], 'SQL_REFUSED'],
+  ])('rejects the effects %j', (effects, code) => {
+    const pair = open()
+    pair.write('DELETE FROM t')
+    pair.pending[0] = { ...pair.pending[0], effects: effects as never }
+    expect(pair.sync()).toEqual([code])
+  })
+})
+
+describe('write effects - omitted columns', () => {
+  const open = (key = '') =>
+    new Pair(
+      [`CREATE TABLE p (id TEXT PRIMARY KEY ${key}, title, photo)`, "INSERT INTO p VALUES ('a', 'A', NULL)"],
+      {
+        schema: [{ name: 'p', omitted: ['photo'] } as never],
+      },
+    )
+
+  it('can be written, and are not part of *', () => {
+    const pair = open()
+    pair.write("UPDATE p SET photo = 'new' RETURNING *")
+    pair.write("REPLACE INTO p VALUES ('a', 'B', 'newer')")
+    pair.write(
+      "INSERT INTO p (id, photo) VALUES ('a', 'newest') ON CONFLICT DO UPDATE SET photo = excluded.photo",
+    )
+    expect(pair.shown('SELECT * FROM p')).toEqual([['a', 'B']])
+    expect(pair.sync()).toEqual(['done', 'done', 'done'])
+    expect(pair.rows('SELECT * FROM p')).toEqual([['a', 'B', 'newest']])
+  })
+
+  it.each([
+    'SELECT photo FROM p',
+    'SELECT 1 FROM p JOIN p AS q USING (photo)',
+    'DELETE FROM p WHERE photo ISNULL',
+    "UPDATE p SET title = 'B' RETURNING photo",
+    "INSERT INTO p (id) VALUES ('a') ON CONFLICT DO UPDATE SET title = photo",
+  ])('cannot be read by %s', (sql) => {
+    const pair = open()
+    expect(() => pair.write(sql)).toThrow('p.photo is not synced')
+    expect(() => pair.shown(sql)).toThrow('p.photo is not synced')
+  })
+
+  it.each([
+    ['REPLACE', ''],
+    ['INSERT', 'ON CONFLICT REPLACE'],
+  ])('are not reset by %s %s', (verb, key) => {
+    const pair = open(key)
+    expect(() => pair.write(`${verb} INTO p (id, title) VALUES ('a', 'B')`)).toThrow('would reset')
+    pair.write(`${verb} INTO p (id, title) VALUES ('b', 'B')`)
+    pair.others("INSERT INTO p VALUES ('b', 'C', 'photo')")
+    expect(pair.sync()).toEqual([CONFLICT])
+  })
+})
+
+it('write effects - the device knows its caller', () => {
+  const pair = new Pair(['CREATE TABLE o (owner PRIMARY KEY NOT NULL DEFAULT (caller()), team)'], {
+    caller: anna,
+  })
+  pair.others(rules('o'))
+  pair.write("INSERT INTO o (team) VALUES (claim('team'))")
+  pair.view.invalidate()
+  expect(pair.shown('SELECT * FROM o WHERE owner = caller()')).toEqual([['anna', 'red']])
+  expect(pair.sync()).toEqual(['done'])
+})
