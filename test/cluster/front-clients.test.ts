@@ -124,7 +124,11 @@ describe('a front thread for light clients', () => {
     const { dialFront } = await serve()
     const stream = await (await dialFront()).newStream(CLIENT_PROTOCOL, {})
     const frames = []
-    const init = { frameBytesMax: 1_024, onFrame: (frame) => frames.push(RpcFrame.decode(frame)), onClosed() {} }
+    const init = {
+      frameBytesMax: 1_024,
+      onFrame: (frame) => frames.push(RpcFrame.decode(frame)),
+      onClosed() {},
+    }
     new FrameStream({ stream, allows: () => true }, init)
     // The beginning of a frame, of which the main thread sees nothing.
     stream.send(Uint8Array.of(100, 8, 1))

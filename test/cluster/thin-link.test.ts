@@ -56,7 +56,9 @@ describe.each(['tcp', 'ws'])('thin link over %s', (kind) => {
 
   test('the first download resumes', async () => {
     const { link, open } = await device(kind, `down_${kind}`)
-    await admin.database().query(`WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < 500)
+    await admin
+      .database()
+      .query(`WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < 500)
       INSERT INTO down_${kind} SELECT i, randomblob(1000) FROM i`)
     link.dropsAfter.down = 250_000
     const all = `SELECT id, hex(photo) FROM down_${kind} ORDER BY id`
@@ -68,7 +70,10 @@ describe.each(['tcp', 'ws'])('thin link over %s', (kind) => {
 test('thin link - a large write with a read-only key is reported, and can be cancelled', async () => {
   const { text } = await admin.keys().issue({ rights: ['read'] })
   const replica = await (await device('tcp', 'shown', text)).open()
-  const write = await replica.write({ sql: 'INSERT INTO shown VALUES (1, ?)', positional: [randomBytes(50_000)] })
+  const write = await replica.write({
+    sql: 'INSERT INTO shown VALUES (1, ?)',
+    positional: [randomBytes(50_000)],
+  })
   await expect.poll(() => replica.status.problem).toMatchObject({ code: 'NOT_AUTHORIZED' })
   await expect.poll(() => replica.cancel(write.id)).toBe(true)
   expect(await write.outcome).toMatchObject({ kind: 'refused', code: 'WRITE_CANCELLED' })

@@ -7,6 +7,16 @@ export const SHARES: readonly Bug[] = [
     title: 'a caller gets more than a fair share, or loses a write to it',
     mutants: [
       {
+        what: "partial uploads are not counted against their caller's share",
+        edits: [edit('src/server/client-protocol/uploads.ts', 'room.take(holder,', 'room.take(undefined,')],
+        caughtBy: [
+          unit(
+            'unit/client/link/slow-link',
+            'uploads - a caller gets only its share; beyond it, and with released nodes, the request goes whole',
+          ),
+        ],
+      },
+      {
         what: 'a turn ends when its caller gives up, although the entry is still in the log',
         edits: [
           edit(
