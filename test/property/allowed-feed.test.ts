@@ -1,6 +1,6 @@
 /**
- * Callers whom rules limit follow rows: what they have, and what they are told, is what plain code finds that filters
- * all rows. So nothing of a row gets out before the caller may read it, or after it no longer may.
+ * Callers whom rules limit follow rows: what they have, and what they are told, is what their own query
+ * finds. So nothing of a row gets out before the caller may read it, or after it no longer may.
  */
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
@@ -13,6 +13,7 @@ import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
 import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { stmt } from './random-changes.ts'
+import { CREATE_MEMBERS, membership, TEAM_RULES } from './team-rules.ts'
 
 const binary = compileSqlite()
 
@@ -23,17 +24,7 @@ const TABLES = {
 }
 const NAMES = Object.keys(TABLES)
 const SHARED = 'EXISTS (SELECT 1 FROM shares WHERE shares.id = %.id AND person = caller())'
-/** The condition as SQL, and the same in plain code. */
-const RULES = [
-  ['owner = caller()', (row, me) => row.owner === me],
-  ['n > 1', (row) => row.n > 1],
-  [`owner = caller() OR ${SHARED}`, (row, me, shares) => row.owner === me || isShared(row, me, shares)],
-  [SHARED, isShared],
-] as const
-
-function isShared({ id }, me, shares) {
-  return shares.some((share) => share.id === id && share.person === me)
-}
+const RULES = ['owner = caller()', 'n > 1', `owner = caller() OR ${SHARED}`, SHARED, 'n + 1 > 2', ...TEAM_RULES]
 
 const person = fc.constantFrom('anna', 'bert')
 const name = fc.constantFrom(...NAMES)
@@ -46,8 +37,9 @@ const step = fc.oneof(
   fc.tuple(name, id, id).map(([t, i, to]) => `UPDATE OR IGNORE ${t} SET id = '${to}' WHERE id = '${i}'`),
   fc.tuple(name, id).map(([t, i]) => `DELETE FROM ${t} WHERE id = '${i}'`),
   fc.tuple(id, person).map(([i, who]) => `INSERT INTO shares VALUES ('${i}', '${who}')`),
+  { weight: 4, arbitrary: membership },
   id.map((i) => `DELETE FROM shares WHERE id = '${i}'`),
-  fc.tuple(name, fc.constantFrom(...RULES)).map(([t, [allow]]) => ruleFor(t, allow)),
+  fc.tuple(name, fc.constantFrom(...RULES)).map(([t, allow]) => ruleFor(t, allow)),
   name.map((t) => `DELETE FROM debros_rules WHERE on_table = '${t}'`),
 )
 
@@ -60,7 +52,7 @@ function ruleFor(table, allow) {
   return `REPLACE INTO debros_rules VALUES ('${table}', 'read', '${text}')`
 }
 
-function start() {
+function start(allow = 'owner = caller()') {
   const engine = new SqlEngine({ binary, elapsedMs: () => 0 })
   let index = 0
   const apply = (statements) => {
@@ -72,7 +64,9 @@ function start() {
   apply([
     ...Object.entries(TABLES).map(([table, columns]) => `CREATE TABLE ${table} (${columns})`),
     'CREATE TABLE shares (id, person)',
-    ...NAMES.map((table) => ruleFor(table, 'owner = caller()')),
+    CREATE_MEMBERS,
+    // A table without a key is always read again, and would hide mistakes in filtering the others.
+    ...NAMES.map((table) => ruleFor(table, table === 'loose' ? 'owner = caller()' : allow)),
   ])
   engine.followRows('n', index, 0)
   const applied = () => index
@@ -84,30 +78,15 @@ function start() {
   const onSchema = async () => void (await schema.refresh())
   const source = new RowSource({ sql, applied, onEnded: () => {}, onSchema }, 'n', copiedEvents)
   const history = new FeedHistory({ source })
-  const all = (table) => {
-    const [{ columns, values }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)]).results
+  const all = (table, id) => {
+    const [{ columns, values = [] }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)], { caller: { id } }).results
     return values.map((row) => Object.fromEntries(columns.map((column, i) => [column, row[i]])))
   }
   return {
     apply,
     index: applied,
     wake: () => history.applyThrough(index),
-    /** What plain code finds. */
-    allowed(me) {
-      const shares = all('shares').map((share) => ({ ...share, id: String(share.id) }))
-      const rules = all('debros_rules')
-      return NAMES.flatMap((table) => {
-        const { allow } = rules.find((rule) => rule.on_table === table) ?? {}
-        const [, isAllowed] = RULES.find(([text]) => text.replace('%', table) === allow) ?? [
-          undefined,
-          () => false,
-        ]
-        const rows = all(table)
-        return rows
-          .filter((row) => isAllowed({ ...row, id: String(row.id) }, me, shares))
-          .map((row) => textOf(table, row))
-      }).sort()
-    },
+    allowed: (me) => NAMES.flatMap((table) => all(table, me).map((row) => textOf(table, row))).sort(),
     async follow(me, { filter = {}, continues = false } = {}) {
       const feed = new AllowedFeed({
         ...{
@@ -155,8 +134,8 @@ test('rows by rules - at every index, followers have what a filter of all rows f
     maxLength: 20,
   })
   await fc.assert(
-    fc.asyncProperty(steps, async (list) => {
-      const database = start()
+    fc.asyncProperty(steps, fc.constantFrom(...RULES), async (list, allow) => {
+      const database = start(allow)
       const people = await Promise.all(
         ['anna', 'bert'].map(async (me) => {
           const found = new Map([[database.index(), database.allowed(me)]])

@@ -4,7 +4,7 @@
  */
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { copyEventFromWire, copyMessageToWire } from '../../src/api/index.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
@@ -15,6 +15,7 @@ import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { DeviceCopy } from './device-copy.ts'
 import { stmt } from './random-changes.ts'
+import { CREATE_MEMBERS, membership, TEAM_RULES } from './team-rules.ts'
 
 const binary = compileSqlite()
 const LOG = '0123abcd'
@@ -37,6 +38,8 @@ const RULES = [
   'owner = caller()',
   'owner = caller() OR n > 1',
   'id IN (SELECT note FROM shares WHERE person = caller())',
+  'lower(owner) = caller()',
+  ...TEAM_RULES,
 ]
 
 const step = fc.oneof(
@@ -77,17 +80,18 @@ const upheaval = fc.oneof(
 const transaction = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.array(fc.oneof({ weight: 5, arbitrary: step }, share), { minLength: 1, maxLength: 4 }),
+    arbitrary: fc.array(fc.oneof({ weight: 5, arbitrary: step }, share, { weight: 3, arbitrary: membership }), { minLength: 1, maxLength: 4 }),
   },
   upheaval,
 )
 
 function ruleFor(table, allow) {
   const own = table === 'pairs' ? allow.replace('id IN', 'a IN') : allow
-  return `REPLACE INTO debros_rules VALUES ('${table}', 'read', '${own.replaceAll("'", "''")}')`
+  return `REPLACE INTO debros_rules VALUES ('${table}', 'read', '${own.replace('%', table).replaceAll("'", "''")}')`
 }
 
-function start() {
+/** `isSlow`: entries can be applied between any two reads. */
+function start(allow = 'owner = caller()', { isSlow = false } = {}) {
   const engine = new SqlEngine({ binary, elapsedMs: () => 0 })
   let index = 0
   const apply = (statements) => {
@@ -99,14 +103,23 @@ function start() {
   apply([
     ...NAMES.map((table) => `CREATE TABLE ${table} ${TABLES[table]}`),
     'CREATE TABLE shares (note, person)',
-    ...NAMES.map((table) => ruleFor(table, 'owner = caller()')),
+    CREATE_MEMBERS,
+    ...NAMES.map((table) => ruleFor(table, allow)),
   ])
   engine.followRows('n', index, 0)
   const applied = () => index
+  const work = { queries: 0, reads: 0, selected: [], counted: 0, beforeRead: () => {} }
   const sql = {
-    queryAt: async (...args) => engine.queryAt(...args),
+    async queryAt(...args) {
+      work.queries++
+      if (isSlow && work.queries % 3 === 0) await turn()
+      return engine.queryAt(...args)
+    },
     rowHistory: async (...args) => engine.rowHistory(...args),
     async *copy(namespace, read) {
+      if (isSlow) await turn()
+      if (!read.onlyDescribes) work.reads++
+      work.beforeRead()
       const pieces = []
       engine.copy(namespace, read, (piece) => void pieces.push(piece))
       yield* pieces
@@ -117,6 +130,7 @@ function start() {
   const history = new FeedHistory({ source, log: LOG })
   return {
     apply,
+    work,
     index: applied,
     wake: () => history.applyThrough(index),
     /** What a query finds, with the types of all values. */
@@ -139,7 +153,14 @@ function start() {
       return new CopyFeed({
         ...{ request, namespace: 'n', caller, selections, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
-        changes: async (watch) => history.subscribe({ since: index, ...watch }),
+        takeQuery() {
+          work.counted++
+          return () => work.counted--
+        },
+        async changes(watch) {
+          const select = (entry) => work.selected.push(me) && watch.select(entry)
+          return history.subscribe({ since: index, ...watch, select })
+        },
       })
     },
   }
@@ -224,8 +245,8 @@ test('copies - equal the cluster at every cursor, however they come back', { tim
     maxLength: 25,
   })
   await fc.assert(
-    fc.asyncProperty(history, fc.nat(2), async (list, seed) => {
-      const database = start()
+    fc.asyncProperty(history, fc.nat(2), fc.constantFrom(...RULES), fc.boolean(), async (list, seed, allow, isSlow) => {
+      const database = start(allow, { isSlow })
       const devices = [
         device(database, undefined, { seed }),
         device(database, undefined, { seed: seed + 1, where: true }),
@@ -237,7 +258,7 @@ test('copies - equal the cluster at every cursor, however they come back', { tim
         for (const { note } of devices) note()
         if (then === 'wait') continue
         database.wake()
-        await turn()
+        for (let i = 0; i < (isSlow ? 3 : 1); i++) await turn()
         if (then === 'disconnect') for (const { disconnect } of devices) await disconnect()
       }
       // A table that was never open cannot be copied.
@@ -281,6 +302,109 @@ test('copies - a cursor is only enough for the same caller, conditions and table
   expect(await continued({ where: WHERE.conditions }, 'anna')).toEqual(['reset'])
   database.apply(['ALTER TABLE notes ADD COLUMN more'])
   expect(await continued({}, 'anna')).toEqual(['reset'])
+})
+
+const [NESTED, JOINED] = TEAM_RULES
+const NOTES = [{ name: 'notes' }]
+const join = (team, who) => `INSERT INTO members VALUES (${team}, '${who}', 0)`
+const leave = (who) => `DELETE FROM members WHERE person = '${who}'`
+const note = (id, who) => `REPLACE INTO notes VALUES (${id}, '${who}', 0)`
+
+/** Lets the feeds do all that they can. They need nothing but turns of the event loop. */
+async function settle(database) {
+  database.wake()
+  for (let i = 0; i < 5; i++) await turn()
+}
+
+/** Collects what a device gets from now on: the ids of changed rows, or else the type of the message. */
+async function subscribe(database, me, copy = new DeviceCopy(binary), more = {}) {
+  const feed = await database.follow({ ...copy.request(NOTES, { withFrom: true }), ...more }, me)
+  onTestFinished(() => feed.close())
+  const told = []
+  void (async () => {
+    for await (const message of feed) {
+      copy.apply(copyEventFromWire(copyMessageToWire(message)))
+      told.push(message.changes?.flatMap(({ rows }) => rows.map(([id]) => id)) ?? message.type)
+    }
+  })()
+  await settle(database)
+  return { copy, told, close: () => feed.close() }
+}
+
+async function team(allow) {
+  const database = start(allow)
+  database.apply(['CREATE TABLE debros_devices (device, owner, last, mark, day, refused)'])
+  database.apply([join(1, 'anna'), join(1, 'bert'), join(2, 'carl')])
+  const [anna, carl] = [await subscribe(database, 'anna'), await subscribe(database, 'carl')]
+  // Subscribers fall asleep with the first entry that does not concern them.
+  database.apply(['INSERT INTO shares VALUES (1, 1)'])
+  await settle(database)
+  for (const list of [anna.told, carl.told, database.work.selected]) list.length = 0
+  Object.assign(database.work, { queries: 0, reads: 0 })
+  return { database, anna, carl }
+}
+
+test('team rules - a write costs no query, and nothing for subscribers that it does not concern', async () => {
+  const { database, anna } = await team(NESTED)
+  database.apply([note(1, 'bert')])
+  database.apply([join(3, 'dora')])
+  database.apply([`INSERT INTO debros_devices VALUES ('${'f'.repeat(32)}', '', 1, '', 0, '[]')`])
+  await settle(database)
+  expect(anna.told).toEqual([[1]])
+  expect(database.work).toMatchObject({ queries: 0, reads: 0, counted: 0 })
+  expect(database.work.selected).not.toContain('carl')
+})
+
+test('team rules - only a caller whose set has changed reads again', async () => {
+  const { database, anna, carl } = await team(JOINED)
+  database.apply([join(2, 'dora'), note(1, 'bert')])
+  await settle(database)
+  expect([anna.told, carl.told]).toEqual([[[1]], ['reset']])
+  expect(database.work).toMatchObject({ queries: 2, reads: 0 })
+})
+
+test('team rules - a lagging feed sends nothing that existed only while the caller was no member', async () => {
+  const { database, anna } = await team(NESTED)
+  for (const sql of [leave('anna'), note(1, 'bert'), note(2, 'bert'), 'DELETE FROM notes WHERE id = 1'])
+    database.apply([sql])
+  database.apply([join(1, 'anna')])
+  await settle(database)
+  expect(anna.told).toEqual([[2]])
+})
+
+test('team rules - a membership that ends between computing the sets and reading the rows', async () => {
+  const { database } = await team(NESTED)
+  database.work.beforeRead = () => {
+    database.work.beforeRead = () => {}
+    database.apply([leave('bert')])
+  }
+  const bert = await subscribe(database, 'bert')
+  database.apply([note(1, 'anna')])
+  await settle(database)
+  expect(bert.told).not.toContainEqual([1])
+  expect(bert.told).not.toContain('reset')
+})
+
+test.each([NESTED, 'lower(owner) = caller()'])('a cursor is enough under the rule %s', async (allow) => {
+  const { database, anna } = await team(allow)
+  await anna.close()
+  database.apply([join(3, 'dora')])
+  if (allow === NESTED) database.apply([note(1, 'bert'), note(2, 'carl')])
+  const { told } = await subscribe(database, 'anna', anna.copy)
+  expect(told).toEqual(allow === NESTED ? [[1], 'live'] : ['live'])
+  expect(database.work).toMatchObject({ reads: 0, counted: allow === NESTED ? 0 : 2 })
+})
+
+test.each([
+  ['joined', NESTED, join(1, 'dora')],
+  ['the rule changed', 'owner = caller()', ruleFor('notes', 'n = 0')],
+])('a cursor that is made up does not reveal rows from before %s', async (_, allow, change) => {
+  const { database } = await team(allow)
+  const before = database.index()
+  for (const sql of [note(1, 'bert'), 'DELETE FROM notes', change]) database.apply([sql])
+  const { copy } = await subscribe(database, 'dora')
+  const { told } = await subscribe(database, 'dora', copy, { from: copy.cursor.replace(/^\d+/, before) })
+  expect(told).toEqual(['reset'])
 })
 
 test('copies - only the parts that differ are sent again', async () => {

@@ -1,7 +1,7 @@
 /** Rules that a node decides by itself allow exactly the rows that SQLite finds with them. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { readRule } from '../../src/feeds/rows/row-local-rule.ts'
+import { keyOf, readRule } from '../../src/feeds/rows/row-local-rule.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
 import { compileSqlite, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
@@ -61,6 +61,7 @@ for (const value of [...VALUES, ...BLOBS]) {
   run(`INSERT INTO t (${others.map(quoted)}) VALUES (${others.map(() => '?')})`, ...others.map(() => value))
 }
 run("INSERT INTO debros_rules VALUES ('t', 'read', '1')")
+run('CREATE VIEW mine AS SELECT text FROM t WHERE text = caller()')
 const query = (sql: string) => engine.query('n', [stmt(sql)], { caller: CALLER })[0]
 const rows = query('SELECT * FROM t').values
 
@@ -107,9 +108,27 @@ const comparison = fc.oneof(
     .map(([what, isIn, list]) => `${what} ${isIn} (${list})`),
   column,
 )
+const name = fc.constantFrom(...names.map(quoted))
+const some = fc.oneof(
+  fc.subarray(rows.map(([id]) => id), { maxLength: 5 }).map((ids) => `u.id IN (0, ${[0, ...ids]})`),
+  fc.constantFrom('u.text = caller()', "u.int < claim('level')", 'u.id > 3 AND u.id <> 7', 'u.id < 4 OR u.id = 9'),
+)
+const membership = fc
+  .tuple(name, fc.option(name, { freq: 2 }), some)
+  .chain(([outer, other, where]) => {
+    const inner = other ?? outer
+    return fc.constantFrom(
+      `${outer} IN (SELECT ${inner} FROM t u WHERE ${where})`,
+      `${outer} NOT IN (SELECT DISTINCT u.${inner} FROM t AS u JOIN t v ON v.id = u.id WHERE ${where})`,
+      `EXISTS (SELECT 1 FROM t u WHERE ${inner} = t.${outer} AND ${where})`,
+      `EXISTS (SELECT * FROM t u WHERE (${where}) AND t.${outer} == u.${inner})`,
+      `EXISTS (SELECT NULL FROM t u WHERE ${where})`,
+    )
+  })
 const { rule } = fc.letrec((tie) => ({
   rule: fc.oneof(
     { weight: 3, arbitrary: comparison },
+    { weight: 2, arbitrary: membership },
     fc.tuple(tie('rule'), fc.constantFrom('AND', 'or'), tie('rule')).map((parts) => parts.join(' ')),
     tie('rule').map((inner) => `(${inner})`),
     tie('rule').map((inner) => `NOT ${inner}`),
@@ -120,11 +139,20 @@ test('own rules - allow what SQLite finds', async () => {
   const sql = { queryAt: async (...args) => engine.queryAt(...args) }
   const schema = await new SchemaCache({ sql, applied: () => index }, 'n').refresh()
   const table = schema.tables.find(({ name }) => name === 'T')
-  let decided = 0
+  let [decided, withSets] = [0, 0]
   fc.assert(
     fc.property(rule, (text) => {
-      const allows = readRule(text, table, CALLER, schema.tables)?.has
+      const { has: allows, lookups, sets = [] } = readRule(text, table, CALLER, schema.tables) ?? {}
       if (allows === undefined) return
+      for (const { statement, collation, keys } of sets) {
+        const [{ values }] = engine.query('n', [statement])
+        if (values === undefined) return
+        for (const [value] of values) keys.add(keyOf(value, collation))
+      }
+      withSets += Math.sign(sets.length)
+      const isFound = (row) =>
+        lookups.some(({ column, collation, keys }) => [...keys].includes(keyOf(column === undefined ? 1 : row[column], collation)))
+      expect(rows.filter((row) => allows(row) && !isFound(row)), text).toEqual([])
       decided++
       const found = query(`SELECT id FROM t WHERE ${text} ORDER BY id`)
       const expected = rows.filter((row) => allows(row)).map(([id]) => id)
@@ -133,10 +161,21 @@ test('own rules - allow what SQLite finds', async () => {
     { numRuns: runs(5_000) },
   )
   expect(decided).toBeGreaterThan(runs(5_000) / 2)
+  expect(withSets).toBeGreaterThan(runs(5_000) / 10)
 })
 
 test.each([
   'id IN shares',
+  'text IN (SELECT text FROM mine)',
+  'text IN (SELECT int FROM t)',
+  'text IN (SELECT anyCase FROM t)',
+  'text IN (SELECT text COLLATE NOCASE FROM t)',
+  'text IN (SELECT text FROM t UNION SELECT int FROM t)',
+  'id IN (SELECT id FROM t LIMIT 1)',
+  'id IN (SELECT id FROM t WHERE random() > 0)',
+  'id IN (SELECT j.id FROM t, json_each(plain) j)',
+  'id IN (SELECT id FROM t WHERE text = claim(plain))',
+  'EXISTS (SELECT count(*) FROM t u WHERE u.id = t.id)',
   'int > unixepoch()',
   'text < CURRENT_TIMESTAMP',
   'random() > 0',
@@ -154,5 +193,5 @@ test.each([
 ])('own rules - leave to SQLite: %s', async (text) => {
   const sql = { queryAt: async (...args) => engine.queryAt(...args) }
   const schema = await new SchemaCache({ sql, applied: () => index }, 'n').refresh()
-  expect(readRule(text, schema.tables[0], CALLER, schema.tables)).toBeUndefined()
+  expect(readRule(text, schema.tables.find(({ name }) => name === 'T'), CALLER, schema.tables)).toBeUndefined()
 })
