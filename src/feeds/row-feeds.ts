@@ -13,17 +13,14 @@ import type {
 import { checkNamespace, DEFAULT_NAMESPACE, toError } from '../base/index.ts'
 import { limitsOf } from '../cluster/index.ts'
 import type { SqlMachine, SqlQueryOptions } from '../sql/index.ts'
-import { type RowCaller, rejectCaller } from '../sql/portable/index.ts'
+import { rejectCaller } from '../sql/portable/index.ts'
 import { parseCursor } from './core/cursor.ts'
 import type { Feeds, RowFeedAccess } from './core/feeds.ts'
-import { FEED_LIMITS, feedLimit, LIVE_QUERY_LIMITS } from './limits.ts'
 import { LiveQueries } from './queries/live-queries.ts'
 import { AllowedFeed } from './rows/allowed-feed.ts'
 import { type RowSelection, selectionOf } from './rows/row-filter.ts'
 import { rowState } from './rows/row-source.ts'
 import type { TableHistories } from './rows/table-histories.ts'
-
-const { queriesMax } = LIVE_QUERY_LIMITS
 
 export interface RowFeedsComponents {
   readonly feeds: Feeds
@@ -34,8 +31,6 @@ export interface RowFeedsComponents {
 export class RowFeeds implements DatabaseFeeds {
   readonly #components: RowFeedsComponents
   readonly #live: LiveQueries
-  readonly #allowedFeeds = feedLimit(FEED_LIMITS.subscribersMax, 'feeds of restricted callers')
-  readonly #rereading = feedLimit(queriesMax, 'feeds whose rules make them read their tables again')
 
   /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
   constructor(
@@ -56,8 +51,7 @@ export class RowFeeds implements DatabaseFeeds {
     const { feeds, tables } = this.#components
     const selection = selectionOf(filter, () => tables.schemaOf(namespace).current)
     const access = feeds.rowAccess(namespace, options)
-    const { caller } = access
-    if (caller !== undefined) return await this.#allowed({ caller, filter, selection }, access, options)
+    if (access.caller !== undefined) return await this.#allowed({ filter, selection }, access, options)
     return await feeds.subscribe(
       {
         ...tables.changes(namespace),
@@ -74,34 +68,15 @@ export class RowFeeds implements DatabaseFeeds {
 
   /** The feed of a caller that row-level security restricts. */
   async #allowed(
-    { caller, filter, selection }: { caller: RowCaller; filter: RowFilter; selection: RowSelection },
+    { filter, selection }: { filter: RowFilter; selection: RowSelection },
     access: RowFeedAccess,
     options: FollowOptions,
   ): Promise<Feed<TableRow, RowChange>> {
-    const { feeds, sql, tables } = this.#components
+    const { feeds, tables } = this.#components
     const { from, state = false } = options
-    const { namespace } = access.resource
-    const check = (): void => feeds.authorize(access, options)
     if (from !== undefined) parseCursor(from)
-    const holder = feeds.holderOf(access, options)
-    const release = this.#allowedFeeds.take(holder)
-    const feed = new AllowedFeed({
-      sql,
-      namespace,
-      selection,
-      caller,
-      check,
-      log: feeds.log,
-      named: filter.tables,
-      wantsState: state,
-      continues: from !== undefined,
-      applied: () => feeds.appliedIndex,
-      schema: tables.schemaOf(namespace),
-      holder,
-      takeQuery: () => this.#rereading.take(holder),
-      changes: (watch) => tables.subscribe(tables.exactChanges(namespace), watch, limitsOf(options)),
-    })
-    feed.onEnd(release)
+    const wanted = { selection, named: filter.tables, wantsState: state, continues: from !== undefined }
+    const feed = new AllowedFeed({ ...tables.visibleTo(access, options), ...wanted })
     feeds.watchCaller(feed, access, options)
     try {
       await feed.start()

@@ -30,6 +30,38 @@ export const FOLLOWING: readonly Bug[] = [
         ],
       },
       {
+        what: 'sets that are the same again are taken to have been the same all the time',
+        edits: [
+          edit(
+            'src/feeds/rows/visible-changes.ts',
+            'if (changes.some((change) => this.#isMember(change)))',
+            'if (changes.some((change) => this.#isMember(change)) && (await this.#compute(this.#sets)).found.some((keys, i) => keys?.size !== this.#sets[i]?.keys.size))',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'property/copies',
+            'team rules - a lagging feed sends nothing that existed only while the caller was no member',
+          ),
+        ],
+      },
+      {
+        what: 'sets that were computed before a read are taken to hold at its index',
+        edits: [
+          edit(
+            'src/feeds/rows/visible-changes.ts',
+            '!isDefinition(change) && !this.#isMember(change)',
+            '!isDefinition(change)',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'property/copies',
+            'team rules - a membership that ends between computing the sets and reading the rows',
+          ),
+        ],
+      },
+      {
         what: 'in rules that a node decides itself, NULL differs from everything, so NOT makes it equal',
         edits: [
           edit(

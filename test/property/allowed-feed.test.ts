@@ -24,7 +24,14 @@ const TABLES = {
 }
 const NAMES = Object.keys(TABLES)
 const SHARED = 'EXISTS (SELECT 1 FROM shares WHERE shares.id = %.id AND person = caller())'
-const RULES = ['owner = caller()', 'n > 1', `owner = caller() OR ${SHARED}`, SHARED, 'n + 1 > 2', ...TEAM_RULES]
+const RULES = [
+  'owner = caller()',
+  'n > 1',
+  `owner = caller() OR ${SHARED}`,
+  SHARED,
+  'n + 1 > 2',
+  ...TEAM_RULES,
+]
 
 const person = fc.constantFrom('anna', 'bert')
 const name = fc.constantFrom(...NAMES)
@@ -79,7 +86,9 @@ function start(allow = 'owner = caller()') {
   const source = new RowSource({ sql, applied, onEnded: () => {}, onSchema }, 'n', copiedEvents)
   const history = new FeedHistory({ source })
   const all = (table, id) => {
-    const [{ columns, values = [] }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)], { caller: { id } }).results
+    const [{ columns, values = [] }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)], {
+      caller: { id },
+    }).results
     return values.map((row) => Object.fromEntries(columns.map((column, i) => [column, row[i]])))
   }
   return {

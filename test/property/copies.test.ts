@@ -80,7 +80,10 @@ const upheaval = fc.oneof(
 const transaction = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.array(fc.oneof({ weight: 5, arbitrary: step }, share, { weight: 3, arbitrary: membership }), { minLength: 1, maxLength: 4 }),
+    arbitrary: fc.array(
+      fc.oneof({ weight: 5, arbitrary: step }, share, { weight: 3, arbitrary: membership }),
+      { minLength: 1, maxLength: 4 },
+    ),
   },
   upheaval,
 )
@@ -245,36 +248,42 @@ test('copies - equal the cluster at every cursor, however they come back', { tim
     maxLength: 25,
   })
   await fc.assert(
-    fc.asyncProperty(history, fc.nat(2), fc.constantFrom(...RULES), fc.boolean(), async (list, seed, allow, isSlow) => {
-      const database = start(allow, { isSlow })
-      const devices = [
-        device(database, undefined, { seed }),
-        device(database, undefined, { seed: seed + 1, where: true }),
-        device(database, 'anna', { seed }),
-        device(database, 'bert', { seed: seed + 2 }),
-      ]
-      for (const [statements, then] of list) {
-        database.apply(statements)
+    fc.asyncProperty(
+      history,
+      fc.nat(2),
+      fc.constantFrom(...RULES),
+      fc.boolean(),
+      async (list, seed, allow, isSlow) => {
+        const database = start(allow, { isSlow })
+        const devices = [
+          device(database, undefined, { seed }),
+          device(database, undefined, { seed: seed + 1, where: true }),
+          device(database, 'anna', { seed }),
+          device(database, 'bert', { seed: seed + 2 }),
+        ]
+        for (const [statements, then] of list) {
+          database.apply(statements)
+          for (const { note } of devices) note()
+          if (then === 'wait') continue
+          database.wake()
+          for (let i = 0; i < (isSlow ? 3 : 1); i++) await turn()
+          if (then === 'disconnect') for (const { disconnect } of devices) await disconnect()
+        }
+        // A table that was never open cannot be copied.
+        database.apply(
+          NAMES.map((table) => ruleFor(table, 'owner = caller()').replace('REPLACE', 'INSERT OR IGNORE')),
+        )
         for (const { note } of devices) note()
-        if (then === 'wait') continue
-        database.wake()
-        for (let i = 0; i < (isSlow ? 3 : 1); i++) await turn()
-        if (then === 'disconnect') for (const { disconnect } of devices) await disconnect()
-      }
-      // A table that was never open cannot be copied.
-      database.apply(
-        NAMES.map((table) => ruleFor(table, 'owner = caller()').replace('REPLACE', 'INSERT OR IGNORE')),
-      )
-      for (const { note } of devices) note()
-      database.apply(["REPLACE INTO notes (id, owner, n) VALUES (1, 'anna', 5), (2, 'bert', 6)"])
-      for (const { note } of devices) note()
-      for (let i = 0; i < 1_000 && !devices.every(({ isCurrent }) => isCurrent()); i++) {
-        database.wake()
-        await turn()
-      }
-      for (const { stop } of devices) await stop()
-      expect(devices.map(({ isCurrent }) => isCurrent())).toEqual(devices.map(() => true))
-    }),
+        database.apply(["REPLACE INTO notes (id, owner, n) VALUES (1, 'anna', 5), (2, 'bert', 6)"])
+        for (const { note } of devices) note()
+        for (let i = 0; i < 1_000 && !devices.every(({ isCurrent }) => isCurrent()); i++) {
+          database.wake()
+          await turn()
+        }
+        for (const { stop } of devices) await stop()
+        expect(devices.map(({ isCurrent }) => isCurrent())).toEqual(devices.map(() => true))
+      },
+    ),
     { numRuns: runs(60) },
   )
 })

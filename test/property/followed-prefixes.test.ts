@@ -5,6 +5,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { prefixInterest } from '../../src/feeds/core/interests.ts'
 import { runs } from '../runs.ts'
 import { MemoryHistory } from '../unit/feeds/core/memory-history.ts'
 
@@ -23,12 +24,12 @@ const step = fc.oneof(
 )
 
 function follow(source, text, pause) {
-  const prefix = Buffer.from(text)
+  const interests = [prefixInterest(Buffer.from(text), (number) => Buffer.from(String(number)))]
   const concerned = (number) => String(number).startsWith(text)
   const since = source.index
   const feed = source.subscribe({
     select: ({ changes }) => changes.filter(concerned),
-    ...(text !== '' && { concerned, prefix }),
+    ...(text !== '' && { interests: () => interests }),
   })
   const events = []
   const done = (async () => {

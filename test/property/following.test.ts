@@ -37,7 +37,10 @@ async function follow(seed) {
     const begin = source.index
     let [from, complete] = [undefined, begin]
     while (true) {
-      const feed = source.subscribe({ from, ...(random.chance(0.5) && { concerned: () => true }) })
+      const feed = source.subscribe({
+        from,
+        ...(random.chance(0.5) && { interests: () => [{ name: '', keysOf: () => [''], keys: [''] }] }),
+      })
       const patience = random.between(1, 6)
       for (let reads = 0; reads < patience; reads++) {
         for (const event of await feed.read()) {

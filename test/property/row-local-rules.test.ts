@@ -110,21 +110,29 @@ const comparison = fc.oneof(
 )
 const name = fc.constantFrom(...names.map(quoted))
 const some = fc.oneof(
-  fc.subarray(rows.map(([id]) => id), { maxLength: 5 }).map((ids) => `u.id IN (0, ${[0, ...ids]})`),
-  fc.constantFrom('u.text = caller()', "u.int < claim('level')", 'u.id > 3 AND u.id <> 7', 'u.id < 4 OR u.id = 9'),
-)
-const membership = fc
-  .tuple(name, fc.option(name, { freq: 2 }), some)
-  .chain(([outer, other, where]) => {
-    const inner = other ?? outer
-    return fc.constantFrom(
-      `${outer} IN (SELECT ${inner} FROM t u WHERE ${where})`,
-      `${outer} NOT IN (SELECT DISTINCT u.${inner} FROM t AS u JOIN t v ON v.id = u.id WHERE ${where})`,
-      `EXISTS (SELECT 1 FROM t u WHERE ${inner} = t.${outer} AND ${where})`,
-      `EXISTS (SELECT * FROM t u WHERE (${where}) AND t.${outer} == u.${inner})`,
-      `EXISTS (SELECT NULL FROM t u WHERE ${where})`,
+  fc
+    .subarray(
+      rows.map(([id]) => id),
+      { maxLength: 5 },
     )
-  })
+    .map((ids) => `u.id IN (0, ${[0, ...ids]})`),
+  fc.constantFrom(
+    'u.text = caller()',
+    "u.int < claim('level')",
+    'u.id > 3 AND u.id <> 7',
+    'u.id < 4 OR u.id = 9',
+  ),
+)
+const membership = fc.tuple(name, fc.option(name, { freq: 2 }), some).chain(([outer, other, where]) => {
+  const inner = other ?? outer
+  return fc.constantFrom(
+    `${outer} IN (SELECT ${inner} FROM t u WHERE ${where})`,
+    `${outer} NOT IN (SELECT DISTINCT u.${inner} FROM t AS u JOIN t v ON v.id = u.id WHERE ${where})`,
+    `EXISTS (SELECT 1 FROM t u WHERE ${inner} = t.${outer} AND ${where})`,
+    `EXISTS (SELECT * FROM t u WHERE (${where}) AND t.${outer} == u.${inner})`,
+    `EXISTS (SELECT NULL FROM t u WHERE ${where})`,
+  )
+})
 const { rule } = fc.letrec((tie) => ({
   rule: fc.oneof(
     { weight: 3, arbitrary: comparison },
@@ -151,8 +159,13 @@ test('own rules - allow what SQLite finds', async () => {
       }
       withSets += Math.sign(sets.length)
       const isFound = (row) =>
-        lookups.some(({ column, collation, keys }) => [...keys].includes(keyOf(column === undefined ? 1 : row[column], collation)))
-      expect(rows.filter((row) => allows(row) && !isFound(row)), text).toEqual([])
+        lookups.some(({ column, collation, keys }) =>
+          [...keys].includes(keyOf(column === undefined ? 1 : row[column], collation)),
+        )
+      expect(
+        rows.filter((row) => allows(row) && !isFound(row)),
+        text,
+      ).toEqual([])
       decided++
       const found = query(`SELECT id FROM t WHERE ${text} ORDER BY id`)
       const expected = rows.filter((row) => allows(row)).map(([id]) => id)
@@ -193,5 +206,12 @@ test.each([
 ])('own rules - leave to SQLite: %s', async (text) => {
   const sql = { queryAt: async (...args) => engine.queryAt(...args) }
   const schema = await new SchemaCache({ sql, applied: () => index }, 'n').refresh()
-  expect(readRule(text, schema.tables.find(({ name }) => name === 'T'), CALLER, schema.tables)).toBeUndefined()
+  expect(
+    readRule(
+      text,
+      schema.tables.find(({ name }) => name === 'T'),
+      CALLER,
+      schema.tables,
+    ),
+  ).toBeUndefined()
 })

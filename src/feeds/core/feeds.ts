@@ -39,13 +39,11 @@ export interface RowFeedAccess extends FeedAccess {
 export interface FeedSpec<Item, Change> extends FeedAccess {
   /** Names the history. Subscribers of the same history share what is read of it. */
   readonly history: string
+  /** Whose share it uses, if the node subscribes on somebody's behalf. */
+  readonly holder?: Holder
   readonly source: () => FeedSource<Change>
   readonly select: SubscribeInit<Item, Change>['select']
-  readonly concerned?: SubscribeInit<Item, Change>['concerned']
   readonly interests?: SubscribeInit<Item, Change>['interests']
-  readonly prefix?: Uint8Array
-  /** See {@link FeedHistory}. The same for all subscribers of the history. */
-  readonly keyOf?: (change: Change) => Uint8Array
   /** Reads the initial state. It must include everything up to `since`, which is applied on this node. */
   readonly state?: (since: number) => Promise<FeedState<Item>>
   /** Called before the subscription becomes live, for example to start a history. */
@@ -116,11 +114,11 @@ export class Feeds {
     options: FollowOptions,
     since: number,
   ): Subscriber<Item, Change> {
-    const { history: name, select, concerned, interests, prefix, state } = spec
+    const { history: name, select, interests, state } = spec
     const { from } = options
     this.authorize(spec, options)
     if (this.#end !== undefined) throw this.#end
-    const release = this.#subscribers.take(this.holderOf(spec, options))
+    const release = this.#subscribers.take(spec.holder ?? this.holderOf(spec, options))
     const history = this.#historyOf(spec)
     const feed = history.subscribe<Item>({
       since,
@@ -130,9 +128,7 @@ export class Feeds {
         if (changes.length > 0) this.authorize(spec, options)
         return changes
       },
-      concerned,
       interests,
-      prefix,
       state: options.state === true && state ? () => state(this.#appliedIndex) : undefined,
     })
     feed.onEnd(release, () => {
@@ -149,15 +145,11 @@ export class Feeds {
     return feed
   }
 
-  #historyOf<Item, Change>({ history: name, source, keyOf }: FeedSpec<Item, Change>): FeedHistory<Change> {
+  #historyOf<Item, Change>({ history: name, source }: FeedSpec<Item, Change>): FeedHistory<Change> {
     // The name determines the type of the changes.
     const known = this.#histories.get(name) as FeedHistory<Change> | undefined
     if (known !== undefined) return known
-    const history = new FeedHistory<Change>({
-      source: source(),
-      log: this.log,
-      keyOf,
-    })
+    const history = new FeedHistory<Change>({ source: source(), log: this.log })
     history.applyThrough(this.#appliedIndex)
     this.#histories.set(name, history as unknown as FeedHistory<never>)
     return history

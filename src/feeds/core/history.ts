@@ -7,9 +7,9 @@ import { assert, toError } from '../../base/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { parseCursor } from './cursor.ts'
 import { HistoryPart } from './history-part.ts'
-import { type Interest, InterestIndex, prefixInterest } from './interests.ts'
+import { type Interest, InterestIndex } from './interests.ts'
 import type { FeedEntry, FeedSource, FeedState } from './source.ts'
-import { type NewEntries, Subscriber } from './subscriber.ts'
+import { Subscriber } from './subscriber.ts'
 
 const { tailEntriesMax, tailBytesMax, cursorIntervalMs } = FEED_LIMITS
 const { pageEntriesMax, pageBytesMax, pagesMax } = FEED_LIMITS
@@ -32,10 +32,6 @@ export interface SubscribeInit<Item, Change> {
    * that subscribers share the event. An error ends the feed.
    */
   readonly select: (entry: FeedEntry<Change>) => readonly Change[]
-  /** A cheap test: an entry in which no change passes it selects nothing. */
-  readonly concerned?: (change: Change) => boolean
-  /** Set if it is `concerned` by the keys with this prefix. See {@link FeedHistoryComponents.keyOf}. */
-  readonly prefix?: Uint8Array
   /** Only changes that match one of these can be selected. They may change only between reads of the feed. */
   readonly interests?: (() => readonly Interest<Change>[]) | undefined
   /** Reads the initial state, again after each reset. Its index must not be below `since`. */
@@ -46,8 +42,6 @@ export interface FeedHistoryComponents<Change> {
   readonly source: FeedSource<Change>
   /** The log's name in cursors. */
   readonly log?: string
-  /** The key of a change, to find the subscribers with a matching prefix. */
-  readonly keyOf?: (change: Change) => Uint8Array
 }
 
 export class FeedHistory<Change> {
@@ -97,10 +91,7 @@ export class FeedHistory<Change> {
   subscribe<Item>(init: SubscribeInit<Item, Change>): Subscriber<Item, Change> {
     const from = init.from === undefined ? undefined : parseCursor(init.from)
     this.applyThrough(init.since)
-    const { keyOf } = this.#components
-    const prefixed = init.prefix && keyOf && [prefixInterest(init.prefix, keyOf)]
-    const interests = prefixed === undefined ? init.interests : () => prefixed
-    const subscriber = new Subscriber<Item, Change>(this, { ...init, from, interests })
+    const subscriber = new Subscriber<Item, Change>(this, { ...init, from })
     subscriber.onEnd(() => this.#remove(subscriber as Subscriber<unknown, Change>))
     this.#lastGroup = (this.#lastGroup + 1) % REMINDED_GROUPS
     this.#subscribers.set(subscriber as Subscriber<unknown, Change>, this.#lastGroup)
@@ -164,16 +155,14 @@ export class FeedHistory<Change> {
     }
   }
 
-  /** Includes the sleeping subscribers that the new entries may match. */
-  #concernedBy({ after, entries, isReset }: NewEntries<Change>): Subscriber<unknown, Change>[] {
-    if (isReset || this.#tail.since > after) return [...this.#asleep]
-    return this.#interested.of(entries.flatMap(({ changes }) => changes))
-  }
-
-  #tell(tail: HistoryPart<Change>, news: NewEntries<Change>): void {
-    if (this.#asleep.size > 0) this.#rouse(this.#concernedBy(news), news.after)
+  /** `entries` were just appended to the tail, which ended at `after`. */
+  #tell(tail: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
+    if (tail.since > after || entries.some(({ reset }) => reset !== undefined))
+      this.#rouse([...this.#asleep], after)
+    else if (this.#asleep.size > 0)
+      this.#rouse(this.#interested.of(entries.flatMap(({ changes }) => changes)), after)
     for (const subscriber of [...this.#waiting]) {
-      subscriber.offer(tail, news)
+      subscriber.offer(tail, after, entries)
       const { interests } = subscriber
       if (interests === undefined || !this.#waiting.has(subscriber) || !subscriber.hasSeen(tail.through))
         continue
@@ -200,8 +189,7 @@ export class FeedHistory<Change> {
       assert(tail === this.#tail, 'the tail is not replaced during a read')
       tail.push({ entries, ...page })
       assert(tail.through > before, 'a source can tell what was applied')
-      const news = { after: before, entries, isReset: entries.some(({ reset }) => reset !== undefined) }
-      this.#tell(tail, news)
+      this.#tell(tail, before, entries)
     } catch (error) {
       this.#rouse([...this.#asleep], before)
       for (const subscriber of [...this.#waiting]) subscriber.fail(toError(error))

@@ -27,14 +27,6 @@ export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'fr
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
 export type Subscription<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
-/** The entries that the latest read appended to the tail. */
-export interface NewEntries<Change> {
-  readonly after: number
-  readonly entries: readonly FeedEntry<Change>[]
-  /** One of the entries is a reset. */
-  readonly isReset: boolean
-}
-
 interface OpenState<Item> {
   readonly index: number
   readonly pages: AsyncIterator<readonly Item[]>
@@ -116,32 +108,19 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     this.#index = Math.max(this.#index, index)
   }
 
-  /** Called when entries arrive while the subscriber waits. `news` is the end of `part`. */
-  offer(part: HistoryPart<Change>, news: NewEntries<Change>): void {
+  /** Called when entries arrive while the subscriber waits. `entries` are those of `part` after `after`. */
+  offer(part: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
     if (part.since > this.#index) {
       this.#awake([])
       return
     }
-    if (this.#ignores(news)) {
-      this.#index = part.through
-      return
-    }
     try {
       // Most subscribers are up to date, which saves the search for their position.
-      const events = this.#take(part, this.#index === news.after ? news.entries : undefined)
+      const events = this.#take(part, this.#index === after ? entries : undefined)
       if (events.length > 0) this.#awake(events)
     } catch (error) {
       this.fail(toError(error))
     }
-  }
-
-  /** The fast path: it runs for every subscriber and every entry, and few match. */
-  #ignores({ after, entries, isReset }: NewEntries<Change>): boolean {
-    const { concerned } = this.#init
-    if (concerned === undefined || isReset || this.#index !== after || this.#liveAt !== undefined)
-      return false
-    for (const { changes } of entries) for (const change of changes) if (concerned(change)) return false
-    return true
   }
 
   /** Sends a fresh cursor, so that an idle consumer's does not fall out of the history. */

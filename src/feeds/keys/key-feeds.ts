@@ -3,23 +3,8 @@
  * and it expires some time after the last subscriber has left.
  */
 import type { Feed, FollowOptions, KeyChange } from '../../api/index.ts'
-import {
-  checkNamespace,
-  DEFAULT_NAMESPACE,
-  DebrosError,
-  errorMessage,
-  FEEDS_LEVEL,
-  type Logger,
-} from '../../base/index.ts'
-import {
-  type CallLimits,
-  type Consensus,
-  encodeCommand,
-  type FeatureLevel,
-  type LogTime,
-  limitsOf,
-  type Router,
-} from '../../cluster/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { encodeCommand, type LogTime, limitsOf } from '../../cluster/index.ts'
 import {
   decodeKeyChanges,
   historyOfKeys,
@@ -29,54 +14,47 @@ import {
   type KvMachine,
   type StreamRecord,
 } from '../../kv/index.ts'
-import type { Rpc } from '../../p2p/index.ts'
 import { KvFollowRequest } from '../../wire/index.ts'
-import type { Feeds } from '../core/feeds.ts'
+import { prefixInterest } from '../core/interests.ts'
+import { type LeaseComponents, Leases } from '../core/leases.ts'
 import type { FeedEntry, FeedPage, FeedReadLimits, FeedSource } from '../core/source.ts'
 import { KEY_HISTORY } from '../limits.ts'
-
-const FOLLOW = 'kv/follow'
-const EMPTY = new Uint8Array(0)
-
-/** Used to propose and renew the lease of a history. */
-export interface LeaseComponents {
-  readonly feeds: Feeds
-  readonly consensus: Pick<Consensus, 'propose'>
-  readonly router: Pick<Router, 'route'>
-  readonly rpc: Rpc
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
-  readonly logger: Logger
-}
 
 export interface KeyFeedsComponents extends LeaseComponents {
   readonly kv: KvMachine
   readonly logTime: Pick<LogTime, 'stamp'>
 }
 
-interface LeasedHistory {
-  readonly source: KeySource
-  /** When this node last renewed the lease. */
-  renewedMs: number
-}
-
 export class KeyFeeds {
   readonly #components: KeyFeedsComponents
-  readonly #leased = new Map<string, LeasedHistory>()
-  readonly #timer: NodeJS.Timeout
+  readonly #sources = new Map<string, KeySource>()
+  readonly #leases: Leases
 
   constructor(components: KeyFeedsComponents) {
     this.#components = components
-    components.rpc.handle(FOLLOW, 'member', async (bytes, { signal }) => {
-      const { namespace } = KvFollowRequest.decode(bytes)
-      await this.#propose(checkNamespace(namespace), limitsOf({ signal }))
-      return EMPTY
+    const { leaseMs, renewMs, historyCount: count, historyBytes: bytes, historyAgeMs: ageMs } = KEY_HISTORY
+    this.#leases = new Leases(components, {
+      what: 'change feeds on keys',
+      method: 'kv/follow',
+      encode: (namespace) => KvFollowRequest.encode({ namespace }),
+      decode: (request) => KvFollowRequest.decode(request).namespace,
+      entryOf: (namespace) => {
+        const followed = { namespace, leaseMs, limits: { count, bytes, ageMs } }
+        return encodeCommand({ kind: 'kv-followed', followed, stamp: components.logTime.stamp() })
+      },
+      renewMs,
+      exists: (namespace) => this.#sourceOf(namespace).exists(),
+      hasSubscribers: (namespace) => components.feeds.hasSubscribers(historyName(namespace)),
+      onUnused: (namespace) => {
+        this.#sources.get(namespace)?.close()
+        this.#sources.delete(namespace)
+      },
     })
-    this.#timer = setInterval(() => this.#renew(), KEY_HISTORY.renewMs / 4).unref()
   }
 
   stop(): void {
-    clearInterval(this.#timer)
-    for (const { source } of this.#leased.values()) source.close()
+    this.#leases.stop()
+    for (const source of this.#sources.values()) source.close()
   }
 
   async watch(prefix: Uint8Array, options: FollowOptions = {}): Promise<Feed<KvEntry, KeyChange>> {
@@ -86,17 +64,17 @@ export class KeyFeeds {
       throw new KvLimitError('KV_KEY_INVALID', message, KV_KEY_BYTES_MAX)
     }
     const { feeds, kv } = this.#components
-    const concerned = begins(prefix)
+    const interests = [prefixInterest<KeyChange>(prefix, ({ key }) => key)]
+    const matches = ({ key }: KeyChange): boolean => prefix.every((byte, at) => key[at] === byte)
     return await feeds.subscribe(
       {
         history: historyName(namespace),
-        source: () => this.#historyOf(namespace).source,
+        source: () => this.#sourceOf(namespace),
         right: 'read',
         resource: { kind: 'keys', namespace, prefix },
-        prepare: () => this.#lease(namespace, limitsOf(options)),
-        select: selectorOf(concerned),
-        ...(concerned !== undefined && { concerned, prefix }),
-        keyOf: ({ key }) => key,
+        prepare: () => this.#leases.ensure(namespace, limitsOf(options)),
+        select: ({ changes }) => (changes.every(matches) ? changes : changes.filter(matches)),
+        interests: prefix.byteLength === 0 ? undefined : () => interests,
         state: async (since) => {
           const { appliedIndex, pages, release } = await kv.view(namespace, prefix)
           // Unrelated entries do not advance the store's own index.
@@ -107,83 +85,17 @@ export class KeyFeeds {
     )
   }
 
-  #historyOf(namespace: string): LeasedHistory {
-    const known = this.#leased.get(namespace)
-    if (known !== undefined) return known
+  #sourceOf(namespace: string): KeySource {
     const { kv, feeds } = this.#components
-    const source = new KeySource({ kv, appliedIndex: () => feeds.appliedIndex }, namespace)
-    const history = { source, renewedMs: Number.NEGATIVE_INFINITY }
-    this.#leased.set(namespace, history)
-    return history
-  }
-
-  async #lease(namespace: string, limits: CallLimits): Promise<void> {
-    const history = this.#historyOf(namespace)
-    const beganMs = performance.now()
-    const isKept = beganMs - history.renewedMs < KEY_HISTORY.renewMs
-    if (isKept && (await history.source.exists())) return
-    const { router, rpc, featureLevel } = this.#components
-    await featureLevel.require(FEEDS_LEVEL, limits, 'change feeds on keys')
-    await router.route(
-      {
-        kind: 'read', // it can be repeated like a read
-        local: (attempt) => this.#propose(namespace, attempt),
-        remote: async (leader, { timeoutMs, signal }) => {
-          const request = KvFollowRequest.encode({ namespace })
-          await rpc.call(leader, FOLLOW, request, { timeoutMs, signal })
-        },
-      },
-      limits,
-    )
-    history.renewedMs = beganMs
-  }
-
-  async #propose(namespace: string, limits: CallLimits): Promise<void> {
-    const { consensus, logTime } = this.#components
-    const { leaseMs, historyCount: count, historyBytes: bytes, historyAgeMs: ageMs } = KEY_HISTORY
-    const followed = { namespace, leaseMs, limits: { count, bytes, ageMs } }
-    await consensus.propose(encodeCommand({ kind: 'kv-followed', followed, stamp: logTime.stamp() }), limits)
-  }
-
-  /** Renews the leases of histories with subscribers on this node, and drops the others. */
-  #renew(): void {
-    const { feeds, logger } = this.#components
-    for (const [namespace, history] of this.#leased) {
-      if (performance.now() - history.renewedMs < KEY_HISTORY.renewMs) continue
-      if (feeds.hasSubscribers(historyName(namespace))) {
-        this.#lease(namespace, limitsOf({})).catch((error: unknown) => {
-          logger.debug({ namespace, error: errorMessage(error) }, 'a history of keys is renewed later')
-        })
-      } else {
-        history.source.close()
-        this.#leased.delete(namespace)
-      }
-    }
+    const source =
+      this.#sources.get(namespace) ?? new KeySource({ kv, appliedIndex: () => feeds.appliedIndex }, namespace)
+    this.#sources.set(namespace, source)
+    return source
   }
 }
 
 function historyName(namespace: string): string {
   return `keys:${namespace}`
-}
-
-/** Tests whether a change matches the prefix. Undefined if all keys match. */
-type Concerned = ((change: KeyChange) => boolean) | undefined
-
-function selectorOf(concerned: Concerned): (entry: FeedEntry<KeyChange>) => readonly KeyChange[] {
-  if (concerned === undefined) return ({ changes }) => changes
-  return ({ changes }) => (changes.every(concerned) ? changes : changes.filter(concerned))
-}
-
-/** The test runs for every change and every subscriber, so it must be cheap. */
-function begins(prefix: Uint8Array): Concerned {
-  const { byteLength } = prefix
-  if (byteLength === 0) return undefined
-  return ({ key }) => {
-    if (key.byteLength < byteLength) return false
-    // Prefixes usually differ at their end.
-    for (let at = byteLength - 1; at >= 0; at--) if (key[at] !== prefix[at]) return false
-    return true
-  }
 }
 
 /** The memory that an entry takes besides its data. */

@@ -13,7 +13,6 @@ import {
   stateEvent,
   type TableRow,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
 import { cursorOf } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
 import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
@@ -31,15 +30,11 @@ type Event = FeedEvent<TableRow, RowChange>
 const { pageRowsMax, resultBytesMax, rowsMax } = LIVE_QUERY_LIMITS
 
 export interface AllowedFeedInit extends AllowedRowsInit {
-  /** The log's name in cursors. */
-  readonly log: string
   /** The tables that the caller named. */
   readonly named: readonly string[] | undefined
   readonly wantsState: boolean
   /** Whether the reader continues after a cursor. */
   readonly continues: boolean
-  /** Throws if the caller has lost the right to subscribe. */
-  readonly check: () => void
 }
 
 export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
@@ -62,17 +57,14 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   async start(): Promise<void> {
     const { continues, named } = this.#init
     await this.#visible.subscribe()
-    const rows = await this.#read((table, isOpen) => {
-      if (named === undefined || isOpen) return
-      throw new DebrosError('FEED_FILTER_INVALID', `no rule allows callers to read rows of ${table}`)
-    })
+    const rows = await this.#read({ mustBeOpen: named !== undefined })
     // Nobody knows what the reader could see at its cursor.
     const message = 'the rows that you may read can have changed since the cursor'
     this.#first = this.#begin(rows, continues ? { reason: 'history-gone', message } : undefined)
   }
 
-  async #read(isOpen?: (table: string, isOpen: boolean) => void): Promise<AllowedRows> {
-    const found = await allowedRows(this.#init, this.#visible, isOpen)
+  async #read({ mustBeOpen = false } = {}): Promise<AllowedRows> {
+    const found = await allowedRows(this.#init, this.#visible, mustBeOpen)
     const { bytes, columns, costMs, index, own, rows } = found
     this.#visible.hasRun(index, costMs)
     this.#tables = { columns, own }

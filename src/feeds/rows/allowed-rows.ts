@@ -6,7 +6,7 @@
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { byColumn, type CopiedEvent, monotonicMs, type SqlResult, type SqlValue } from '../../sql/index.ts'
-import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
+import { quoteIdentifier } from '../../sql/portable/index.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { type RowSelection, selectedTables } from './row-filter.ts'
 import {
@@ -16,7 +16,7 @@ import {
   plainStatement,
   valuesOrThrow,
 } from './schema-cache.ts'
-import { type KeyedTable, plain, type TouchedRow, touchedRows } from './touched-rows.ts'
+import { type KeyedTable, plain, touchedRows } from './touched-rows.ts'
 import type { VisibleChanges, VisibleChangesInit } from './visible-changes.ts'
 
 const { ownRowsBytesMax, ownRowsMax, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
@@ -35,7 +35,7 @@ export interface AllowedRows {
   /** The columns of each table, as a string. */
   readonly columns: ReadonlyMap<string, string>
   /** The tables whose changes alone show what the caller may read, by lower-case name. */
-  readonly own: ReadonlyMap<string, RowLocalTable>
+  readonly own: ReadonlyMap<string, OpenTable & KeyedTable>
   /** The size of the rows' texts. */
   readonly bytes: number
   readonly costMs: number
@@ -43,29 +43,23 @@ export interface AllowedRows {
 
 export interface AllowedRowsInit extends VisibleChangesInit {
   readonly selection: RowSelection
-  readonly caller: RowCaller
-}
-
-export interface RowLocalTable extends KeyedTable {
-  readonly columns: readonly string[]
-  readonly isRowId: boolean
 }
 
 interface OpenTable extends DescribedTable {
-  /** The columns of the primary key. */
-  readonly key: readonly string[]
+  /** The positions of the primary key's columns. */
+  readonly key: readonly number[]
   /** Whether the primary key is the row id. */
   readonly isRowId: boolean
 }
 
 /**
- * Rejects with `FEED_FILTER_INVALID`, or `FEED_QUERY_FAILED` if there are too many rows. `isOpen`: called with each
- * table that was asked for, and whether the caller may read any of it.
+ * Rejects with `FEED_FILTER_INVALID`, or `FEED_QUERY_FAILED` if there are too many rows. `mustBeOpen`: each selected
+ * table needs a read rule.
  */
 export async function allowedRows(
   { sql, applied, namespace, schema, selection, caller }: AllowedRowsInit,
   visible: VisibleChanges,
-  isOpen: (table: string, isOpen: boolean) => void = () => {},
+  mustBeOpen: boolean,
 ): Promise<AllowedRows> {
   const options = { deadlineMs: monotonicMs() + runMs, signal: visible.signal }
   const ask = async (statements: readonly string[]): Promise<readonly SqlResult[]> =>
@@ -79,7 +73,9 @@ export async function allowedRows(
     )
     const selected = selectedTables(described, selection)
     const open = selected.filter(({ name }) => readable.has(name.toLowerCase()))
-    for (const table of selected) isOpen(table.name, open.includes(table))
+    const closed = mustBeOpen && selected.find((table) => !open.includes(table))
+    if (closed)
+      throw new DebrosError('FEED_FILTER_INVALID', `no rule allows callers to read rows of ${closed.name}`)
     const keys = await ask(open.flatMap(keyQuestions))
     const tables = open.map((table, i) => withKey(table, keys.slice(2 * i, 2 * i + 2)))
     const keyless = tables.flatMap(({ name, key }) => (key.length === 0 ? [name.toLowerCase()] : []))
@@ -92,10 +88,15 @@ export async function allowedRows(
     // If the schema or the rules changed meanwhile, the rows may match neither version.
     const isSame = JSON.stringify(rulesIn(rulesNow)) === JSON.stringify(rules)
     if (!isSame || (await schema.refresh()) !== described) continue
+    const own = new Map<string, OpenTable & KeyedTable>()
+    for (const table of tables) {
+      const rule = visible.rules.get(table.name.toLowerCase())
+      if (rule !== undefined) own.set(rule.table, { ...table, has: (_, row) => rule.has(row) })
+    }
     return {
       index: Math.max(before, found.index),
       ...rowsOf(tables, found.results, !visible.isRereading),
-      own: filteredTables(tables, visible.rules),
+      own,
       columns: new Map(tables.map(({ name, columns }) => [name, JSON.stringify(columns)])),
       costMs: found.results.reduce((sum, result) => sum + ('time' in result ? result.time * 1_000 : 0), 0),
     }
@@ -118,7 +119,7 @@ function keyQuestions({ name }: DescribedTable): string[] {
 function withKey(table: DescribedTable, [info, indexes]: readonly SqlResult[]): OpenTable {
   const key = valuesOf(info)
     .filter(([, , , , , place]) => place !== 0)
-    .map(([, name]) => String(name))
+    .map(([, name]) => table.columns.indexOf(String(name)))
   // Every other primary key has an index.
   const isRowId = key.length === 1 && !valuesOf(indexes).some(([, , , origin]) => origin === 'pk')
   return { ...table, key, isRowId }
@@ -127,19 +128,6 @@ function withKey(table: DescribedTable, [info, indexes]: readonly SqlResult[]): 
 /** Columns are qualified, because SQLite would take a dropped column's quoted name for a string. */
 function selectAll({ name, columns }: DescribedTable): string {
   return `SELECT ${columns.map((column) => `${quoteIdentifier(name)}.${quoteIdentifier(column)}`).join()} FROM ${quoteIdentifier(name)}`
-}
-
-function filteredTables(
-  tables: readonly OpenTable[],
-  rules: VisibleChanges['rules'],
-): Map<string, RowLocalTable> {
-  const own = new Map<string, RowLocalTable>()
-  for (const { name, columns, key, isRowId } of tables) {
-    const rule = rules.get(name.toLowerCase())
-    const places = key.map((column) => columns.indexOf(column))
-    if (rule) own.set(rule.table, { name, columns, isRowId, key: places, has: (_, row) => rule.has(row) })
-  }
-  return own
 }
 
 /** `isOwn`: all tables are `own`. */
@@ -151,34 +139,31 @@ function rowsOf(
   const rows = new Map<string, AllowedRow>()
   const [rowsMost, bytesMost] = isOwn ? [ownRowsMax, ownRowsBytesMax] : [rowsMax, resultBytesMax]
   let bytes = 0
-  for (const [i, { name: table, columns, key, isRowId }] of tables.entries()) {
-    const places = key.map((column) => columns.indexOf(column))
+  for (const [i, table] of tables.entries()) {
     const counts = new Map<string, number>()
     for (const cells of valuesOf(results[i])) {
-      const text = rowKeyOf(cells)
-      bytes += text.length
+      const [identity, row] = allowedRow(table, cells)
+      bytes += row.text.length
       if (rows.size >= rowsMost) throw tooMuch(`${rowsMost} rows`)
       if (bytes > bytesMost) throw tooMuch(`${bytesMost} bytes`)
-      const own = places.map((place) => cells[place] ?? null)
-      // Without a complete key, only equal rows are the same, and there may be several.
-      const hasKey = own.length > 0 && !own.includes(null)
-      const identity = hasKey ? `k${rowKeyOf(own)}` : `r${text}`
       const count = counts.get(identity) ?? 0
       counts.set(identity, count + 1)
-      const rowId = isRowId ? (own[0] as number | bigint) : undefined // a rowid is an integer
-      rows.set(identityOf(table, identity, count), { table, rowId, values: byColumn(columns, cells), text })
+      rows.set(count === 0 ? identity : `${count}${identity}`, row)
     }
   }
   return { rows, bytes }
 }
 
-/** The identity of a row with this key. */
-export function keyedIdentity(table: string, key: readonly SqlValue[]): string {
-  return identityOf(table, `k${rowKeyOf(key)}`, 0)
-}
-
-function identityOf(table: string, identity: string, count: number): string {
-  return JSON.stringify([table, identity, count])
+/** Returns the row's identity, too. Without a complete key, only equal rows are the same, and there may be several. */
+function allowedRow(
+  { name, columns, key, isRowId }: OpenTable,
+  cells: readonly SqlValue[],
+): [string, AllowedRow] {
+  const text = rowKeyOf(cells)
+  const own = key.map((place) => cells[place] ?? null)
+  const identity = own.length > 0 && !own.includes(null) ? `k${rowKeyOf(own)}` : `r${text}`
+  const rowId = isRowId ? (own[0] as number | bigint) : undefined // a rowid is an integer
+  return [JSON.stringify([name, identity]), { table: name, rowId, values: byColumn(columns, cells), text }]
 }
 
 /** Deleted rows come first, because new ones may have their unique values. */
@@ -224,20 +209,9 @@ export function changedRows(
   const after = new Map<string, AllowedRow>()
   for (const [table, touched] of touchedRows(events, (name) => own.get(name.toLowerCase()))) {
     for (const row of touched) {
-      const identity = keyedIdentity(table.name, row.key.map(plain))
-      if (row.before !== undefined) before.set(identity, allowedRow(table, row, row.before))
-      if (row.after !== undefined) after.set(identity, allowedRow(table, row, row.after))
+      if (row.before !== undefined) before.set(...allowedRow(table, row.before.map(plain)))
+      if (row.after !== undefined) after.set(...allowedRow(table, row.after.map(plain)))
     }
   }
   return { before, after }
-}
-
-function allowedRow(
-  { name: table, columns, isRowId }: RowLocalTable,
-  { key }: TouchedRow,
-  row: NonNullable<TouchedRow['after']>,
-): AllowedRow {
-  const cells = row.map(plain)
-  const rowId = isRowId ? (key[0] as number | bigint) : undefined // a rowid is an integer
-  return { table, rowId, values: byColumn(columns, cells), text: rowKeyOf(cells) }
 }

@@ -43,7 +43,7 @@ export class Subquery {
       !words.some(({ word, name }) => KEYWORDS.test(word) || FUNCTIONS.test(name)) &&
       // The columns of subqueries and table-valued functions are not in the schema.
       sources.every(
-        ({ symbol }, i) => symbol !== '(' || /^(?:on|using|caller)$/.test(sources[i - 1]?.word ?? ''),
+        ({ symbol }, i) => symbol !== '(' || /^(?:on|using|caller|claim)$/.test(sources[i - 1]?.word ?? ''),
       )
     if (!isPlain) throw UNKNOWN
     this.#result = result[0]?.word === 'distinct' ? result.slice(1) : result

@@ -46,6 +46,10 @@ export interface VisibleChangesInit {
   /** Set if row-level security restricts the caller. */
   readonly caller: RowCaller | undefined
   readonly holder?: Holder
+  /** The log's name in cursors. */
+  readonly log: string
+  /** Throws if the caller has lost the right to subscribe. */
+  readonly check: () => void
   /** Everything up to this index has been applied. */
   readonly applied: () => number
   /** Subscribes to the namespace's changes of rows. */

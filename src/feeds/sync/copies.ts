@@ -3,23 +3,20 @@
 import { deviceOwner } from '../../api/access/index.ts'
 import type { CallOptions, CopyMessage, CopyRequest, CopyService } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../../base/index.ts'
-import { limitsOf, principalIn } from '../../cluster/index.ts'
+import { principalIn } from '../../cluster/index.ts'
 import { PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
-import { COPY_LIMITS, FEED_LIMITS, feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { COPY_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
 import { type RowSelection, selectionOf } from '../rows/row-filter.ts'
 import { CopyFeed, plainCursor } from './copy-feed.ts'
 
-const { queriesMax } = LIVE_QUERY_LIMITS
 const { copiedTablesMax, partsMax } = COPY_LIMITS
 /** 128 random bits. */
 const DEVICE = /^[0-9a-f]{32}$/
 
 export class Copies implements CopyService {
   readonly #components: RowFeedsComponents
-  readonly #replicas = feedLimit(FEED_LIMITS.subscribersMax, 'local replicas')
-  readonly #rereading = feedLimit(queriesMax, 'local replicas whose rules make them read their tables again')
 
   constructor(components: RowFeedsComponents) {
     this.#components = components
@@ -30,49 +27,25 @@ export class Copies implements CopyService {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkRequest(request)
     const access = feeds.rowAccess(namespace, options)
-    const { caller } = access
-    const check = (): void => feeds.authorize(access, options)
-    const limits = limitsOf(options)
     // The tables are described as of now, or later.
     await feeds.catchUp(options)
-    const selections = await this.#selectionsOf(request, namespace)
+    const visible = tables.visibleTo(access, options)
     const schema = tables.schemaOf(namespace)
-    const holder = feeds.holderOf(access, options)
-    const release = this.#replicas.take(holder)
+    const selections = new Map<string, RowSelection>()
+    for (const { name, where = [] } of request.tables) {
+      const selection = selectionOf({ where }, () => schema.current)
+      if (where.length > 0) selections.set(name.toLowerCase(), selection)
+    }
+    if (selections.size > 0) await schema.refresh()
     const feed = new CopyFeed({
-      request,
-      namespace,
-      caller,
-      holder,
-      selections,
+      ...visible,
       sql,
-      schema,
-      check,
-      log: feeds.log,
+      request,
+      selections,
       owner: deviceOwner(principalIn(options)),
-      applied: () => feeds.appliedIndex,
-      takeQuery: () => this.#rereading.take(holder),
-      changes: (watch) => tables.subscribe(tables.exactChanges(namespace), watch, limits),
     })
-    feed.onEnd(release)
     feeds.watchCaller(feed, access, options)
     return feed
-  }
-
-  /** Only for tables with conditions. */
-  async #selectionsOf(
-    { tables }: CopyRequest,
-    namespace: string,
-  ): Promise<ReadonlyMap<string, RowSelection>> {
-    const schema = this.#components.tables.schemaOf(namespace)
-    const selections = new Map<string, RowSelection>()
-    for (const { name, where = [] } of tables) {
-      if (where.length === 0) continue
-      const selection = selectionOf({ tables: [name], where }, () => schema.current)
-      await schema.refresh()
-      selections.set(name.toLowerCase(), selection)
-    }
-    return selections
   }
 }
 

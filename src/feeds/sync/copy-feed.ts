@@ -36,12 +36,8 @@ export interface CopyFeedInit extends VisibleChangesInit {
   /** The conditions on each table, by its name in lower case, if there are any. */
   readonly selections: ReadonlyMap<string, RowSelection>
   readonly sql: Pick<SqlMachine, 'copy' | 'queryAt'>
-  /** The log's name in cursors. */
-  readonly log: string
   /** The owner that the client's `DeviceRow` must have. */
   readonly owner: string
-  /** Throws if the caller has lost the right to subscribe. */
-  readonly check: () => void
 }
 
 type Messages = AsyncGenerator<readonly CopyMessage[], void>
@@ -253,17 +249,11 @@ export class CopyFeed extends LocalStream<CopyMessage> {
 
   /** Undefined if the events do not concern the device's writes. */
   #deviceIn(events: readonly CopiedEvent[]): DeviceState | undefined {
-    let found: DeviceState | undefined
-    for (const event of events) {
-      if (event.kind !== 'row' || event.table !== DEVICES_TABLE) continue
-      const { columns, before, after } = event
-      const isOwn = (row: typeof before): boolean =>
-        row?.[columns.indexOf('device')] === this.#init.request.device
-      if (!isOwn(before) && !isOwn(after)) continue
-      const values = after && byColumn(columns, after as readonly SqlValue[]) // there are no reals in it
-      found = this.#stateOf(values && deviceRowOf(values))
-    }
-    return found
+    const rows = events.filter((event) => event.kind === 'row').filter(({ table }) => table === DEVICES_TABLE)
+    const { device } = this.#init.request
+    const last = rows.findLast(({ before, after }) => before?.[0] === device || after?.[0] === device)
+    const after = last?.after as readonly SqlValue[] | undefined // there are no reals in it
+    return last && this.#stateOf(after && deviceRowOf(byColumn(last.columns, after)))
   }
 
   #stateOf(device: CopyDevice | undefined): DeviceState {

@@ -53,7 +53,8 @@ describe('a feed', () => {
     const source = new MemoryHistory()
     const concerned = (number) => number % 2 === 0
     const select = ({ changes: all }) => all.filter(concerned)
-    const feed = source.subscribe({ select, concerned })
+    const interests = [{ name: 'even', keysOf: (number) => [`${concerned(number)}`], keys: ['true'] }]
+    const feed = source.subscribe({ select, interests: () => interests })
     expect(await feed.read()).toEqual([live(0)])
     for (const expected of [[4], [6, 8]]) {
       const events = feed.read()

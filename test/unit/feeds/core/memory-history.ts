@@ -6,10 +6,7 @@ export class MemoryHistory {
   completeSince = 0
   reads = 0
   entries = []
-  history = new FeedHistory({
-    ...{ source: this },
-    keyOf: (number) => Buffer.from(String(number)),
-  })
+  history = new FeedHistory({ source: this })
 
   /** Adds one log entry. Without changes, the entry does not concern subscribers. */
   apply(...changes) {
