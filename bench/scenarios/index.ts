@@ -22,6 +22,7 @@ import { reconnect } from './reconnect.ts'
 import { restart } from './restart.ts'
 import { rules } from './rules.ts'
 import { stalls } from './stalls.ts'
+import { teamRules } from './team-rules.ts'
 import { tenants } from './tenants.ts'
 import { threads } from './threads.ts'
 import { wakeUps } from './wake-ups.ts'
@@ -37,6 +38,7 @@ export const SCENARIOS: readonly Scenario[] = [
   follow,
   gateway,
   rules,
+  teamRules,
   archive,
   threads,
   mixed,
