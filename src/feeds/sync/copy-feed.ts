@@ -111,10 +111,10 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   /** Subscribes to the history. If changes alone are enough, returns the changes of indexes that come before them. */
   async #resume(): Promise<readonly CopyMessage[] | undefined> {
     const [from = '0', scope] = this.#init.request.from?.split(SCOPE_MARK) ?? []
-    const { index } = parseCursor(from)
+    const { index, log } = parseCursor(from)
     const schemas = new Map(this.#schemas)
     const news: CopyMessage[] = []
-    if (scope !== undefined && index <= this.#init.applied()) {
+    if (scope !== undefined && log === this.#init.log && index <= this.#init.applied()) {
       for await (const messages of this.#read({ onlyDescribes: true })) news.push(...messages)
     }
     const keepsRows = news.every(
