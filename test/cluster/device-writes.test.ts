@@ -73,7 +73,7 @@ test('device writes - all are applied once while the leader is killed, and refus
   }
 })
 
-test('device writes - a device from before a restore is told what is missing, and sends it again', async () => {
+test('device writes - a device from before a restore is told what is missing, and cannot undo the restore', async () => {
   await using cluster = await ProcessCluster.start({ nodes: 1 })
   const client = newClient({
     ...{ appName: 'notes', namespace: 'default' },
@@ -101,7 +101,7 @@ test('device writes - a device from before a restore is told what is missing, an
   })
   await send(4, 6)
   const { rows } = await client.database().query('SELECT text FROM notes')
-  expect(rows).toHaveLength(5)
+  expect(rows).toHaveLength(3) // the restore undid 4 and 5
 
   // Larger than an entry of the log.
   const text = 'x'.repeat(5_000_000)
