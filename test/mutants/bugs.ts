@@ -15,6 +15,7 @@ import { LOCK_BUGS } from './locks.ts'
 import { MACHINES } from './machines.ts'
 import { MEMBERSHIP } from './membership.ts'
 import type { Bug, BugId, Mutant } from './mutant.ts'
+import { OFFLINE_SYNC } from './offline-sync.ts'
 import { PAGES } from './pages.ts'
 import { QUOTAS } from './quotas.ts'
 import { READ_BUGS } from './reads.ts'
@@ -55,6 +56,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...BACKUPS,
   ...BUILDS,
   ...DEVICES,
+  ...OFFLINE_SYNC,
   ...PAGES,
   ...QUOTAS,
   ...COPIES,

@@ -1,18 +1,58 @@
-/** Devices with copies of tables, in one process on virtual time. A failure names its seed. */
+/**
+ * Local replicas and the real engine and feeds, in one process on virtual time; see `devices/run.ts`. A failure names
+ * its seed. `SEEDS=7` or `SEEDS=100-199` runs others.
+ */
 import { expect, test } from 'vitest'
 import { compileSqlite } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
-import { runDevices } from './devices/run.ts'
+import { ACTIONS } from './devices/app.ts'
+import { runDevices, type Setbacks } from './devices/run.ts'
 
 const sqlite = compileSqlite()
+const [first, last = first] = process.env.SEEDS?.split('-').map(Number) ?? [1, runs(8, 3)]
 
-test('devices - every write is applied once or reported, in order, and all copies equal the cluster', async () => {
-  for (let seed = 1; seed <= runs(12, 8); seed++)
-    await expect(runDevices(sqlite, { seed })).resolves.toBeUndefined()
-})
+const EVENTS = [
+  ...Object.keys(ACTIONS).map((action) => `tried: ${action}`),
+  ...['log', 'add note', 'edit note', 'delete note', 'delete done notes', 'copy template', 'delete item'].map(
+    (action) => `applied: ${action}`,
+  ),
+  ...['crash', 'thread lost', 'slow transfer', 'late request', 'digests compared', 'resumed from a cursor'],
+  ...['part changed while open', 'part changed by an update', 'cancelled', 'dismissed'],
+  ...['note deleted', 'note locked', 'note unshared', 'team changed', 'rule changed', 'template changed'],
+  ...['column added', 'column dropped', 'table added', 'table dropped', 'table closed'],
+  ...['restore by file', 'restore by branch', 'restore forward', 'applied again in a new cluster'],
+  ...['devices forgotten', 'device restored'],
+  ...[
+    'conflict: edit note',
+    'conflict: copy template',
+    'SQL_FAILED',
+    'WRITE_UNDONE',
+    'WRITE_CANCELLED',
+    'unknown',
+  ],
+]
 
-test('devices - nothing is applied twice when the cluster was restored or has forgotten them', async () => {
-  for (let seed = 1; seed <= runs(12, 8); seed++) {
-    await expect(runDevices(sqlite, { seed, withRestores: true })).resolves.toBeUndefined()
+const seen = new Set<string>()
+
+async function simulate(setbacks: Setbacks): Promise<void> {
+  for (let seed = first; seed <= last; seed++) {
+    await expect(
+      runDevices(sqlite, { seed, setbacks, note: (event) => seen.add(event) }),
+    ).resolves.toBeUndefined()
   }
+}
+
+test('devices - each write does what its user meant, once, or is listed', () => simulate('none'))
+
+test('devices - no device undoes a restore, and each lists what the restore undid', () =>
+  simulate('restores'))
+
+test('devices - a new cluster gets lost writes again, and nothing is applied twice', () =>
+  simulate('disasters'))
+
+test('devices - one that goes back to its own backup repeats nothing, and loses no later write', () =>
+  simulate('clones'))
+
+test.skipIf(process.env.SEEDS)('devices - each kind of event has occurred in these runs', () => {
+  expect(EVENTS.filter((event) => !seen.has(event))).toEqual([])
 })

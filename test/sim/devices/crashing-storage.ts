@@ -41,6 +41,14 @@ class CrashingFile implements DeviceFile {
     for (const change of this.#changes.splice(0)) change(this.#durable)
   }
 
+  /** Takes over what another file has now, flushed or not. */
+  copy(other: CrashingFile): void {
+    const bytes = new Uint8Array(other.size)
+    other.read(bytes, 0)
+    this.#durable.write(bytes, 0)
+    this.#present.write(bytes, 0)
+  }
+
   crash(prng: Prng | undefined): void {
     for (const change of this.#changes.splice(0)) if (prng?.chance(0.5)) change(this.#durable)
     const bytes = new Uint8Array(this.#durable.size)
@@ -82,6 +90,13 @@ export class CrashingStorage {
     }
     this.end = () => void close()
     return { files: Object.fromEntries(guarded) as Record<DeviceFileName, DeviceFile>, close, remove: close }
+  }
+
+  /** A backup of the files. */
+  clone(): CrashingStorage {
+    const clone = new CrashingStorage()
+    for (const [name, file] of Object.entries(this.files)) clone.files[name].copy(file)
+    return clone
   }
 
   /** Ends the process that has the files, which keep everything. */
