@@ -25,7 +25,7 @@ export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'fr
 
 /** What a feed that derives its events from the history asks of it, and what it gets. */
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
-export type Subscription<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
+export type HistoryReader<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
 interface OpenState<Item> {
   readonly index: number

@@ -34,7 +34,7 @@ import type { RowCaller } from '../../sql/portable/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
 import type { FeedEntry } from '../core/source.ts'
-import type { Subscription } from '../core/subscriber.ts'
+import type { HistoryReader } from '../core/subscriber.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { Rerun } from '../rows/rerun.ts'
 
@@ -57,7 +57,7 @@ export interface LiveQueryInit {
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (
     select: (entry: FeedEntry<RowChange>) => readonly RowChange[],
-  ) => Promise<Subscription<RowChange>>
+  ) => Promise<HistoryReader<RowChange>>
 }
 
 /** A result, and the index it belongs to. */

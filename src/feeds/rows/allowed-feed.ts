@@ -23,7 +23,7 @@ import {
   changedRows,
   changesBetween,
 } from './allowed-rows.ts'
-import { type Step, VisibleChanges } from './visible-changes.ts'
+import { type FeedStep, VisibleChanges } from './visible-changes.ts'
 
 type Event = FeedEvent<TableRow, RowChange>
 
@@ -95,7 +95,7 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   /** Undefined if the changes do not tell. */
-  #filtered({ changes, index, timeMs }: Extract<Step, { type: 'changes' }>): Event[] | undefined {
+  #filtered({ changes, index, timeMs }: Extract<FeedStep, { type: 'changes' }>): Event[] | undefined {
     const changed = changedRows(changes, this.#tables.own)
     if (changed === undefined) return undefined
     const { before, after } = changed

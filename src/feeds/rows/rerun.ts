@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { FeedEvent } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { monotonicMs, type TablesRead } from '../../sql/index.ts'
-import type { Subscription } from '../core/subscriber.ts'
+import type { HistoryReader } from '../core/subscriber.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 
 const { cheapMs, clockMs, lookMs, restFactor } = LIVE_QUERY_LIMITS
@@ -21,7 +21,7 @@ export class Rerun<Change> {
   index = 0
   /** The pause after each run. */
   intervalMs = 0
-  protected changes: Subscription<Change> | undefined
+  protected changes: HistoryReader<Change> | undefined
   readonly #applied: () => number
   readonly #lifetime = new AbortController()
   #costsMs: number[] = []
@@ -39,7 +39,7 @@ export class Rerun<Change> {
   }
 
   /** Call this once, before the first run. */
-  async open(changes: Promise<Subscription<Change>>): Promise<void> {
+  async open(changes: Promise<HistoryReader<Change>>): Promise<void> {
     this.changes = await changes
     if (this.signal.aborted) await this.changes.close()
   }

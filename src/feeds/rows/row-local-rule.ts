@@ -35,14 +35,14 @@ export interface RowMatch {
 }
 
 /** Add the keys of the statement's values before using the rule. */
-export interface RuleSet {
+export interface CallerSet {
   readonly statement: SqlStatement
   readonly collation: string
   readonly keys: Set<string>
 }
 
 export interface ReadRule extends RowMatch {
-  readonly sets: readonly RuleSet[]
+  readonly sets: readonly CallerSet[]
   /** The sets stay the same while none of these rows changes. */
   readonly members: readonly RowMatch[]
 }
@@ -94,7 +94,7 @@ class RuleReader {
   readonly #table: Table
   readonly #caller: RowCaller
   readonly #schema: readonly DescribedTable[]
-  readonly #sets: RuleSet[] = []
+  readonly #sets: CallerSet[] = []
   readonly #members: RowMatch[] = []
   #at = 0
 

@@ -4,7 +4,7 @@ import { encodeCommand, limitsOf } from '../../cluster/index.ts'
 import { copiedEvents, ROW_HISTORY_LIMITS, rowEvents, type SqlMachine } from '../../sql/index.ts'
 import type { FeedSpec, RowFeedAccess } from '../core/feeds.ts'
 import { type LeaseComponents, Leases } from '../core/leases.ts'
-import type { Subscription, Watch } from '../core/subscriber.ts'
+import type { HistoryReader, Watch } from '../core/subscriber.ts'
 import { feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { type Decode, RowSource } from './row-source.ts'
 import { SchemaCache } from './schema-cache.ts'
@@ -113,7 +113,7 @@ export class TableHistories {
     spec: RowFeedSpec<Change>,
     { from, ...watch }: Watch<Change>,
     { timeoutMs }: { readonly timeoutMs: number },
-  ): Promise<Subscription<Change>> {
+  ): Promise<HistoryReader<Change>> {
     const options = { timeoutMs, ...(from !== undefined && { from }) }
     return await this.#components.feeds.subscribe<never, Change>({ ...spec, ...watch }, options)
   }

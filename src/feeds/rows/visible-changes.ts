@@ -20,15 +20,15 @@ import {
 import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
 import type { Interest } from '../core/interests.ts'
-import type { Subscription, Watch } from '../core/subscriber.ts'
+import type { HistoryReader, Watch } from '../core/subscriber.ts'
 import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { Rerun } from './rerun.ts'
 import {
   allRows,
+  type CallerSet,
   keyOf,
   type Lookup,
   type RowMatch,
-  type RuleSet,
   readRule,
   rowsWith,
 } from './row-local-rule.ts'
@@ -53,13 +53,13 @@ export interface VisibleChangesInit {
   /** Everything up to this index has been applied. */
   readonly applied: () => number
   /** Subscribes to the namespace's changes of rows. */
-  readonly changes: (watch: Watch<CopiedEvent>) => Promise<Subscription<CopiedEvent>>
+  readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
   /** Counts the feed as a query while it reads tables again. Returns the release function, or throws `RPC_BUSY`. */
   readonly takeQuery?: () => () => void
 }
 
 /** `stale`: the rows must be read again before the next call of `next`. */
-export type Step =
+export type FeedStep =
   | { readonly type: 'live'; readonly index: number }
   | { readonly type: 'stale'; readonly timeMs: number; readonly reason: string }
   | {
@@ -78,7 +78,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   readonly #hasTable: (name: string) => boolean
   /** The row of `debros_devices` to report, if any. */
   readonly #device: readonly RowMatch[]
-  #sets: readonly RuleSet[] = []
+  #sets: readonly CallerSet[] = []
   /** The rows that the sets are made of. */
   #members: readonly RowMatch[] = []
   /** Everything that is selected, by lower-case table name. */
@@ -140,7 +140,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     const releaseMemory = feedMemory.take(holder, bytes)
     this.#releases.push(releaseMemory)
     for (const [i, { keys }] of sets.entries()) for (const key of found[i] ?? []) keys.add(key)
-    const isKnown = (set: RuleSet): boolean =>
+    const isKnown = (set: CallerSet): boolean =>
       releaseMemory !== undefined && found[sets.indexOf(set)] !== undefined
     const others = unfiltered([...rules].flatMap(([name, rule]) => (rule?.sets.every(isKnown) ? [] : [name])))
     const filtered = [...rules].flatMap(([name, rule]) => (rule && !others.includes(name) ? [rule] : []))
@@ -165,7 +165,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /** A set is undefined if its query fails, or its values are too many or cannot be told apart. */
-  async #compute(sets: readonly RuleSet[]): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
+  async #compute(sets: readonly CallerSet[]): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
     const { applied, caller, namespace, sql } = this.#init
     const before = applied()
     if (sets.length === 0) return { index: before, found: [] }
@@ -193,8 +193,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /** Waits for the next steps. May return none. */
-  async next(): Promise<readonly Step[]> {
-    const stale = (reason: string, timeMs = Date.now()): Step => ({ type: 'stale', timeMs, reason })
+  async next(): Promise<readonly FeedStep[]> {
+    const stale = (reason: string, timeMs = Date.now()): FeedStep => ({ type: 'stale', timeMs, reason })
     const changed = 'the tables have changed, or what you may read of them'
     if (this.#preparedAt !== undefined) {
       // The read has seen these entries, but `prepare` may not have.
@@ -205,7 +205,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     }
     const events = await this.read()
     if (this.isDue) return [stale(changed)]
-    const steps: Step[] = []
+    const steps: FeedStep[] = []
     for (const event of events) {
       const { index } = parseCursor(event.cursor)
       if (event.type === 'reset') return [...steps, stale(event.message)]
@@ -223,7 +223,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /** All later changes as one step. Undefined if the sets have changed, or the changes are too many. */
-  async #merged(after: number, timeMs: number): Promise<Step | undefined> {
+  async #merged(after: number, timeMs: number): Promise<FeedStep | undefined> {
     const { index, found } = await this.#compute(this.#sets)
     if (!this.#sets.every(({ keys }, i) => found[i]?.symmetricDifference(keys).size === 0)) return undefined
     const changes: CopiedEvent[] = []
@@ -283,7 +283,7 @@ function matches(change: Extract<CopiedEvent, { kind: 'row' }>, among: readonly 
   return among.some(({ table, has }) => table === name && ((before && has(before)) || (after && has(after))))
 }
 
-function keysIn(result: SqlResult | undefined, { collation }: RuleSet): Set<string> | undefined {
+function keysIn(result: SqlResult | undefined, { collation }: CallerSet): Set<string> | undefined {
   if (result?.kind !== 'rows' || result.values.length > setValuesMax) return undefined
   const keys = result.values.map(([value = null]) => keyOf(value, collation))
   // Invalid UTF-8 is decoded as U+FFFD, and NOCASE ignores what follows a NUL.

@@ -28,7 +28,7 @@ import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalStream } from '../core/local-feed.ts'
 import type { RowSelection } from '../rows/row-filter.ts'
 import { type KeyedTable, plain, type TouchedRow, touchedRows } from '../rows/touched-rows.ts'
-import { type Step, VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
+import { type FeedStep, VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
 import { inTurn, readAhead } from './copy-turns.ts'
 
 export interface CopyFeedInit extends VisibleChangesInit {
@@ -41,7 +41,7 @@ export interface CopyFeedInit extends VisibleChangesInit {
 }
 
 type Messages = AsyncGenerator<readonly CopyMessage[], void>
-type Changes = Extract<Step, { readonly type: 'changes' }>
+type Changes = Extract<FeedStep, { readonly type: 'changes' }>
 
 const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
 const SCOPE_MARK = '~'
@@ -209,7 +209,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     })
   }
 
-  #messageOf(step: Exclude<Step, { readonly type: 'stale' }>): CopyMessage | undefined {
+  #messageOf(step: Exclude<FeedStep, { readonly type: 'stale' }>): CopyMessage | undefined {
     if (!this.#visible.isRereading) this.#digests = undefined
     if (step.type === 'live') {
       if (step.index <= this.#toldIndex) return undefined
