@@ -37,13 +37,17 @@ test('replicas - a partial replica with a local schema, whose tables come and go
   expect(await next()).toBe('1,2,*')
 
   await database.query('DROP TABLE tags')
-  await expect.poll(() => local.status.closedTables).toEqual([{ table: 'tags', reason: 'there is no table tags' }])
+  await expect
+    .poll(() => local.status.closedTables)
+    .toEqual([{ table: 'tags', reason: 'there is no table tags' }])
   const added = await local.write("INSERT INTO items VALUES ('4', 'b', 'more tea', x'01')")
   expect(await added.outcome).toMatchObject({ kind: 'done' })
   expect(await next()).toBe('1,2,4,*')
   await database.query(TAGS)
   await expect.poll(() => local.status.closedTables).toBeUndefined()
-  await expect(client.replica({ tables: ['tgas'], owner: 'bob', inMemory: true })).rejects.toThrow(/no table tgas/)
+  await expect(client.replica({ tables: ['tgas'], owner: 'bob', inMemory: true })).rejects.toThrow(
+    /no table tgas/,
+  )
 
   await cluster.kill(0)
   await local.write("DELETE FROM lists WHERE id = 'b'")

@@ -57,6 +57,18 @@ export const COPIES: readonly Bug[] = [
         ],
       },
       {
+        what: 'a write to a local-only table during a download is lost when the download ends',
+        edits: [
+          edit(`${HOST}/replica-state.ts`, 'this.#staged && writeLocally', 'undefined && writeLocally'),
+        ],
+        caughtBy: [
+          unit(
+            'unit/client/replica/tables',
+            'local-only rows survive a crash, a catch-up, a refetch and app updates, and are never queued',
+          ),
+        ],
+      },
+      {
         what: 'whoever logs in next gets the copy of the first',
         edits: [edit(`${HOST}/replica-store.ts`, 'state.owner !== this.#init.owner', 'false')],
         caughtBy: [unit(TESTS, 'is not opened for somebody else, and stays for its owner')],

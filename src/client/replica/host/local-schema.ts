@@ -57,10 +57,9 @@ export class LocalSchema {
     }
   }
 
-  /** Throws if syncing these tables would replace a local-only one. */
-  check(synced: readonly CopiedTable[]): void {
-    const both = this.#tables.find(({ name }) => synced.some((table) => isNamed(table, name)))
-    if (both !== undefined) throw invalid(`${both.name} is also among the synced tables`)
+  /** Whether the app declares a local-only table of this name. */
+  has({ name }: Pick<CopiedTable, 'name'>): boolean {
+    return this.#tables.some((table) => isNamed(table, name))
   }
 
   /** Drops everything derived. Call this before synced tables change. */

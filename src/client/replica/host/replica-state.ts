@@ -128,7 +128,8 @@ export class ReplicaState {
 
   /** The tables of later requests. End the current subscription, too. */
   want(tables: readonly CopiedTable[]): void {
-    this.#local.check(tables)
+    const both = tables.find((table) => this.#local.has(table))
+    if (both) throw new DebrosError('REQUEST_INVALID', `${both.name} is in both \`tables\` and \`schema\``)
     this.#wanted = areEqual(tables, this.#tables) ? this.#tables : tables
     const missing = tables.filter((table) => !this.#tables.some((other) => areEqual(table, other)))
     this.#missing = missing.map(({ name }) => name)
@@ -147,8 +148,12 @@ export class ReplicaState {
   /** Undefined if the device has corrupted it. */
   #restored({ database, state }: StoredReplica): Copied | undefined {
     try {
-      if (database !== undefined) this.#local.install(database, state.schema)
-      return database && this.#copied(database, state.schema)
+      if (database === undefined) return undefined
+      // Writes to a table that has become local-only must not be sent.
+      const synced = state.schema.filter((table) => !this.#local.has(table)).map(({ name }) => name)
+      const tables = new LocalTables(database, state.schema).keepOnly(synced)
+      this.#local.install(database, tables.schema)
+      return { database, tables }
     } catch (error) {
       if (hasErrorCode(error, 'REQUEST_INVALID') && !this.#store.isDamaged) throw error
       this.#store.startOver()

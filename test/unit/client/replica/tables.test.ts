@@ -199,6 +199,15 @@ describe('the local schema', () => {
     expect(replica.query('SELECT title || text FROM drafts ORDER BY 1').flat()).toEqual(['newa', 'newb'])
   })
 
+  test('a table that was synced before an update is local-only even before the next sync', async () => {
+    const replica = await synced(startSource([...NOTES, DRAFTS]), { tables: named('notes', 'drafts') })
+    replica.restart({ tables, schema: [DRAFTS] })
+    await replica.write("INSERT INTO drafts (text) VALUES ('private')")
+    expect(replica.state.waiting()).toEqual([])
+    await replica.sync()
+    expect(replica.query('SELECT text FROM drafts')).toEqual([['private']])
+  })
+
   test('a write uses one kind of table', async () => {
     const schema = [DRAFTS, 'CREATE VIEW every AS SELECT * FROM notes']
     const replica = await synced(startSource(NOTES), { tables, schema })
