@@ -32,8 +32,9 @@ test('the client library - runs in pages, and stays small', async () => {
 test('a copy on the device - is loaded where it is used, and all together is less than a megabyte', async () => {
   const size = (code: string): number => gzipSync(code).length / 1000
   const client = await bundleForBrowsers(source('client/index.ts'))
-  const page = await bundleForBrowsers(source('client/replica/open-tab.ts'))
-  const sizes = [...client.values(), ...page.values()].map(({ code }) => size(code))
+  const all = [...client.values()]
+  expect(all.flatMap(({ moduleIds }) => moduleIds)).toContain(source('client/replica/open-tab.ts'))
+  const sizes = all.map(({ code }) => size(code))
   expect(sizes.reduce((sum, one) => sum + one, size(await buildReplicaWorker()))).toBeLessThan(1_000)
   const [first, ...others] = client.values()
   const atOnce = [first, ...others.filter(({ fileName }) => first?.imports.includes(fileName))]
