@@ -75,7 +75,7 @@ test('copies - continue at another node with the changes alone, and equal the cl
     await vi.waitFor(() => expect(count()).toEqual(values), { timeout: 60_000 })
   }
   await isEqual()
-  expect(device.attempts[0]?.slice(0, 3)).toEqual(['schema', 'parts', 'rows'])
+  expect(device.attempts[0]?.slice(0, 4)).toEqual(['schema', 'size', 'parts', 'rows'])
 
   await cluster.kill(position)
   await insert(10_001, 50)
