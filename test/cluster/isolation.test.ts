@@ -256,6 +256,7 @@ describe('isolation - frames by hand', () => {
       'pubsub/update',
       'pubsub/topics',
       'login/token',
+      'upload',
       ...Object.keys(LOGIN_METHODS),
     ]
     const methods = [...CLIENT_METHODS.keys()].filter((method) => !own.includes(method))

@@ -51,6 +51,7 @@ const OPEN = new Set([
   ],
   ...['GET /v1/pubsub/topics', 'session', 'topics', 'pubsub/topics', 'pubsub/update', 'ping', 'whoami'],
   'namespaces', // only lists those that the caller administers
+  'upload', // only stores bytes; the method that it then calls authorizes them
 ])
 /** About logins, for which no right is needed, and about peers, which users manage. */
 const OTHERS = new Set([
