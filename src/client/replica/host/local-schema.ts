@@ -9,7 +9,7 @@ import { DebrosError } from '../../../base/index.ts'
 import { AnalysisCache, type LocalDatabase, type LocalTransaction } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import { namesIn, quoteIdentifier as quote, quoteString, wordsOf } from '../../../sql/portable/index.ts'
-import { failureOf, rowsOf, statement } from './local-tables.ts'
+import { failureOf, selectAll, statement } from './local-tables.ts'
 
 const OBJECTS = `SELECT type, name, sql FROM sqlite_schema WHERE sql NOTNULL AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`
 const KINDS = new Set(['table', 'view', 'index', 'virtual'])
@@ -221,7 +221,7 @@ function isNamed({ name }: { readonly name: string }, other: string): boolean {
 }
 
 function textsOf(database: LocalDatabase, sql: string, ...positional: string[]): string[][] {
-  return rowsOf(database, statement(sql, positional)).map((row) => row.map(String))
+  return selectAll(database, statement(sql, positional)).map((row) => row.map(String))
 }
 
 function columnsOf(database: LocalDatabase, table: string): string[] {

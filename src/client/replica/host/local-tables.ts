@@ -77,16 +77,16 @@ export class LocalTables {
   #indexesOf(table: string): string[] {
     const query =
       "SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name = ? COLLATE NOCASE AND sql NOTNULL"
-    return rowsOf(this.#database, statement(query, [table])).map(([name]) => String(name))
+    return selectAll(this.#database, statement(query, [table])).map(([name]) => String(name))
   }
 
   #describe({ name, key, omitted = [] }: CopiedSchema): CopiedTable {
-    const stored = rowsOf(
+    const stored = selectAll(
       this.#database,
       statement('SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY cid', [name]),
     ).map(([column]) => String(column))
     const columns = stored.filter((column) => !omitted.includes(column))
-    const terms = keyTermsOf({ name, key }, (sql) => rowsOf(this.#database, statement(sql)))
+    const terms = keyTermsOf({ name, key }, (sql) => selectAll(this.#database, statement(sql)))
     const names = stored.map(quoteIdentifier)
     // An ON CONFLICT clause of the table would hide that the replica differs.
     const insert = `INSERT OR ABORT INTO ${quoteIdentifier(name)} (${names.join()}) VALUES`
@@ -167,7 +167,7 @@ export class LocalTables {
   digests(createHash?: Hash): CopyDigests['tables'] {
     return this.schema.map(({ name, key }) => {
       const table = this.#table(name)
-      const [[count = 0] = []] = rowsOf(
+      const [[count = 0] = []] = selectAll(
         this.#database,
         statement(`SELECT count(*) FROM ${quoteIdentifier(name)}`),
       )
@@ -206,7 +206,7 @@ export function failureOf(database: LocalDatabase, statements: readonly SqlState
   return database.apply({ statements, timeMs: 0, seed: 0 }).find((result) => result.kind === 'error')?.message
 }
 
-export function rowsOf(database: LocalDatabase, query: SqlStatement): readonly (readonly SqlValue[])[] {
+export function selectAll(database: LocalDatabase, query: SqlStatement): readonly (readonly SqlValue[])[] {
   const [result] = database.read([query])
   if (result?.kind === 'rows') return result.values
   throw differs(result?.kind === 'error' ? result.message : 'it has no rows')
