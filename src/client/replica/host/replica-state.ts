@@ -83,6 +83,8 @@ export class ReplicaState {
   #staged: Copied | undefined
   /** The staged tables that are being filled from their first row on, in lower case. */
   readonly #filling = new Set<string>()
+  /** Whether the subscription has yet to reach the cluster's present state. */
+  #isBehind = true
   #progress: ReplicaProgress | undefined
   #caller: RowCaller | undefined
   #closed: readonly ClosedTable[] = []
@@ -325,6 +327,7 @@ export class ReplicaState {
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
     const { device } = this.queue
+    this.#isBehind = true
     // Before the first sync, a missing table is most likely a typo.
     const whole = {
       device,
@@ -424,6 +427,7 @@ export class ReplicaState {
     const isAllNew =
       staged !== undefined || (event.type === 'live' && !areEqual([event.caller], [this.#caller]))
     if (event.type === 'live') {
+      this.#isBehind = false
       this.#caller = event.caller
       this.#closed = event.closed ?? []
     }
@@ -439,6 +443,7 @@ export class ReplicaState {
     const touched = isAllNew ? 'all' : names
     if (device === undefined) return touched
     if (device.last > Math.max(this.queue.sentThrough, REGISTRATION) || !this.queue.isOwn(device)) {
+      if (this.#isBehind) return touched // the clone may have sent more of the pending writes
       const reason = 'a clone or a later state of this local replica has written under the same id'
       return this.renew(reason, { through: this.queue.sharedThrough(device) })
     }

@@ -2,7 +2,7 @@
  * Keeps a replica in sync with the cluster: subscribes to the tables, and sends the pending writes in their order. Both go on until the
  * replica is closed, whatever fails.
  */
-import type { ClusterSide, CopyEvent, DeviceWrite } from '../../../api/index.ts'
+import type { ClusterSide, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, toError } from '../../../base/index.ts'
 import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
@@ -118,6 +118,7 @@ export class ReplicaSync {
       this.#rounds.current++
       let next: typeof how = {}
       let isExpected = false
+      const rows = copy.status.progress?.rows ?? 0
       try {
         const isReset = await this.#subscribeOnce(copy.request(how))
         if (isReset) next = { isCompared: true }
@@ -125,6 +126,7 @@ export class ReplicaSync {
       } catch (error) {
         if (hasErrorCode(error, 'REPLICA_DIFFERS'))
           next = how.isCompared ? { isNew: true } : { isCompared: true }
+        else if ((copy.status.progress?.rows ?? 0) > rows) failures = 0 // the download resumes
         if (hasErrorCode(error, 'DEVICE_TAKEN')) this.#renew(error)
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
@@ -142,14 +144,13 @@ export class ReplicaSync {
     const { signal } = this.#subscription
     const { device } = copy.queue
     const rounds = this.#rounds
-    let isFirst = true
     for await (const event of cluster.follow(request, { signal })) {
       if (signal.aborted) return false
       if (event.type === 'reset') return true
       const touched = copy.receive(event)
       this.#problem = undefined
-      if (isLive(event) && isFirst) {
-        isFirst = false
+      // Only `live` tells the last write that the cluster has. Replayed changes have earlier ones.
+      if (event.type === 'live' && rounds.caughtUp < rounds.current) {
         this.#isLive = true
         this.#decidedThrough = copy.device.last
       }
@@ -293,8 +294,4 @@ function isUnapplied(error: unknown): error is DebrosError {
 
 function isOfWrite(code: string): boolean {
   return code.endsWith('_TOO_LARGE') || !OF_CONNECTION.test(code)
-}
-
-function isLive({ type }: CopyEvent): boolean {
-  return type === 'live' || type === 'changes'
 }
