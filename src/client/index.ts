@@ -13,6 +13,7 @@ export {
   type ChallengeInit,
   type Checkup,
   type CheckupFindings,
+  type ClosedTable,
   type ColumnCondition,
   type CopiedTable,
   type Cursor,
@@ -92,7 +93,9 @@ export type {
   LocalWrite,
   RefusedWrite,
   ReplicaProblem,
+  ReplicaProgress,
   ReplicaStatus,
+  ReplicaWaitOptions,
   WaitingWrite,
 } from './replica/local-replica.ts'
 export type { ReplicaOptions } from './replica/open-replica.ts'

@@ -69,6 +69,16 @@ export const COPIES: readonly Bug[] = [
         ],
       },
       {
+        what: 'a device that was restored from a backup resends writes that it had sent before',
+        edits: [edit(`${HOST}/replica-state.ts`, 'if (this.#isBehind) return touched', '')],
+        caughtBy: [
+          unit(
+            'unit/client/replica/control',
+            'that is restored from its backup sends its new writes, and lists those that it cannot tell',
+          ),
+        ],
+      },
+      {
         what: 'whoever logs in next gets the copy of the first',
         edits: [edit(`${HOST}/replica-store.ts`, 'state.owner !== this.#init.owner', 'false')],
         caughtBy: [unit(TESTS, 'is not opened for somebody else, and stays for its owner')],

@@ -162,7 +162,7 @@ describe('this tree', () => {
     expect(passedOn(sources, classes)).toEqual([
       'src/base/calls.ts: code',
       'src/client/link/cluster-link.ts: code',
-      'src/client/replica/host/replica-sync.ts: code',
+      'src/client/replica/local-replica.ts: problem.code',
       'src/client/replica/local-replica.ts: problem.code',
       'src/client/replica/open-tab.ts: data.code',
       'src/client/services/remote-sync.ts: code',

@@ -8,7 +8,7 @@ import { DEVICE_FILES } from '../../../../src/client/replica/device-storage.ts'
 import { openNodeThread } from '../../../../src/client/replica/host/node-thread.ts'
 import { openReplica, type ReplicaOptions } from '../../../../src/client/replica/open-replica.ts'
 import { compileSqlite } from '../../../../src/sql/index.ts'
-import { SimulatedCluster } from '../../../sim/devices/cluster.ts'
+import { SimulatedCluster } from './mock-cluster.ts'
 
 const schema = [
   { name: 'notes', sql: ['CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)'], key: ['id'] },

@@ -28,3 +28,86 @@ test('write queue - a decided write is kept until the copy that shows it is stor
   expect(settled.find(`${count - 1}`)?.outcome).toEqual({ kind: 'done' })
   expect(settled.find('1')).toBeUndefined()
 })
+
+function newQueue() {
+  const own = [new MemoryFile(), new MemoryFile()] as const
+  const reopen = () => new ReplicaWriteQueue(new RecordFile(own))
+  const queue = reopen()
+  let made = 0
+  /** Write n has the id and time n. Returns the last number. */
+  const add = (count: number): number => {
+    for (let i = 0; i < count; i++) {
+      const number = 2 + made++
+      queue.add({ ...named(number), seed: new Uint8Array(16), statements: [], effects: { counts: [1] } })
+    }
+    return made + 1
+  }
+  return { queue, reopen, add }
+}
+
+const named = (number: number) => ({ id: `${number}`, timeMs: number })
+const refusal = (number: number) => ({ number, code: 'A', message: 'b' })
+
+test('write queue - no refusal is dropped before it is dismissed, and they count against the limit', async () => {
+  const { queue, reopen, add } = newQueue()
+  const last = add(1_001)
+  queue.decide({ last, mark: '', refused: queue.waiting.map(({ number }) => refusal(number)) })
+  await queue.settle(last)
+  expect(reopen().refused).toHaveLength(1_001)
+  expect(queue.outcomeOf(named(2))).toMatchObject({ kind: 'refused' })
+  queue.add({ ...named(5_000), seed: new Uint8Array(16), statements: [blob(QUEUE_LIMITS.waitingBytesMax)] })
+  queue.refuse(last + 1, { kind: 'refused', code: 'A', message: 'b' })
+  expect(() => queue.checkRoom()).toThrow('dismiss')
+})
+
+const blob = (bytes: number) => ({ sql: '', positional: [new Uint8Array(bytes)], named: {} })
+
+test('write queue - a dismissed refusal never becomes done', async () => {
+  const { queue, reopen, add } = newQueue()
+  queue.decide({ last: add(2), mark: '', refused: [refusal(2)] })
+  await queue.seen(['2']) // before the decision is recorded
+  await queue.settle(3)
+  for (const one of [queue, reopen()]) {
+    expect(one.refused).toEqual([])
+    expect(one.outcomeOf(named(2))).toMatchObject({ kind: 'refused' })
+  }
+  const last = add(QUEUE_LIMITS.doneMax)
+  queue.decide({ last, mark: '', refused: [] })
+  await queue.settle(last)
+  expect(queue.outcomeOf(named(2))).toMatchObject({ kind: 'unknown' })
+  expect(queue.outcomeOf(named(3))).toEqual({ kind: 'done' })
+  expect(newQueue().queue.outcomeOf(named(3))).toMatchObject({ kind: 'unknown' })
+})
+
+test("write queue - done has the cluster's counts, also after a restart", async () => {
+  const { queue, reopen, add } = newQueue()
+  queue.decide({ last: add(2), mark: '', refused: [], counts: [{ number: 3, counts: [7] }] })
+  await queue.settle(3)
+  expect([2, 3].map((number) => reopen().outcomeOf(named(number)))).toEqual([
+    { kind: 'done', counts: [1] },
+    { kind: 'done', counts: [7] },
+  ])
+})
+
+test('write queue - a restore lists the writes that are too old to be resent, and resends no refused one', async () => {
+  const { queue, reopen, add } = newQueue()
+  const last = add(QUEUE_LIMITS.doneMax + 11)
+  queue.decide({ last, mark: '', refused: [refusal(500)] })
+  await queue.settle(last)
+  queue.rewind(4, 0)
+  await queue.save()
+  expect(reopen().waiting).toHaveLength(QUEUE_LIMITS.doneMax)
+  expect(reopen().refused).toMatchObject([
+    { id: '500' },
+    { statements: [], outcome: { code: 'WRITE_UNDONE', message: expect.stringContaining('up to 7 older') } },
+  ])
+})
+
+test('write queue - a refusal replaces done, which a crash after a restore can leave behind', async () => {
+  const { queue, reopen, add } = newQueue()
+  queue.decide({ last: add(1), mark: '', refused: [] })
+  await queue.settle(2)
+  queue.decide({ last: 2, mark: '', refused: [refusal(2)] })
+  await queue.save()
+  expect(reopen().refused).toMatchObject([{ id: '2' }])
+})

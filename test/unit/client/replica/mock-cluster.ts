@@ -9,14 +9,14 @@ import {
   type DeviceWrite,
   type DeviceWrites,
   rowKeyOf,
-} from '../../../src/api/index.ts'
-import { DebrosError, type Prng } from '../../../src/base/index.ts'
-import { MemoryFile } from '../../../src/client/replica/device-storage.ts'
-import { DeviceDisk } from '../../../src/client/replica/host/replica-store.ts'
-import { type LocalDatabase, LocalDatabases, type SqliteBinary } from '../../../src/sql/embedded.ts'
-import type { SqlValue } from '../../../src/sql/index.ts'
-import { differingParts, partsFor, RowParts, type RowValue } from '../../../src/sql/portable/index.ts'
-import type { VirtualTime } from './virtual-time.ts'
+} from '../../../../src/api/index.ts'
+import { DebrosError, type Prng } from '../../../../src/base/index.ts'
+import { MemoryFile } from '../../../../src/client/replica/device-storage.ts'
+import { DeviceDisk } from '../../../../src/client/replica/host/replica-store.ts'
+import { type LocalDatabase, LocalDatabases, type SqliteBinary } from '../../../../src/sql/embedded.ts'
+import type { SqlValue } from '../../../../src/sql/index.ts'
+import { differingParts, partsFor, RowParts, type RowValue } from '../../../../src/sql/portable/index.ts'
+import type { VirtualTime } from '../../../sim/devices/virtual-time.ts'
 
 type Definition = Pick<CopiedSchema, 'name' | 'sql' | 'key'>
 
@@ -250,8 +250,7 @@ export class SimulatedCluster {
     }
     const since = this.#version
     const cursor = (): string => `${since}:${at}`
-    yield { type: 'live', cursor: cursor(), device: state(isKnown ? this.#devicesAt(at) : this.#devices) }
-    for (;;) {
+    for (let isLive = false; ; isLive = true) {
       while (at < this.index) {
         if (this.#version !== since || at < this.#first - 1) {
           yield { type: 'reset', reason: 'something else is there now' }
@@ -265,6 +264,9 @@ export class SimulatedCluster {
         const own = entry.device === device && { device: state(entry.devices) }
         yield { type: 'changes', cursor: cursor(), timeMs: this.#init.time.nowMs, changes, ...own }
       }
+      if (!isLive) yield { type: 'live', cursor: cursor(), device: state(this.#devices) }
+      if (at < this.index) continue
+      signal.throwIfAborted()
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#waiting.add(resolve)
       signal.addEventListener('abort', () => resolve(), { once: true })
@@ -272,10 +274,6 @@ export class SimulatedCluster {
       this.#waiting.delete(resolve)
       signal.throwIfAborted()
     }
-  }
-
-  #devicesAt(index: number): ReadonlyMap<string, Device> {
-    return this.#entries[index - this.#first]?.devices ?? (index === this.index ? this.#devices : new Map())
   }
 
   /** Everything, or what differs from what the device has. */
