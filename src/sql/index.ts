@@ -36,6 +36,7 @@ export { compileSqlite } from './sqlite/sqlite-binary.ts'
 export type { CopyDevice, CopyPiece, TableDigests } from './sync/copy-read.ts'
 export { type DeviceProblem, deviceAnswerOf, deviceWritesMax } from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
+export type { TablePart, WriteEffects } from './sync/write-run.ts'
 export {
   beginsAsWrite,
   inspectRequest,
@@ -70,6 +71,4 @@ export type {
   SqlStreamOptions,
   SqlValue,
   SqlWriteLimits,
-  TablePart,
-  WriteEffects,
 } from './types.ts'

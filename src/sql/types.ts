@@ -12,7 +12,7 @@ import type {
 import type { ScrubStep } from './pages/scrub.ts'
 import type { RowCaller } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
-import type { DeviceScope } from './sync/device-scope.ts'
+import type { DeviceScope } from './sync/write-run.ts'
 
 /**
  * A value as SQLite stores it. INTEGER is a `number` when it is a safe integer and a `bigint`
@@ -125,37 +125,6 @@ interface DeviceSeed {
   readonly isForAll?: boolean
 }
 
-/** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
-export interface WriteEffects {
-  /** The number of rows that each statement changed. */
-  readonly counts: readonly number[]
-  /** By statement, and by the statements in its string. */
-  readonly segments?: readonly (readonly SegmentEffects[])[]
-  /** The tables of which the client had only a part. */
-  readonly parts?: readonly TablePart[]
-  /** Whether earlier writes were pending. */
-  readonly followsPending?: boolean
-}
-
-/** See `sync/write-run.ts`. */
-export interface SegmentEffects {
-  readonly count?: number
-  /** Hashes of the rows that got a key, or their sum if they are too many. */
-  readonly keys?: readonly number[]
-  readonly sum?: number
-  /** A FROM clause with those of these rows, or of the deleted rows, that exist. */
-  readonly probe?: string
-  /** The pending writes that had added the rows that it changed. */
-  readonly needs?: readonly string[]
-}
-
-export interface TablePart {
-  readonly table?: string
-  /** The filter, as an expression without subqueries. */
-  readonly where?: string
-  readonly omitted?: readonly string[]
-}
-
 /** Writes of one device. Their statements are those of the command, one after the other. */
 export interface DeviceBatch {
   /** 128 random bits in hex. */
@@ -173,7 +142,7 @@ export interface DeviceBatch {
     readonly seed: Uint8Array
     /** How many statements it has. */
     readonly count: number
-    /** Its {@link WriteEffects} as JSON. Needs WRITE_EFFECTS_LEVEL. */
+    /** Its `WriteEffects` as JSON. Needs WRITE_EFFECTS_LEVEL. */
     readonly effects?: string | undefined
   }[]
 }

@@ -1,20 +1,10 @@
 /** Runs a sync client's statements on its part of the tables. SQLite enforces that, see packaging/sqlite/device-writes.c. */
-import type { RowCaller } from '../portable/index.ts'
 import type { CallerFunctions } from '../row-security/caller-functions.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { SqliteApi, SqliteInstance } from '../sqlite/sqlite-binary.ts'
-import type { TablePart } from '../types.ts'
-import type { WriteRun } from './write-run.ts'
+import type { DeviceScope, TablePart, WriteRun } from './write-run.ts'
 
-export interface DeviceScope {
-  readonly parts: readonly TablePart[]
-  /** What `caller()` and `claim()` return on the device, where no rules apply. */
-  readonly caller?: RowCaller | undefined
-  /** Undefined for queries. */
-  readonly write?: WriteRun | undefined
-}
-
-/** The same, in one session. */
+/** A `DeviceScope` in one session. */
 export interface BoundScope extends Pick<DeviceScope, 'write'> {
   within<T>(run: () => T): T
 }
@@ -36,7 +26,7 @@ export class DeviceHooks {
     const text = (pointer: number): string => (pointer === 0 ? '' : memory.string(pointer))
     this.#tell = api.addFunction(
       (event: number, key: number, row: number, values: number, from: number) =>
-        Number(this.#write?.add(event, { key, row, values: text(values), from: text(from) }) === true),
+        Number(this.#write?.add(event, key, row, [values, from].map(text)) === true),
       'iiiiii',
     )
   }

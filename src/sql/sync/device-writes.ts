@@ -31,7 +31,7 @@ import {
   withRefusal,
 } from './devices-table.ts'
 import { undoneRefusal } from './restored-devices.ts'
-import { parseEffects, tagOf, WRITE_CONFLICT, WriteRun } from './write-run.ts'
+import { CONFLICT_PREFIX, parseEffects, tagOf, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
 export interface DeviceTarget {
@@ -61,6 +61,7 @@ interface DeviceAnswer {
 
 type Write = DeviceBatch['writes'][number]
 
+const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
 const MARK_BYTES = 8
 /** See `StoredDevice`. */
 const LOST_MAX = 200
@@ -195,9 +196,7 @@ class DeviceWrites {
     }
     const problem =
       (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
-      (effects === undefined
-        ? { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
-        : undefined) ??
+      (effects === undefined ? INVALID : undefined) ??
       (isTooLong ? { code: 'SQL_FAILED', message: TIMEOUT } : this.#refusalOf(statements)) ??
       this.#run({
         ...this.#command,
@@ -255,8 +254,9 @@ class DeviceWrites {
   #run(command: SqlCommand): Omit<RefusalRecord, 'number'> | undefined {
     const last = this.#target.apply({ ...command, isTrial: false }, this.#recorder).at(-1)
     if (last?.kind !== 'error') return undefined
-    const isConflict = this.#isChecked && last.message.startsWith(WRITE_CONFLICT)
-    return { code: isConflict ? 'WRITE_CONFLICT' : 'SQL_FAILED', message: last.message }
+    const { message } = last
+    if (this.#isChecked && message.startsWith(CONFLICT_PREFIX)) return { code: 'WRITE_CONFLICT', message }
+    return { code: 'SQL_FAILED', message }
   }
 
   #must(command: SqlCommand): void {

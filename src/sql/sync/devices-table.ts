@@ -111,12 +111,7 @@ function outcomesIn(text: string): Pick<StoredDevice, 'refused' | 'counts' | 'lo
 
 function isCounts(value: unknown): value is NonNullable<DeviceRow['counts']>[number] {
   const { number, counts } = Object(value) as Record<string, unknown>
-  return (
-    Number.isSafeInteger(number) &&
-    Array.isArray(counts) &&
-    counts.every(Number.isSafeInteger) &&
-    !isRefusal(value)
-  )
+  return !isRefusal(value) && Array.isArray(counts) && [number, ...counts].every(Number.isSafeInteger)
 }
 
 function isRefusal(value: unknown): value is RefusalRecord {

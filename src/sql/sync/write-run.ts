@@ -3,10 +3,48 @@
  * the cluster, fail with a conflict if a statement no longer changes anything, or if its rows get other keys.
  */
 import { StatementError } from '../errors.ts'
-import type { SegmentEffects, WriteEffects } from '../types.ts'
+import type { RowCaller } from '../portable/index.ts'
+
+/** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
+export interface WriteEffects {
+  /** The number of rows that each statement changed. */
+  readonly counts: readonly number[]
+  /** By statement, and by the statements in its string. */
+  readonly segments?: readonly (readonly SegmentEffects[])[]
+  /** The tables of which the client had only a part. */
+  readonly parts?: readonly TablePart[]
+  /** Whether earlier writes were pending. */
+  readonly followsPending?: boolean
+}
+
+interface SegmentEffects {
+  readonly count?: number
+  /** Hashes of the rows that got a key, or their sum if they are too many. */
+  readonly keys?: readonly number[]
+  readonly sum?: number
+  /** A FROM clause with those of these rows, or of the deleted rows, that exist. */
+  readonly probe?: string
+  /** The pending writes that had added the rows that it changed. */
+  readonly needs?: readonly string[]
+}
+
+export interface TablePart {
+  readonly table?: string
+  /** The filter, as an expression without subqueries. */
+  readonly where?: string
+  readonly omitted?: readonly string[]
+}
+
+export interface DeviceScope {
+  readonly parts: readonly TablePart[]
+  /** What `caller()` and `claim()` return on the device, where no rules apply. */
+  readonly caller?: RowCaller | undefined
+  /** Undefined for queries. */
+  readonly write?: WriteRun | undefined
+}
 
 /** The beginning of the error, as in device-writes.c. */
-export const WRITE_CONFLICT = 'write conflict: '
+export const CONFLICT_PREFIX = 'write conflict: '
 
 /** In the order of device-writes.c. */
 const EVENT = { keyed: 0, found: 1, reset: 2 } as const
@@ -15,14 +53,6 @@ const KEYS_MAX = 1_000
 /** For the keys of all statements of a write, in characters. */
 const KEY_ROOM = 256 * 1024
 const HASH_LENGTH = 12
-
-/** See `devTell` in device-writes.c. */
-interface ToldRow {
-  readonly key: number
-  readonly row: number
-  readonly values: string
-  readonly from: string
-}
 
 interface WriteRunInit {
   /** Undefined in the first run, and for writes of released clients. */
@@ -71,8 +101,8 @@ export class WriteRun {
     this.#rows = new Rows()
   }
 
-  /** Returns whether there is room for the values of more keys. */
-  add(event: number, { key, row, values, from }: ToldRow): boolean {
+  /** See `devTell` in device-writes.c. Returns whether there is room for the values of more keys. */
+  add(event: number, key: number, row: number, [values = '', from = '']: readonly string[]): boolean {
     const rows = this.#rows
     if (event === EVENT.reset) rows.reset = from
     else if (event === EVENT.found) {
@@ -96,12 +126,13 @@ export class WriteRun {
   end(at: number, i: number, count: number, query: (sql: string) => number): void {
     const { reset } = this.#rows
     const expected = this.#init.expected?.segments?.[at]?.[i] ?? {}
+    const { probe } = expected
     const problem =
       reset === undefined
-        ? this.#conflictWith(expected, count, (probe) => query(`SELECT count(*) FROM ${probe}`))
+        ? this.#conflictWith(expected, count, () => (probe ? query(`SELECT count(*) FROM ${probe}`) : 0))
         : `replaces a row of ${reset}, which would reset its columns that are not synced. Use ON CONFLICT DO UPDATE`
     if (problem !== undefined)
-      throw new StatementError(`${this.isFirst ? '' : WRITE_CONFLICT}statement ${at + 1} ${problem}`)
+      throw new StatementError(`${this.isFirst ? '' : CONFLICT_PREFIX}statement ${at + 1} ${problem}`)
     this.#segments[at] ??= []
     this.#segments[at][i] = this.isFirst ? this.#recorded(count) : { count }
   }
@@ -120,30 +151,22 @@ export class WriteRun {
     }
   }
 
-  #conflictWith(
-    expected: SegmentEffects,
-    count: number,
-    find: (probe: string) => number,
-  ): string | undefined {
+  #conflictWith(expected: SegmentEffects, count: number, existing: () => number): string | undefined {
     const { keys, sum, probe, needs = [] } = expected
     if (!expected.count) return undefined
     if (count === 0) {
       const isDelete = keys === undefined && sum === undefined && probe !== undefined
-      if (isDelete && find(probe) === 0) return undefined
+      if (isDelete && existing() === 0) return undefined
       return 'changed rows on the device, but none in the cluster: they were changed or deleted, or a rule protects them. Check the current rows, and write again'
     }
     const lost = new Set(this.#init.lost)
     if (needs.some((tag) => lost.has(tag)))
       return 'is about a row of an earlier write that was rejected, and would change another row with its key. Redo both writes'
-    if (sum === undefined ? this.#holds(keys ?? [], () => (probe ? find(probe) : 0)) : sum === this.#rows.sum)
-      return undefined
-    return 'gives its rows other keys in the cluster than on the device. Write again, with keys that the app generates'
-  }
-
-  /** Rows that were skipped because their keys exist are fine, unless there are other new rows in their place. */
-  #holds(keys: readonly number[], existing: () => number): boolean {
     const [shown, written] = [new Set(keys), new Set(this.#rows.hashes)]
-    return shown.isSubsetOf(written) || (written.isSubsetOf(shown) && existing() === keys.length)
+    if (sum === undefined ? shown.isSubsetOf(written) : sum === this.#rows.sum) return undefined
+    // Rows that were skipped because their keys exist are fine, unless there are other new rows in their place.
+    if (written.isSubsetOf(shown) && existing() === keys?.length) return undefined
+    return 'gives its rows other keys in the cluster than on the device. Write again, with keys that the app generates'
   }
 }
 
