@@ -32,7 +32,7 @@ export const OFFLINE_SYNC: readonly Bug[] = [
       },
       {
         what: 'new rows may get other keys in the cluster than on the device',
-        edits: [edit(RUN, 'return shown.isSubsetOf(written) ||', 'return written.size > 0 ||')],
+        edits: [edit(RUN, '? shown.isSubsetOf(written) :', '? written.size > 0 :')],
         caughtBy: [WRITES],
       },
       {
