@@ -251,7 +251,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   #selects(change: CopiedEvent): boolean {
     if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
     // Any view may be behind a rule that is left to SQLite.
-    const concerns = (name: string): boolean => this.#hasTable(name) || this.#matches.has(name.toLowerCase())
+    const concerns = (name: string): boolean =>
+      this.#hasTable(name) || (name !== DEVICES_TABLE && this.#matches.has(name.toLowerCase()))
     return this.isRereading || change.tables.some(concerns)
   }
 

@@ -397,10 +397,8 @@ export function rowsInOrder(
 ): string {
   // Qualified, because SQLite would take the quoted name of a dropped column for a string.
   const column = (other: string): string => `${quoteIdentifier(name)}.${quoteIdentifier(other)}`
-  const conditions = [
-    ...key.map((part) => `${column(part)} IS NOT NULL`), // nothing tells such rows apart
-    conditionsToSql(where, name),
-  ]
+  const hasKey = key.map((part) => `${column(part)} IS NOT NULL`) // nothing tells other rows apart
+  const conditions = [...hasKey, conditionsToSql(where, name)]
   return `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${order.join(', ')}`
 }
 
