@@ -36,9 +36,10 @@ const seen = new Set<string>()
 
 async function simulate(setbacks: Setbacks): Promise<void> {
   for (let seed = first; seed <= last; seed++) {
-    await expect(
-      runDevices(sqlite, { seed, setbacks, note: (event) => seen.add(event) }),
-    ).resolves.toBeUndefined()
+    const failure = await runDevices(sqlite, { seed, setbacks, note: (event) => seen.add(event) }).catch(
+      String,
+    )
+    expect(failure).toBeUndefined()
   }
 }
 

@@ -174,15 +174,10 @@ function setbackSteps(world: World, setbacks: Setbacks): Step[] {
     [4, () => world.backUp()],
     [3, () => world.restoreInPlace()],
   ]
-  const forgetDevices = (): void => {
-    if (world.node.select("SELECT 1 FROM sqlite_schema WHERE name = 'debros_devices'").length === 0) return
-    world.node.execute('DELETE FROM debros_devices')
-    world.note('devices forgotten')
-  }
   const steps: Record<Setbacks, Step[]> = {
     none: [],
     restores,
-    disasters: [...restores, [2, () => world.restoreIntoNewCluster()], [1, forgetDevices]],
+    disasters: [...restores, [2, () => world.restoreIntoNewCluster()], [1, () => world.forgetDevices()]],
     clones: [...restores, [6, (device) => device.backUpOrGoBack()]],
   }
   return steps[setbacks]

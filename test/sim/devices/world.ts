@@ -41,6 +41,8 @@ export class World {
   readonly violations: string[] = []
   #backups: (Timeline & { readonly file: Uint8Array })[] = []
   #clusters = 0
+  /** Writes whose device's row was deleted afterwards. As the manual says, no restore can tell how far it was then. */
+  readonly #forgotten = new Set<string>()
 
   constructor({ sqlite, time, prng, note }: Pick<World, 'sqlite' | 'time' | 'prng' | 'note'>) {
     this.sqlite = sqlite
@@ -75,6 +77,13 @@ export class World {
     this.node.restore(file, 'file')
     this.timeline = { applied: [...applied], undone }
     this.note('new cluster')
+  }
+
+  forgetDevices(): void {
+    if (this.node.select(`SELECT 1 FROM sqlite_schema WHERE name = '${DEVICES_TABLE}'`).length === 0) return
+    this.node.execute(`DELETE FROM ${DEVICES_TABLE}`)
+    for (const label of [...this.timeline.applied, ...this.timeline.undone]) this.#forgotten.add(label)
+    this.note('devices forgotten')
   }
 
   receive(writes: DeviceWrites, user: User): void {
@@ -116,10 +125,11 @@ export class World {
     const { label, action, intent } = write
     const { applied, undone } = this.timeline
     const fail = (what: string) => this.violations.push(`${label} (${intent.statements}) ${what}`)
-    const [name, count] = label.split('-')
-    const previous = applied.findLast((other) => other.startsWith(`${name}-`))
+    const [, count] = label.split('-')
+    const previous = applied.findLast((other) => this.writes.get(other).appliedAs.at(-1) === device)
     if (applied.includes(label)) fail('was applied twice')
-    else if (undone.has(label)) fail('was applied again after a restore had undone it')
+    else if (undone.has(label) && !this.#forgotten.has(label))
+      fail('was applied again after a restore had undone it')
     else if (Number(previous?.split('-')[1]) > Number(count)) fail(`was applied after ${previous}`)
     if (!intent.isMet(changes, notes)) fail(`is not what its user meant: ${JSON.stringify(changes)}`)
     if (write.appliedAs.length > 0) this.note('applied again in a new cluster')
