@@ -38,6 +38,8 @@ export class ReplicaSync {
   #isLive = false
   /** The cluster has decided about all writes up to this one. The device will learn how. */
   #decidedThrough = 0
+  /** Counts catch-ups. A response from before one may be about writes that a restore has undone. */
+  #reloads = 0
   #problem: Error | undefined
   #sendProblem: Error | undefined
   #isSending = false
@@ -150,9 +152,11 @@ export class ReplicaSync {
       const touched = copy.receive(event)
       this.#problem = undefined
       // Only `live` tells the last write that the cluster has. Replayed changes have earlier ones.
-      if (event.type === 'live' && rounds.caughtUp < rounds.current) {
+      // A restore can set it back at any `live`, also in the middle of a subscription.
+      if (event.type === 'live') {
         this.#isLive = true
         this.#decidedThrough = copy.device.last
+        if (touched === 'all') this.#reloads++
       }
       const isRenewed = copy.queue.device !== device
       if (isRenewed) this.#isLive = false
@@ -183,11 +187,11 @@ export class ReplicaSync {
         await this.#woken()
         continue
       }
-      const { device } = queue
+      const [{ device }, reloads] = [queue, this.#reloads]
       try {
         await this.#write(batch, last)
         if (queue.device !== device) continue
-        this.#decidedThrough = Math.max(this.#decidedThrough, last)
+        if (this.#reloads === reloads) this.#decidedThrough = Math.max(this.#decidedThrough, last)
         alone = Math.max(0, alone - 1)
         failures = 0
         writesMax = BATCH.writes

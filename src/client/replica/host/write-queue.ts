@@ -265,7 +265,7 @@ export class ReplicaWriteQueue {
     this.#decided = this.#decided
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))
-    this.#waiting = [...lost.map(withoutOutcome), ...this.#waiting]
+    this.#waiting = [...lost.map(withClusterCounts).map(withoutOutcome), ...this.#waiting]
     if (this.#forgotten > last) {
       const message = `a restore undid up to ${this.#forgotten - last} older writes, which this device no longer has`
       const outcome = { kind: 'refused', code: 'WRITE_UNDONE', message } as const
@@ -415,6 +415,13 @@ function isListed({ outcome, isDismissed }: ReplicaWrite): boolean {
 /** The cluster only reports counts that differ from the local ones. */
 function done({ effects }: ReplicaWrite): WriteOutcome {
   return { kind: 'done', ...(effects && { counts: effects.counts }) }
+}
+
+/** A rewound write can turn out to be done after all, and the cluster does not report its counts twice. */
+function withClusterCounts(write: ReplicaWrite): ReplicaWrite {
+  const { effects, outcome } = write
+  const counts = outcome?.kind === 'done' ? outcome.counts : undefined
+  return effects && counts ? { ...write, effects: { ...effects, counts } } : write
 }
 
 function withoutOutcome({ outcome: _, isDismissed: __, ...write }: ReplicaWrite): ReplicaWrite {

@@ -128,6 +128,31 @@ describe('the cluster', () => {
       expect(await texts(replica)).toEqual(['after', 'before', 'new'])
     }))
 
+  test('sends a restored state in the middle of a subscription: it gets the later writes again, too', () =>
+    run(async ({ cluster, time }) => {
+      const side = cluster.side()
+      async function* follow(request, options) {
+        for (;;) {
+          for await (const event of side.follow(
+            { device: request.device, tables: [{ name: 'notes' }] },
+            options,
+          )) {
+            if (event.type !== 'reset') yield event
+          }
+        }
+      }
+      const replica = world.open({ cluster: { ...side, follow } })
+      await world.until(replica, inStep)
+      await (await replica.write(add('before'))).outcome
+      const restore = cluster.backup()
+      await (await replica.write(add('after'))).outcome
+      await time.sleep(1_000)
+      restore()
+      await time.sleep(60_000)
+      expect(await replica.waiting()).toEqual([])
+      expect(cluster.select('SELECT text FROM notes ORDER BY text')).toEqual([['after'], ['before']])
+    }))
+
   test('has forgotten the device: what was never sent is sent, and the outcome of the rest is unknown', () =>
     run(async ({ cluster }) => {
       const replica = world.open()

@@ -111,3 +111,12 @@ test('write queue - a refusal replaces done, which a crash after a restore can l
   await queue.save()
   expect(reopen().refused).toMatchObject([{ id: '2' }])
 })
+
+test("write queue - a rewound write keeps the cluster's counts, if it turns out to be done after all", () => {
+  const { queue } = newQueue()
+  queue.add({ id: 'a', timeMs: 0, seed: new Uint8Array(16), statements: [], effects: { counts: [7] } })
+  queue.decide({ last: 2, mark: '', refused: [], counts: [{ number: 2, counts: [6] }] })
+  queue.rewind(1, 0)
+  queue.decide({ last: 2, mark: '', refused: [] })
+  expect(queue.find('a')?.outcome).toEqual({ kind: 'done', counts: [6] })
+})
