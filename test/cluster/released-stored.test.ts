@@ -129,6 +129,11 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     const changes = JSON.parse(await succeeds(node, 'history', 'orders', '--namespace', 'shop', '--json'))
     expect(JSON.stringify(changes)).toContain('INSERT INTO orders (id, owner) VALUES (100')
     await succeeds(node, 'restore', '--at', String(backedUp.index), '--namespace', 'shop', '--yes')
+    // The only difference: a device registered later, and must not resend its writes.
+    const shop = { namespace: 'shop' }
+    const { values } = await node.database.query('SELECT refused FROM debros_devices', [], shop)
+    expect(values).toEqual([[expect.stringContaining('WRITE_UNDONE')]])
+    await node.database.execute(['DROP TABLE debros_devices'], shop)
     expect(await namespaceOf(node, 'shop')).toEqual(backedUp.contents.shop)
   })
 
