@@ -30,7 +30,7 @@ import type { LoadSteps, StepOptions } from './load-steps.ts'
 const ENTRY_VALUES_MAX = 50_000
 /** Room for what the leader adds to an entry: its clock, a seed, an index. */
 const STAMP_BYTES = 64
-/** The bytes that a log entry has for each write of a device besides its statements. The device itself takes no more. */
+/** The bytes that a log entry has for each write of a device besides statements and effects. The device itself takes no more. */
 const DEVICE_WRITE_BYTES = 64
 const WAITING_MAX = 64
 
@@ -57,7 +57,9 @@ export class LargeRequests {
    */
   mayBeLarge({ mode, statements, device }: SqlRequest): boolean {
     if (mode === 'query') return false
-    const besides = device === undefined ? 0 : DEVICE_WRITE_BYTES * (1 + device.writes.length)
+    let besides = device === undefined ? 0 : DEVICE_WRITE_BYTES
+    for (const write of device?.writes ?? [])
+      besides += DEVICE_WRITE_BYTES + Buffer.byteLength(write.effects ?? '')
     if (bytesAtMost(statements) + besides <= this.#roomBytes) return hasMany(statements)
     const bytes = entryBytesOf(statements) + besides
     if (bytes <= REQUEST_BYTES_MAX) return bytes > this.#roomBytes || hasMany(statements)

@@ -194,7 +194,7 @@ export function classified<Write extends Pick<Prepared, 'request' | 'principal'>
   return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
 }
 
-/** Members with a released version would ignore the effects of offline writes, and come to other results. */
+/** Replicas ignore the effects of offline writes below their feature level, so the log need not carry them. */
 function atLevel(request: SqlRequest, level: number): SqlRequest {
   const { device } = request
   if (device === undefined || level >= WRITE_EFFECTS_LEVEL) return request

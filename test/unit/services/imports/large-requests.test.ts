@@ -96,6 +96,16 @@ describe('a large request', () => {
     )
   })
 
+  test('counts the effects of offline writes', () => {
+    const offline = { number: 2, after: 1, timeMs: 0, seed: new Uint8Array(16), count: 1 }
+    const withEffects = (effects: string): SqlRequest => ({
+      ...request(1, 1),
+      device: { id: 'a', owner: '', known: 0, writes: [{ ...offline, effects }] },
+    })
+    expect(bench().large.mayBeLarge(withEffects('{}'))).toBe(false)
+    expect(bench().large.mayBeLarge(withEffects('é'.repeat(5_000)))).toBe(true)
+  })
+
   test('is split into pieces that fit into entries, the last as the request itself', async () => {
     const { large, log, serve } = bench()
     const response = await write({ large, log, serve }, request(20, 1_000))
