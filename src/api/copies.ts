@@ -4,6 +4,7 @@
  * follows.
  */
 import type { Events } from '../base/index.ts'
+import type { RefusalRecord, TableDigests } from '../sql/index.ts'
 import {
   conditionsFromWire,
   conditionsToWire,
@@ -83,15 +84,7 @@ export interface CopyRequest {
 }
 
 export interface CopyDigests {
-  readonly tables: readonly {
-    readonly name: string
-    /** See `partsFor`. */
-    readonly parts: number
-    /** 16 bytes for each part, see `RowParts`. */
-    readonly digests: Uint8Array
-    /** After an interrupted download: the digests cover this many of the first rows. @default 0: the whole table */
-    readonly rows?: number
-  }[]
+  readonly tables: readonly (TableDigests & { readonly name: string })[]
 }
 
 export interface CopiedSchema {
@@ -182,11 +175,7 @@ export interface DeviceState {
   /** The first 8 bytes of that write's seed, in hex. "" if there is none. A cloned client can have a different mark. */
   readonly mark: string
   /** The last writes that were rejected. */
-  readonly refused: readonly {
-    readonly number: number
-    readonly code: string
-    readonly message: string
-  }[]
+  readonly refused: readonly RefusalRecord[]
   /** The last applied writes whose statements changed other numbers of rows than on the device. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }

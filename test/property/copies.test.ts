@@ -7,7 +7,6 @@ import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { copyEventFromWire, copyMessageToWire } from '../../src/api/index.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
-import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
 import { CopyFeed } from '../../src/feeds/sync/copy-feed.ts'
@@ -143,18 +142,10 @@ function start(allow = 'owner = caller()', { isSlow = false } = {}) {
       return result.kind === 'rows' ? result.values : []
     },
     async follow(request, me) {
-      const selections = new Map()
-      for (const { name, where } of request.tables) {
-        if (where === undefined) continue
-        await schema.refresh()
-        selections.set(
-          name,
-          selectionOf({ tables: [name], where }, () => schema.current),
-        )
-      }
+      if (request.tables.some(({ where }) => where !== undefined)) await schema.refresh()
       const caller = me === undefined ? undefined : { id: me }
       return new CopyFeed({
-        ...{ request, namespace: 'n', caller, selections, sql, schema, applied, log: LOG },
+        ...{ request, namespace: 'n', caller, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
         takeQuery() {
           work.counted++

@@ -10,7 +10,6 @@ import {
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { ReplicaState } from '../../src/client/replica/host/replica-state.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
-import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
 import { CopyFeed } from '../../src/feeds/sync/copy-feed.ts'
@@ -61,14 +60,8 @@ export function startSource(definitions: readonly string[], { foreignKeys = fals
       history.applyThrough(index)
       await turn()
       await schema.refresh()
-      const selections = new Map(
-        request.tables.map(({ name, where }) => [
-          name,
-          selectionOf({ tables: [name], where }, () => schema.current),
-        ]),
-      )
       return new CopyFeed({
-        ...{ request, namespace: 'n', caller, selections, sql, schema, applied, log: LOG },
+        ...{ request, namespace: 'n', caller, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
         changes: async (watch) => history.subscribe({ since: index, ...watch }),
       })

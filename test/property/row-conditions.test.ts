@@ -150,3 +150,16 @@ test('conditions on rows - tables that may still be created, and some without th
   await check({ tables: ['u', 'later'], where })
   await expect(check({ tables: ['u'], where })).rejects.toThrow('no watched table')
 })
+
+test('conditions on rows - a replaced database with the same schema version is described again', async () => {
+  const [before, after] = [start(), start()]
+  before.run('CREATE TABLE t (owner, text)')
+  after.run('CREATE TABLE t (text, owner)')
+  let { engine } = before
+  const sql = { queryAt: async (...args) => engine.queryAt(...args) }
+  const schema = new SchemaCache({ sql, applied: () => 1 }, 'n')
+  const columns = async () => (await schema.refresh()).tables.find(({ name }) => name === 't')?.columns
+  expect(await columns()).toEqual(['owner', 'text'])
+  engine = after.engine
+  expect(await columns()).toEqual(['text', 'owner'])
+})

@@ -6,7 +6,7 @@
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { byColumn, type CopiedEvent, monotonicMs, type SqlResult, type SqlValue } from '../../sql/index.ts'
-import { quoteIdentifier } from '../../sql/portable/index.ts'
+import { invalidFilter, quoteIdentifier } from '../../sql/portable/index.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { type RowSelection, selectedTables } from './row-filter.ts'
 import {
@@ -74,8 +74,7 @@ export async function allowedRows(
     const selected = selectedTables(described, selection)
     const open = selected.filter(({ name }) => readable.has(name.toLowerCase()))
     const closed = mustBeOpen && selected.find((table) => !open.includes(table))
-    if (closed)
-      throw new DebrosError('FEED_FILTER_INVALID', `no rule allows callers to read rows of ${closed.name}`)
+    if (closed) throw invalidFilter(`no rule allows callers to read rows of ${closed.name}`)
     const keys = await ask(open.flatMap(keyQuestions))
     const tables = open.map((table, i) => withKey(table, keys.slice(2 * i, 2 * i + 2)))
     const keyless = tables.flatMap(({ name, key }) => (key.length === 0 ? [name.toLowerCase()] : []))
@@ -91,7 +90,7 @@ export async function allowedRows(
     const own = new Map<string, OpenTable & KeyedTable>()
     for (const table of tables) {
       const rule = visible.rules.get(table.name.toLowerCase())
-      if (rule !== undefined) own.set(rule.table, { ...table, has: (_, row) => rule.has(row) })
+      if (rule !== undefined) own.set(rule.table, { ...table, has: rule.has })
     }
     return {
       index: Math.max(before, found.index),

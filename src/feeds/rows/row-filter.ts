@@ -1,7 +1,6 @@
 /** Selects the changes of rows that concern a subscriber. Conditions mean what they mean in SQLite's WHERE. */
 import type { RowChange, RowFilter, RowValues } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
-import { checkConditions, type RowCondition } from '../../sql/portable/index.ts'
+import { checkConditions, invalidFilter, type RowCondition } from '../../sql/portable/index.ts'
 import { convert, isMet } from './column-comparison.ts'
 import {
   type ColumnComparison,
@@ -102,16 +101,16 @@ function checkTables(
     if (!isNamed || other === undefined) return
     const what =
       other.type === 'internal' ? 'an internal table' : other.type === 'view' ? 'a view' : 'a virtual table'
-    throw invalid(
+    throw invalidFilter(
       `${other.name} is ${what}, whose changes are not reported; subscribe to a query that reads it (\`live\`)`,
     )
   }
   if (reporting.some((table) => columns.every((column) => hasColumn(table, column)))) return
   const column = columns.find((one) => !reporting.some((table) => hasColumn(table, one)))
-  if (column === undefined) throw invalid('no watched table has all columns of the conditions')
+  if (column === undefined) throw invalidFilter('no watched table has all columns of the conditions')
   const generating = reporting.find(({ generated }) => generated.has(column.toLowerCase()))
-  if (generating === undefined) throw invalid(`no watched table has a column ${JSON.stringify(column)}`)
-  throw invalid(
+  if (generating === undefined) throw invalidFilter(`no watched table has a column ${JSON.stringify(column)}`)
+  throw invalidFilter(
     `${generating.name}.${column} is a generated column, which changes do not contain; use the columns it is made of, or subscribe to a query (\`live\`)`,
   )
 }
@@ -124,14 +123,10 @@ function hasColumn({ rowId, comparisons, generated }: DescribedTable, column: st
 function checkNames(tables: RowFilter['tables']): void {
   const isList =
     tables === undefined || (Array.isArray(tables) && tables.every((name) => typeof name === 'string'))
-  if (!isList) throw invalid('`tables` must be a list of names')
-  if (tables?.length === 0) throw invalid('`tables` is empty; omit it to watch all tables')
+  if (!isList) throw invalidFilter('`tables` must be a list of names')
+  if (tables?.length === 0) throw invalidFilter('`tables` is empty; omit it to watch all tables')
   if ((tables?.length ?? 0) > TABLES_MAX)
-    throw invalid(`more than ${TABLES_MAX} tables; omit them to watch all tables`)
-}
-
-function invalid(message: string): DebrosError {
-  return new DebrosError('FEED_FILTER_INVALID', message)
+    throw invalidFilter(`more than ${TABLES_MAX} tables; omit them to watch all tables`)
 }
 
 const AS_ROW_ID: ColumnComparison = { affinity: 'number', collation: 'BINARY' }

@@ -15,6 +15,7 @@ import {
   ATTEMPTS_MAX,
   changingTooQuickly,
   type DescribedTable,
+  SCHEMA_VERSION,
   type SchemaCache,
   valuesOrThrow,
 } from './schema-cache.ts'
@@ -29,7 +30,7 @@ export interface RowSourceComponents {
   /** Called when the cluster no longer remembers changes. */
   readonly onEnded: () => void
   /** Called before anybody gets entries that changed tables, or replaced them all. */
-  readonly onSchema?: (change: { readonly isReplaced: boolean }) => Promise<void>
+  readonly onSchema?: () => Promise<unknown> | undefined
 }
 
 /** Converts what an entry has changed. */
@@ -63,9 +64,8 @@ export class RowSource<Change extends { readonly kind: string } = RowChange> imp
       return { index, timeMs, changes: events, sizeBytes, ...(reset && { reset }) }
     })
     const isReplaced = decoded.some(({ reset }) => reset !== undefined)
-    if (isReplaced || decoded.some(({ changes }) => changes.some(({ kind }) => kind === 'schema'))) {
-      await onSchema?.({ isReplaced })
-    }
+    if (isReplaced || decoded.some(({ changes }) => changes.some(({ kind }) => kind === 'schema')))
+      await onSchema?.()
     return {
       entries: decoded,
       through: hasMore && known.length === entries.length ? (known.at(-1)?.index ?? through) : through,
@@ -86,7 +86,7 @@ export async function rowState(schema: SchemaCache, selection: RowSelection): Pr
     const { version } = described
     selection.check()
     const selected = selectedTables(described, selection)
-    const { index, results } = await schema.query(['PRAGMA schema_version', ...selected.map(selectAll)])
+    const { index, results } = await schema.query([SCHEMA_VERSION, ...selected.map(selectAll)])
     const [now, ...rows] = results
     if (now?.kind !== 'rows' || now.values[0]?.[0] !== version) continue
     return { index, pages: pagesOf(selected, rows.map(valuesOf), selection.meets) }

@@ -49,15 +49,14 @@ export interface SchemaCacheComponents {
 export const ROW_IDS = ['rowid', '_rowid_', 'oid']
 /** How often a read is retried because tables or rules changed during it. */
 export const ATTEMPTS_MAX = 10
+/** With the definitions, because a restore can bring other tables with the same number. */
+export const SCHEMA_VERSION =
+  'SELECT schema_version || group_concat(sql) FROM pragma_schema_version, main.sqlite_schema'
 export const NO_SCHEMA: SchemaDescription = { version: undefined, tables: [] }
 
 export class SchemaCache {
   readonly query: RowQuery
   #current = NO_SCHEMA
-  /** Counts the replacements of the database. */
-  #replaced = 0
-  /** The count that belongs to the description. */
-  #described = -1
   #reading: Promise<void> | undefined
 
   constructor({ sql, applied }: SchemaCacheComponents, namespace: string) {
@@ -73,17 +72,11 @@ export class SchemaCache {
     return this.#current
   }
 
-  /** Call this when the database was replaced, because another one may have the same version. */
-  replaced(): void {
-    this.#replaced++
-  }
-
   /** Resolves once the description includes everything that is applied now. */
   async refresh(): Promise<SchemaDescription> {
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
-      const { results } = await this.query(['PRAGMA schema_version'])
-      if (this.#described === this.#replaced && this.#current.version === firstOf(results[0]))
-        return this.#current
+      const { results } = await this.query([SCHEMA_VERSION])
+      if (this.#current.version === firstOf(results[0])) return this.#current
       this.#reading ??= this.#read().finally(() => {
         this.#reading = undefined
       })
@@ -93,8 +86,7 @@ export class SchemaCache {
   }
 
   async #read(): Promise<void> {
-    const replaced = this.#replaced
-    const { results } = await this.query(['PRAGMA schema_version', 'PRAGMA main.table_list'])
+    const { results } = await this.query([SCHEMA_VERSION, 'PRAGMA main.table_list'])
     const listed = valuesOf(results[1]).map(([, name, type, , withoutRowId]) => {
       return { name: String(name), type: typeOf(String(name), type), hasRowId: withoutRowId !== 1 }
     })
@@ -104,7 +96,7 @@ export class SchemaCache {
     )
     const columns = infos.results.map(columnsOf)
     const programs = await this.query([
-      'PRAGMA schema_version',
+      SCHEMA_VERSION,
       ...tables.map(({ name }, i) => comparing(name, columns[i]?.stored ?? [])),
     ])
     // If it has changed meanwhile, `refresh` starts again.
@@ -125,7 +117,6 @@ export class SchemaCache {
     })
     const others = listed.filter(({ type }) => type !== 'table')
     const nothing = { columns: [], generated: new Set<string>(), rowId: undefined, comparisons: new Map() }
-    this.#described = replaced
     this.#current = {
       version: firstOf(results[0]),
       tables: [...described, ...others.map(({ name, type }) => ({ ...nothing, name, type }))],

@@ -93,11 +93,7 @@ export class TableHistories {
       sql,
       applied: () => feeds.appliedIndex,
       onEnded: () => this.#leases.hasEnded(namespace),
-      onSchema: async ({ isReplaced }: { readonly isReplaced: boolean }) => {
-        const schema = this.#schemas.get(namespace)
-        if (isReplaced) schema?.replaced()
-        await schema?.refresh()
-      },
+      onSchema: () => this.#schemas.get(namespace)?.refresh(),
     }
     return {
       history,

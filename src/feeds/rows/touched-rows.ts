@@ -3,7 +3,6 @@
 import type { CopiedEvent, SqlValue } from '../../sql/index.ts'
 import { RowEncoder, type RowValue } from '../../sql/portable/index.ts'
 
-type ChangedRow = Extract<CopiedEvent, { readonly kind: 'row' }>
 type Row = readonly RowValue[]
 
 export interface KeyedTable {
@@ -13,7 +12,7 @@ export interface KeyedTable {
   /** Columns to leave out of `before` and `after`. A row whose other columns are unchanged is not reported. */
   readonly omitted?: readonly string[]
   /** Whether the subscriber has such a row. */
-  readonly has: (change: Pick<ChangedRow, 'columns'>, row: Row, rowId: RowValue) => boolean
+  readonly has: (row: Row, rowId: RowValue) => boolean
 }
 
 /** A row by its key, before and after the entry. Undefined: there was none, or there is none now. */
@@ -38,7 +37,7 @@ export function touchedRows<Table extends KeyedTable>(
     const { omitted = [] } = table
     const isSent = (_: RowValue, place: number): boolean => !omitted.includes(event.columns[place] ?? '')
     const note = (whole: Row | undefined, rowId: RowValue, isAfter: boolean): void => {
-      if (whole === undefined || !table.has(event, whole, rowId)) return
+      if (whole === undefined || !table.has(whole, rowId)) return
       const key = table.key.map((place) => whole[place] ?? null)
       const row = omitted.length === 0 ? whole : whole.filter(isSent)
       if (key.includes(null)) return // nothing tells such rows apart

@@ -42,7 +42,7 @@ const VALUE_BYTES = 200
 export interface VisibleChangesInit {
   readonly sql: Pick<SqlMachine, 'queryAt'>
   readonly namespace: string
-  readonly schema: Pick<SchemaCache, 'refresh'>
+  readonly schema: Pick<SchemaCache, 'refresh' | 'current'>
   /** Set if row-level security restricts the caller. */
   readonly caller: RowCaller | undefined
   readonly holder?: Holder

@@ -4,11 +4,10 @@ import { deviceOwner } from '../../api/access/index.ts'
 import type { CallOptions, CopyMessage, CopyRequest, CopyService } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../../base/index.ts'
 import { principalIn } from '../../cluster/index.ts'
-import { PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
+import { checkConditions, invalidFilter, PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
 import { COPY_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
-import { type RowSelection, selectionOf } from '../rows/row-filter.ts'
 import { CopyFeed, plainCursor } from './copy-feed.ts'
 
 const { copiedTablesMax, partsMax } = COPY_LIMITS
@@ -30,20 +29,8 @@ export class Copies implements CopyService {
     // The tables are described as of now, or later.
     await feeds.catchUp(options)
     const visible = tables.visibleTo(access, options)
-    const schema = tables.schemaOf(namespace)
-    const selections = new Map<string, RowSelection>()
-    for (const { name, where = [] } of request.tables) {
-      const selection = selectionOf({ where }, () => schema.current)
-      if (where.length > 0) selections.set(name.toLowerCase(), selection)
-    }
-    if (selections.size > 0) await schema.refresh()
-    const feed = new CopyFeed({
-      ...visible,
-      sql,
-      request,
-      selections,
-      owner: deviceOwner(principalIn(options)),
-    })
+    if (request.tables.some(({ where = [] }) => where.length > 0)) await visible.schema.refresh()
+    const feed = new CopyFeed({ ...visible, sql, request, owner: deviceOwner(principalIn(options)) })
     feeds.watchCaller(feed, access, options)
     return feed
   }
@@ -52,11 +39,11 @@ export class Copies implements CopyService {
 /** Throws `REQUEST_INVALID`, `FEED_FILTER_INVALID` or `FEED_CURSOR_INVALID`. */
 function checkRequest({ device, from, have, tables }: CopyRequest): void {
   if (!DEVICE.test(device)) throw invalid('a sync client id must be 32 hexadecimal digits')
-  if (tables.length === 0 || tables.length > copiedTablesMax) {
-    throw new DebrosError('FEED_FILTER_INVALID', `a local replica needs 1 to ${copiedTablesMax} tables`)
-  }
+  if (tables.length === 0 || tables.length > copiedTablesMax)
+    throw invalidFilter(`a local replica needs 1 to ${copiedTablesMax} tables`)
   const names = new Set(tables.map(({ name }) => name.toLowerCase()))
-  if (names.size < tables.length) throw new DebrosError('FEED_FILTER_INVALID', 'a table is named twice')
+  if (names.size < tables.length) throw invalidFilter('a table is named twice')
+  for (const { where = [] } of tables) checkConditions(where)
   if (from !== undefined) parseCursor(plainCursor(from))
   for (const { name, parts, digests } of have?.tables ?? []) {
     const isWhole = Number.isInteger(parts) && parts >= 1 && parts <= partsMax

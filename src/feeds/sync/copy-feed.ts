@@ -26,15 +26,13 @@ import {
 } from '../../sql/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalStream } from '../core/local-feed.ts'
-import type { RowSelection } from '../rows/row-filter.ts'
+import { selectionOf } from '../rows/row-filter.ts'
 import { type KeyedTable, plain, type TouchedRow, touchedRows } from '../rows/touched-rows.ts'
 import { type FeedStep, VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
 import { inTurn, readAhead } from './copy-turns.ts'
 
 export interface CopyFeedInit extends VisibleChangesInit {
   readonly request: CopyRequest
-  /** The conditions on each table, by its name in lower case, if there are any. */
-  readonly selections: ReadonlyMap<string, RowSelection>
   readonly sql: Pick<SqlMachine, 'copy' | 'queryAt'>
   /** The owner that the client's `DeviceRow` must have. */
   readonly owner: string
@@ -181,10 +179,10 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   }
 
   /** Returns the definitions that the client needs before it gets rows. */
-  #describe({ tables, closed, ruled }: Extract<CopyPiece, { readonly type: 'schema' }>): CopiedSchema[] {
-    const { caller, request, selections } = this.#init
+  #describe({ tables, closed, rules }: Extract<CopyPiece, { readonly type: 'schema' }>): CopiedSchema[] {
+    const { caller, request, schema: cache } = this.#init
     const wanted = request.tables.map(({ name, where = [], columns }) => [name.toLowerCase(), where, columns])
-    const scope = JSON.stringify([caller, ruled?.rules, wanted, closed], (_, value: unknown) =>
+    const scope = JSON.stringify([caller, rules, wanted, closed], (_, value: unknown) =>
       typeof value === 'bigint' ? [`${value}`] : value,
     )
     this.#scope = hash('sha256', scope).slice(0, SCOPE_LENGTH)
@@ -193,12 +191,13 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     return tables.flatMap(({ columns, isNew, ...schema }) => {
       const { name, key, omitted, digest } = schema
       const lower = name.toLowerCase()
-      const [rule, selection] = [this.#visible.rules.get(lower), selections.get(lower)]
-      const has: KeyedTable['has'] = (_, row, rowId) => {
+      const rule = this.#visible.rules.get(lower)
+      const { where = [] } = request.tables.find((one) => one.name.toLowerCase() === lower) ?? {}
+      const { meets } = selectionOf({ where }, () => cache.current)
+      const has: KeyedTable['has'] = (row, rowId) => {
         const id = rowId === null ? undefined : (rowId as number | bigint) // a rowid is an integer
-        return (
-          rule?.has(row) === true && (selection?.meets(name, byColumn(columns, row.map(plain)), id) ?? true)
-        )
+        if (rule?.has(row) !== true) return false
+        return where.length === 0 || meets(name, byColumn(columns, row.map(plain)), id)
       }
       this.#tables.set(lower, { name, omitted, has, key: key.map((column) => columns.indexOf(column)) })
       const known = this.#schemas.get(lower)

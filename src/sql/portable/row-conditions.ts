@@ -27,25 +27,26 @@ export function checkConditions(where: readonly RowCondition[]): string[] {
   const check = (all: readonly RowCondition[], depth: number): void => {
     conditions += Array.isArray(all) ? Math.max(all.length, Math.sign(depth)) : Number.POSITIVE_INFINITY
     if (conditions > CONDITIONS_MAX)
-      throw invalid(`\`where\` must be a list of at most ${CONDITIONS_MAX} conditions`)
+      throw invalidFilter(`\`where\` must be a list of at most ${CONDITIONS_MAX} conditions`)
     for (const condition of all) {
       if (typeof condition === 'object' && condition !== null && 'or' in condition) {
         if (!Array.isArray(condition.or) || depth === DEPTH_MAX || 'column' in condition)
-          throw invalid(`\`or\` must be a list without a \`column\`, nested at most ${DEPTH_MAX} deep`)
+          throw invalidFilter(`\`or\` must be a list without a \`column\`, nested at most ${DEPTH_MAX} deep`)
         for (const one of condition.or) check([one].flat(), depth + 1)
         continue
       }
-      if (typeof condition?.column !== 'string') throw invalid('a condition needs the name of a `column`')
+      if (typeof condition?.column !== 'string')
+        throw invalidFilter('a condition needs the name of a `column`')
       const { column, is, value } = condition
       if (is !== 'in' && !Object.hasOwn(OPERATORS, is))
-        throw invalid(`\`is\` must be one of ${Object.keys(OPERATORS).join(' ')} in`)
+        throw invalidFilter(`\`is\` must be one of ${Object.keys(OPERATORS).join(' ')} in`)
       const list = is === 'in' ? value : [value]
       if (!Array.isArray(list) || !Array.from(list).every(isValue)) {
         const wanted = is === 'in' ? 'a list of SQL values' : 'a SQL value'
-        throw invalid(`the value for column ${JSON.stringify(column)} is not ${wanted}`)
+        throw invalidFilter(`the value for column ${JSON.stringify(column)} is not ${wanted}`)
       }
       values += list.length
-      if (values > VALUES_MAX) throw invalid(`\`where\` may have at most ${VALUES_MAX} values`)
+      if (values > VALUES_MAX) throw invalidFilter(`\`where\` may have at most ${VALUES_MAX} values`)
       columns.push(column)
     }
   }
@@ -58,7 +59,7 @@ function isValue(value: unknown): boolean {
   return value === null || ['string', 'bigint'].includes(typeof value) || value instanceof Uint8Array
 }
 
-function invalid(message: string): DebrosError {
+export function invalidFilter(message: string): DebrosError {
   return new DebrosError('FEED_FILTER_INVALID', message)
 }
 

@@ -30,9 +30,11 @@ export interface CopyReadTable {
 }
 
 export interface TableDigests {
+  /** See `partsFor`. */
   readonly parts: number
+  /** 16 bytes for each part, see `RowParts`. */
   readonly digests: Uint8Array
-  /** See `CopyDigests`. */
+  /** After an interrupted download: the digests cover this many of the first rows. @default 0: the whole table */
   readonly rows?: number
 }
 
@@ -60,8 +62,8 @@ export type CopyPiece =
       readonly tables: readonly (CopyTable & { readonly isNew: boolean })[]
       /** The requested tables that cannot be read. Pieces follow that empty them. */
       readonly closed: readonly { readonly table: string; readonly reason: string }[]
-      /** The schema objects that the rules may read. Undefined for unrestricted callers. */
-      readonly ruled: RuledSchema | undefined
+      /** The table and the text of each read rule. Undefined for unrestricted callers. */
+      readonly rules: readonly (readonly string[])[] | undefined
     }
   /** About this many rows follow, in all tables together. */
   | { readonly type: 'size'; readonly rows: number }
@@ -87,15 +89,6 @@ export type CopyPiece =
       /** The time spent reading, excluding waits for the consumer. */
       readonly costMs: number
     }
-
-export interface RuledSchema {
-  /** The rows of `PRAGMA table_list`. */
-  readonly list: readonly (readonly string[])[]
-  /** The name of each view, and its text. */
-  readonly views: readonly (readonly string[])[]
-  /** The table and the text of each rule. */
-  readonly rules: readonly (readonly string[])[]
-}
 
 /** The part of its row in `debros_devices` that a sync client needs. */
 export type CopyDevice = Omit<DeviceRow, 'device'>

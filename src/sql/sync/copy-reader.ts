@@ -12,6 +12,7 @@ import {
   conditionsToSql,
   differingParts,
   foldCase,
+  invalidFilter,
   keyTermsOf,
   PART_DIGEST_BYTES,
   partsFor,
@@ -21,12 +22,12 @@ import {
   RowParts,
   type RowValue,
 } from '../portable/index.ts'
-import { type Rule, rulesIn } from '../row-security/rules-table.ts'
+import { rulesIn } from '../row-security/rules-table.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
-import type { CopyPiece, CopyRead, CopyReadTable, CopyTable, RuledSchema } from './copy-read.ts'
+import type { CopyPiece, CopyRead, CopyReadTable, CopyTable } from './copy-read.ts'
 import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
 
@@ -145,12 +146,8 @@ class CopyReader {
         planners.push(() => ({ rows: 0, send: () => this.#empty(wanted) }))
       }
     }
-    this.#emit({
-      type: 'schema',
-      tables,
-      closed,
-      ruled: caller && ruledSchema(this.#session.connection, tables),
-    })
+    const rules = caller && readRules(this.#session.connection, tables)
+    this.#emit({ type: 'schema', tables, closed, rules })
     const plans = onlyDescribes ? [] : planners.map((plan) => plan())
     const rows = Math.ceil(plans.reduce((sum, plan) => sum + plan.rows, 0))
     if (rows > 0) this.#emit({ type: 'size', rows })
@@ -265,7 +262,7 @@ class CopyReader {
     } catch (error) {
       if (!(error instanceof StatementError)) throw error
       if (couldBefore) return undefined
-      throw new DebrosError('FEED_FILTER_INVALID', `${name} cannot be copied: ${error.message}`)
+      throw invalidFilter(`${name} cannot be copied: ${error.message}`)
     }
   }
 
@@ -309,16 +306,11 @@ class CopyReader {
   }
 }
 
-function ruledSchema(connection: Connection, tables: readonly CopyTable[]): RuledSchema {
+function readRules(connection: Connection, tables: readonly CopyTable[]): string[][] {
   const copied = new Set(tables.map(({ name }) => name.toLowerCase()))
-  const concerns = ({ table, action }: Rule): boolean => action === 'read' && copied.has(table.toLowerCase())
-  return {
-    list: connection.texts('PRAGMA main.table_list'),
-    views: connection.texts("SELECT name, sql FROM main.sqlite_schema WHERE type = 'view'"),
-    rules: rulesIn(connection)
-      .filter(concerns)
-      .map(({ table, allow }) => [table, allow]),
-  }
+  return rulesIn(connection)
+    .filter(({ table, action }) => action === 'read' && copied.has(table.toLowerCase()))
+    .map(({ table, allow }) => [table, allow])
 }
 
 /** Whether the rows have the same form. The indexes may differ. */
@@ -349,12 +341,12 @@ function describeCopied(
   const [, table = '', type, , isWithoutRowId] = listed
   if (type !== 'table' || !isWatchable(table)) {
     const what = type === 'table' ? 'an internal table' : `a ${type}${type === 'view' ? '' : ' table'}`
-    throw invalid(`${table} is ${what}, and only ordinary tables can be copied`)
+    throw invalidFilter(`${table} is ${what}, and only ordinary tables can be copied`)
   }
   const info = connection.texts(`PRAGMA main.table_xinfo(${quoteString(table)})`)
   const columns = info.filter(([, , , , , , hidden]) => hidden === '0').map(([, column = '']) => column)
   const key = primaryKeyOf(info)
-  if (key.length === 0) throw invalid(`${table} has no PRIMARY KEY, by which copies know its rows`)
+  if (key.length === 0) throw invalidFilter(`${table} has no PRIMARY KEY, by which copies know its rows`)
   const all = info.map(([, column = '']) => column)
   const isIn = (list: readonly string[]) => (column: string) =>
     list.some((other) => foldCase(other) === foldCase(column))
@@ -364,7 +356,7 @@ function describeCopied(
       !isIn(isIn(all)(column) || isWithoutRowId === '1' ? columns : ['rowid', 'oid', '_rowid_'])(column),
   )
   if (compared !== undefined)
-    throw invalid(`\`where\` needs a column ${compared} in ${table} that is not generated`)
+    throw invalidFilter(`\`where\` needs a column ${compared} in ${table} that is not generated`)
   const statements = connection.texts(
     `SELECT sql FROM main.sqlite_schema WHERE tbl_name = ${quoteString(table)} AND type IN ('table', 'index')
       AND sql IS NOT NULL ORDER BY type DESC, rowid`,
@@ -373,7 +365,7 @@ function describeCopied(
   const { sql, omitted } = withoutColumns(statements.flat(), all, unsynced)
   const missing = wanted?.find((column) => !isIn(all)(column) || isIn(omitted)(column))
   if (missing !== undefined)
-    throw invalid(`${table} has no column ${missing}, or generates it from omitted columns`)
+    throw invalidFilter(`${table} has no column ${missing}, or generates it from omitted columns`)
   const enforcesForeignKeys =
     foreignKeys && connection.texts(`PRAGMA main.foreign_key_list(${quoteString(table)})`).length > 0
   const form = digestOf([table, sentColumns({ columns, omitted }), key, sql.slice(0, 1)])
@@ -400,8 +392,4 @@ export function rowsInOrder(
   const hasKey = key.map((part) => `${column(part)} IS NOT NULL`) // nothing tells other rows apart
   const conditions = [...hasKey, conditionsToSql(where, name)]
   return `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${order.join(', ')}`
-}
-
-function invalid(message: string): DebrosError {
-  return new DebrosError('FEED_FILTER_INVALID', message)
 }
