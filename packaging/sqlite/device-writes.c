@@ -11,8 +11,11 @@
 
 enum { DEV_OFF, DEV_QUERY, DEV_WRITE, DEV_FIRST_WRITE };
 
-/* A row has got its key; UPDATE or DELETE has found it; REPLACE has removed it, and with it its omitted columns. */
-enum { ROW_KEYED, ROW_FOUND, ROW_RESET };
+/*
+** A row has got its key; UPDATE or DELETE has found it; REPLACE has removed it, and with it its omitted columns; a foreign
+** key now refers to it.
+*/
+enum { ROW_KEYED, ROW_FOUND, ROW_RESET, ROW_PARENT };
 
 #define DEV_CONFLICT "write conflict: "
 
@@ -254,12 +257,44 @@ static u64 devMixColumn(u64 hash, sqlite3 *db, DevRead xRead, int iCol){
   return devMix(devMix(hash, head, sizeof(head)), bytes, bytes ? (int)head[1] : 0);
 }
 
+static u64 devHashName(const Table *pTab){
+  return devMix(0xcbf29ce484222325ULL, pTab->zName, sqlite3Strlen30(pTab->zName));
+}
+
 static u64 devHashKey(sqlite3 *db, Table *pTab, DevRead xRead){
-  u64 hash = devMix(0xcbf29ce484222325ULL, pTab->zName, sqlite3Strlen30(pTab->zName));
+  u64 hash = devHashName(pTab);
   const i16 *aiKey;
   int i, nKey = devKeyOf(pTab, &aiKey);
   for(i=0; i<nKey; i++) hash = devMixColumn(hash, db, xRead, aiKey[i]);
   return hash;
+}
+
+/* Like devHashKey(), for the row that a foreign key refers to. 0 unless it refers to the primary key of a table. */
+static u64 devHashParent(sqlite3 *db, const FKey *pFKey, DevRead xRead){
+  Table *pTo = sqlite3FindTable(db, pFKey->zTo, 0);
+  const i16 *aiKey;
+  u64 hash;
+  int i, j;
+  if( pTo==0 || !IsOrdinaryTable(pTo) || devKeyOf(pTo, &aiKey)!=pFKey->nCol ) return 0;
+  hash = devHashName(pTo);
+  for(i=0; i<pFKey->nCol; i++){
+    for(j=0; j<pFKey->nCol; j++){
+      const char *zCol = pFKey->aCol[j].zCol;
+      if( zCol ? sqlite3StrICmp(zCol, pTo->aCol[aiKey[i]].zCnName)==0 : j==i ) break;
+    }
+    if( j==pFKey->nCol || (pFKey->pFrom->aCol[pFKey->aCol[j].iFrom].colFlags & COLFLAG_GENERATED) ) return 0;
+    hash = devMixColumn(hash, db, xRead, pFKey->aCol[j].iFrom);
+  }
+  return hash;
+}
+
+static void devTellParents(sqlite3 *db, int op, Table *pTab){
+  const FKey *p;
+  for(p=pTab->u.tab.pFKey; p; p=p->pNextFrom){
+    u64 parent = devHashParent(db, p, sqlite3_preupdate_new);
+    if( parent==0 || (op==SQLITE_UPDATE && parent==devHashParent(db, p, sqlite3_preupdate_old)) ) continue;
+    dev.xTell(ROW_PARENT, devFold(parent), 0, 0, 0);
+  }
 }
 
 /*
@@ -300,15 +335,15 @@ static void devChanged(Vdbe *v, int op, Table *pTab){
     if( pPart && pPart->omitted.count>0 && !v->setsOmitted ) dev.xTell(ROW_RESET, 0, 0, 0, pTab->zName);
     return;
   }
-  if( op==SQLITE_DELETE && dev.mode!=DEV_FIRST_WRITE ) return;
   old = v->ownOp==TK_INSERT ? 0 : devHashKey(db, pTab, sqlite3_preupdate_old);
-  if( v->ownOp!=TK_INSERT && dev.mode==DEV_FIRST_WRITE ){
+  if( v->ownOp!=TK_INSERT ){
     int wantsTexts = dev.wantsTexts;
     if( op==SQLITE_UPDATE ) dev.wantsTexts = 0;
     devTell(db, ROW_FOUND, pTab, old, old);
     if( op==SQLITE_UPDATE ) dev.wantsTexts = wantsTexts;
   }
   if( op==SQLITE_DELETE ) return;
+  if( dev.mode==DEV_FIRST_WRITE ) devTellParents(db, op, pTab);
   row = key = devHashKey(db, pTab, sqlite3_preupdate_new);
   if( key==old ) return;
   for(i=0; v->identifying && i<pTab->nCol; i++){
@@ -316,6 +351,8 @@ static void devChanged(Vdbe *v, int op, Table *pTab){
       row = devMixColumn(row, db, sqlite3_preupdate_new, i);
     }
   }
+  /* The row that DO UPDATE changes is not new, so later writes do not depend on this one. */
+  if( op==SQLITE_UPDATE && v->ownOp==TK_INSERT && key==devHashKey(db, pTab, sqlite3_preupdate_old) ) key = 0;
   devTell(db, ROW_KEYED, pTab, key, row);
 }
 

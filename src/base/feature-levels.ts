@@ -98,10 +98,7 @@ export const ROW_SECURITY_LEVEL = 5
 /** The feature level that added the limits and the deletion of namespaces, and budgets of work for SQL. */
 export const TENANT_LEVEL = 5
 
-/** The feature level from which sync clients cannot repeat writes that a restore undid. */
-export const UNDONE_WRITES_LEVEL = 5
-
-/** The feature level from which offline writes are checked against what they did on the device. */
+/** The feature level from which offline writes are checked against what they did on the device, and against restores. */
 export const WRITE_EFFECTS_LEVEL = 5
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */

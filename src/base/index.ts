@@ -58,7 +58,6 @@ export {
   SYSTEM_DATABASE_LEVEL,
   TENANT_LEVEL,
   TIMELINE_LEVEL,
-  UNDONE_WRITES_LEVEL,
   WRITE_EFFECTS_LEVEL,
 } from './feature-levels.ts'
 export {

@@ -29,7 +29,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-5': {
-    sha256: 'ca741a42cbec75d1d234f7e284aeff5f432971435dd7798bf6fdc958b7abd020',
+    sha256: 'af6e764a812eab43d6761eeece6eeb59d587b025b6b3305b3d6b65660287eff9',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -1,5 +1,5 @@
 /** Applies log entries to the replicated state: each request once, and several in one transaction where possible. */
-import { assert, DebrosError, FIRST_LEVEL, SALT_LEVEL, UNDONE_WRITES_LEVEL } from '../../base/index.ts'
+import { assert, DebrosError, FIRST_LEVEL, SALT_LEVEL, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
@@ -208,7 +208,7 @@ export class SqlApplier {
   #commit(load: LoadCommit, content: BlockFile, recorder: ChangeRecorder | undefined): SqlResult[] {
     const { databases } = this.#state
     const { namespace, timeMs, seed, featureLevel = FIRST_LEVEL } = load
-    const present = featureLevel >= UNDONE_WRITES_LEVEL ? databases.get(namespace) : undefined
+    const present = featureLevel >= WRITE_EFFECTS_LEVEL ? databases.get(namespace) : undefined
     const devices = present === undefined ? [] : devicesIn(present.open().connection)
     const results = loadContent({ ...load, databases, recorder }, content)
     if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results

@@ -235,7 +235,9 @@ export class StatementRunner {
       if (refusal !== undefined) throw new StatementError(refusal)
       const query = this.#connection.prepare(sql, guard?.meter)
       try {
-        return query?.step(guard) ? Number(query.row()[0]) : 0
+        let rows = 0
+        while (query?.step(guard)) rows++ // the client chooses the values, so they are never decoded
+        return rows
       } finally {
         query?.release()
       }

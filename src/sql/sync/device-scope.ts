@@ -52,7 +52,7 @@ export class DeviceHooks {
   }
 
   #install(connection: Connection, parts: readonly TablePart[]): void {
-    const json = JSON.stringify(parts)
+    const json = JSON.stringify(parts, ['table', 'where', 'omitted']) // other fields may be nested without limit
     if (json === this.#parts) return
     this.#version++
     this.#parts = ''

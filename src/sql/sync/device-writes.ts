@@ -28,7 +28,7 @@ import {
   registration,
   type StoredDevice,
   saving,
-  withRefusal,
+  shortened,
 } from './devices-table.ts'
 import { undoneRefusal } from './restored-devices.ts'
 import { CONFLICT_PREFIX, parseEffects, tagOf, WriteRun } from './write-run.ts'
@@ -183,9 +183,10 @@ class DeviceWrites {
       : Math.max(SHARE_STEPS_MIN, Math.ceil(allMax / this.#batch.writes.length))
     const getsAll = isFirst && (!countsWork || this.#sharesLeft < 0)
     const stepsMax = getsAll ? allMax : Math.min(share, allMax)
-    const isTooLong = countsWork && stepsOfTexts(statements) > stepsMax
     const { number } = write
-    const effects = this.#isChecked ? parseEffects(write.effects ?? '{}') : {}
+    const json = this.#isChecked ? write.effects : undefined
+    const isTooLong = countsWork && stepsOfTexts(statements) + (json?.length ?? 0) > stepsMax
+    const effects = parseEffects(json ?? '{}')
     const lost = effects?.followsPending === true ? (before.lost ?? []) : []
     const done = { ...before, last: number, mark: markOf(write), lost }
     const run = new WriteRun({ expected: effects, lost })
@@ -214,11 +215,11 @@ class DeviceWrites {
     }
     if (isSlow && this.#command.isTrial === true) return undefined
     const limit = this.#limitBehind(problem.message)
-    const refusal = { number, code: problem.code, message: problem.message + limit }
+    const refusal = { number, code: problem.code, message: shortened(problem.message + limit) }
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
     const refused = {
       ...done,
-      refused: withRefusal(done.refused, refusal),
+      refused: [...done.refused, refusal],
       lost: hadKeys ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
     }
     this.#must({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })

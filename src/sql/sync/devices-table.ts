@@ -83,13 +83,9 @@ VALUES (${deviceText}, ${ownerText}, ${last}, ${markText}, ${dayOf(timeMs)}, ${r
 ON CONFLICT (device) DO UPDATE SET last = excluded.last, mark = excluded.mark, day = excluded.day, refused = excluded.refused`
 }
 
-export function withRefusal(
-  refused: readonly RefusalRecord[],
-  { number, code, message }: RefusalRecord,
-): readonly RefusalRecord[] {
+export function shortened(message: string): string {
   const isLong = message.length > MESSAGE_LENGTH_MAX
-  const shortened = isLong ? `${message.slice(0, MESSAGE_LENGTH_MAX).toWellFormed()}…` : message
-  return [...refused, { number, code, message: shortened }]
+  return isLong ? `${message.slice(0, MESSAGE_LENGTH_MAX).toWellFormed()}…` : message
 }
 
 /** Whether the device has to learn of its outcomes first. */

@@ -23,7 +23,7 @@ export function undoneRefusal({ refused }: DeviceRow, number: number): RefusalRe
   return refused.find((one) => one.code === UNDONE.code && one.number >= number)
 }
 
-/** All registered clients. There are none if the database is corrupt, or the table is not ours. */
+/** All registered clients. There are none if the table is not ours. */
 export function devicesIn(connection: Connection): DeviceRow[] {
   try {
     const isTable = `SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = '${DEVICES_TABLE}'`

@@ -22,9 +22,11 @@ interface SegmentEffects {
   /** Hashes of the rows that got a key, or their sum if they are too many. */
   readonly keys?: readonly number[]
   readonly sum?: number
+  /** Hashes of the keys of the rows that it updated or deleted, unless they are too many. */
+  readonly found?: readonly number[]
   /** A FROM clause with those of these rows, or of the deleted rows, that exist. */
   readonly probe?: string
-  /** The pending writes that had added the rows that it changed. */
+  /** The pending writes that had added the rows that it changed, or their parents. */
   readonly needs?: readonly string[]
 }
 
@@ -47,12 +49,16 @@ export interface DeviceScope {
 export const CONFLICT_PREFIX = 'write conflict: '
 
 /** In the order of device-writes.c. */
-const EVENT = { keyed: 0, found: 1, reset: 2 } as const
+const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3 } as const
 /** Per statement. Beyond that, the keys of new rows are compared as a whole, and those of deleted rows are a sample. */
 const KEYS_MAX = 1_000
 /** For the keys of all statements of a write, in characters. */
 const KEY_ROOM = 256 * 1024
+/** Per statement. Statements that pick the wrong rows, for example with LIMIT, usually pick few. */
+const FOUND_MAX = 32
 const HASH_LENGTH = 12
+/** Tables and omitted columns of a write. SQLite's hash tables take quadratic time for many more. */
+const NAMES_MAX = 10_000
 
 interface WriteRunInit {
   /** Undefined in the first run, and for writes of released clients. */
@@ -66,6 +72,7 @@ interface WriteRunInit {
 /** What the running statement has done so far. */
 class Rows {
   readonly hashes: number[] = []
+  readonly found: number[] = []
   readonly values: string[] = []
   readonly needs = new Set<string>()
   keyed = 0
@@ -105,7 +112,8 @@ export class WriteRun {
   add(event: number, key: number, row: number, [values = '', from = '']: readonly string[]): boolean {
     const rows = this.#rows
     if (event === EVENT.reset) rows.reset = from
-    else if (event === EVENT.found) {
+    else if (event !== EVENT.keyed) {
+      if (event === EVENT.found && rows.found.length < FOUND_MAX) rows.found.push(key)
       const origin = this.#init.origins?.get(key)
       if (origin !== undefined) rows.needs.add(origin)
     } else {
@@ -122,14 +130,14 @@ export class WriteRun {
     return rows.values.push(`(${values})`) < KEYS_MAX
   }
 
-  /** Segment `i` of statement `at` has changed `count` rows. `query` runs a query for one number, as the caller. */
-  end(at: number, i: number, count: number, query: (sql: string) => number): void {
+  /** Segment `i` of statement `at` has changed `count` rows. `countRows` runs a query as the caller. */
+  end(at: number, i: number, count: number, countRows: (sql: string) => number): void {
     const { reset } = this.#rows
     const expected = this.#init.expected?.segments?.[at]?.[i] ?? {}
     const { probe } = expected
     const problem =
       reset === undefined
-        ? this.#conflictWith(expected, count, () => (probe ? query(`SELECT count(*) FROM ${probe}`) : 0))
+        ? this.#conflictWith(expected, count, () => (probe ? countRows(`SELECT 1 FROM ${probe}`) : 0))
         : `replaces a row of ${reset}, which would reset its columns that are not synced. Use ON CONFLICT DO UPDATE`
     if (problem !== undefined)
       throw new StatementError(`${this.isFirst ? '' : CONFLICT_PREFIX}statement ${at + 1} ${problem}`)
@@ -138,7 +146,7 @@ export class WriteRun {
   }
 
   #recorded(count: number): SegmentEffects {
-    const { hashes, keyed, sum, values, from, length, needs } = this.#rows
+    const { found, hashes, keyed, sum, values, from, length, needs } = this.#rows
     const isListed = keyed === 1 || keyed === values.length
     // One new row is either written or not, so nobody will look for it.
     const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
@@ -146,27 +154,31 @@ export class WriteRun {
     return {
       count,
       ...(keyed > 0 && (isListed ? { keys: hashes } : { sum })),
+      ...(found.length === count && { found }),
       ...(isProbed && { probe: `(VALUES ${values.join()}) debros_key WHERE EXISTS (SELECT 1 FROM ${from})` }),
       ...(needs.size > 0 && { needs: [...needs] }),
     }
   }
 
   #conflictWith(expected: SegmentEffects, count: number, existing: () => number): string | undefined {
-    const { keys, sum, probe, needs = [] } = expected
+    const { keys, sum, probe, needs = [], found } = expected
     if (!expected.count) return undefined
+    const isDelete = keys === undefined && sum === undefined && probe !== undefined
     if (count === 0) {
-      const isDelete = keys === undefined && sum === undefined && probe !== undefined
       if (isDelete && existing() === 0) return undefined
-      return 'changed rows on the device, but none in the cluster: they were changed or deleted, or a rule protects them. Check the current rows, and write again'
+      return "changed rows on the device, but none in the cluster: they were changed or deleted, are outside the replica's filter, or a rule protects them. Check the current rows, and write again"
     }
     const lost = new Set(this.#init.lost)
     if (needs.some((tag) => lost.has(tag)))
-      return 'is about a row of an earlier write that was rejected, and would change another row with its key. Redo both writes'
+      return 'is about a row of an earlier write that was rejected, and could affect another row with its key. Redo both writes'
+    const isOther = count <= FOUND_MAX && found && new Set(found).isDisjointFrom(new Set(this.#rows.found))
+    if (isOther && (!isDelete || existing() > 0))
+      return 'changes only other rows in the cluster than on the device. Check the current rows, and select them by key'
     const [shown, written] = [new Set(keys), new Set(this.#rows.hashes)]
     if (sum === undefined ? shown.isSubsetOf(written) : sum === this.#rows.sum) return undefined
     // Rows that were skipped because their keys exist are fine, unless there are other new rows in their place.
     if (written.isSubsetOf(shown) && existing() === keys?.length) return undefined
-    return 'gives its rows other keys in the cluster than on the device. Write again, with keys that the app generates'
+    return 'gives its rows other keys in the cluster than on the device. Generate keys in the app, upsert on the primary key, and give INSERT … SELECT an ORDER BY'
   }
 }
 
@@ -177,7 +189,7 @@ export function tagOf(seed: Uint8Array): string {
 
 const SHAPE: Required<WriteEffects> = {
   counts: [0],
-  segments: [[{ count: 0, keys: [0], sum: 0, probe: '', needs: [''] }]],
+  segments: [[{ count: 0, keys: [0], sum: 0, found: [0], probe: '', needs: [''] }]],
   parts: [{ table: '', where: '', omitted: [''] }],
   followsPending: true,
 }
@@ -185,8 +197,9 @@ const SHAPE: Required<WriteEffects> = {
 /** Undefined if a client has sent anything else. Any field may be missing. */
 export function parseEffects(json: string): Partial<WriteEffects> | undefined {
   try {
-    const value: unknown = JSON.parse(json)
-    return fits(value, SHAPE) ? (value as Partial<WriteEffects>) : undefined // as just checked
+    const effects: Partial<WriteEffects> = JSON.parse(json)
+    const names = effects.parts?.reduce((sum, { omitted = [] }) => sum + 1 + omitted.length, 0) ?? 0
+    return fits(effects, SHAPE) && names <= NAMES_MAX ? effects : undefined
   } catch {
     return undefined
   }

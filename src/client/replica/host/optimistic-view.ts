@@ -3,7 +3,8 @@
 import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
 import { type LocalDatabase, tagOf, WriteRun } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement, TablePart, WriteEffects } from '../../../sql/index.ts'
-import { conditionsToSql, type RowCaller } from '../../../sql/portable/index.ts'
+import type { RowCaller } from '../../../sql/portable/index.ts'
+import { WriteFilters } from './write-filters.ts'
 import type { ReplicaWrite } from './write-queue.ts'
 
 /** Who runs statements, and which parts of the tables the replica has. */
@@ -21,7 +22,7 @@ export class OptimisticView {
   readonly #hidden = new Set<string>()
   /** See `WriteRun`. */
   readonly #origins = new Map<number, string>()
-  /** That of the last call, for rebases. The confirmed state has no rows outside of the filters, so it needs none. */
+  /** That of the last call, for rebases. It has no filters, because statements see all rows of the device. */
   #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
   /** Runs the pending writes again on the confirmed state, unless that has been done since the last change. */
@@ -46,12 +47,17 @@ export class OptimisticView {
     write: PendingWrite,
   ): { readonly results: readonly SqlResult[]; readonly effects: WriteEffects } {
     this.#use(write)
-    const run = new WriteRun({ origins: this.#origins })
-    const results = this.#apply(this.#rebased(confirmed, pending), write, run)
-    const filters = (write.tables ?? []).flatMap(({ name, where = [] }) =>
-      where.length === 0 ? [] : { table: name, where: conditionsToSql(where) },
-    )
-    const parts = [...filters, ...this.#scope.parts]
+    const view = this.#rebased(confirmed, pending)
+    const filters = new WriteFilters(write)
+    let run = new WriteRun({ origins: this.#origins })
+    let results = this.#apply(view, write, run, filters.traps)
+    if (filters.traps.length > 0 && results.at(-1)?.kind === 'error') {
+      filters.widen(view)
+      run = new WriteRun({ origins: this.#origins })
+      results = this.#apply(view, write, run)
+      filters.widen(view) // for rows that one statement has moved, and a later one uses
+    }
+    const parts = [...filters.parts, ...this.#scope.parts]
     return { results, effects: { ...run.effects, parts, followsPending: pending.length > 0 } }
   }
 
@@ -81,8 +87,9 @@ export class OptimisticView {
     view: LocalDatabase,
     { statements, timeMs, seed }: PendingWrite,
     run: WriteRun,
+    traps: readonly TablePart[] = [],
   ): readonly SqlResult[] {
-    const scope = { ...this.#scope, write: run }
+    const scope = { ...this.#scope, parts: [...traps, ...this.#scope.parts], write: run }
     const results = view.apply({ statements, timeMs, seed: 0, deviceSeed: { bytes: seed }, scope })
     const tag = tagOf(seed)
     if (results.at(-1)?.kind !== 'error') for (const key of run.keys) this.#origins.set(key, tag)

@@ -33,6 +33,9 @@ class Pair {
   pending: ReplicaWrite[] = []
   #number = 1
   #index = 1_000
+  /** Sent in place of the effects. */
+  effectsJson: string | undefined
+  limits = { featureLevel: NEWEST_LEVEL, stepsMax: 1e8 }
 
   constructor(setup: string[], context: ViewContext = {}) {
     this.context = context
@@ -82,10 +85,12 @@ class Pair {
   }
 
   #send(writes: Parameters<typeof deviceRequestOf>[0]['writes']): void {
+    const request = deviceRequestOf({ device: DEVICE, known: writes[0].number - 1, writes })
+    if (this.effectsJson !== undefined) Object.assign(request.device.writes[0], { effects: this.effectsJson })
     const command = {
-      ...deviceRequestOf({ device: DEVICE, known: writes[0].number - 1, writes }),
+      ...request,
       ...({ namespace: NAMESPACE, mode: 'execute', transaction: true, timeMs: TIME_MS, seed: 7 } as const),
-      ...{ featureLevel: NEWEST_LEVEL, caller: this.context.caller, stepsMax: 1e8, countsWork: true },
+      ...{ ...this.limits, caller: this.context.caller, countsWork: true },
     }
     const [outcome] = this.cluster.engine.apply([{ index: this.#index++, command, wantResults: true }])
     expect(valuesOf(resultsOf(outcome)[0])).toEqual([[writes[0].number, '']])
@@ -131,6 +136,32 @@ describe('write effects - counts', () => {
     pair.others(rules('n', { read: "text != 'hidden'", delete: "text != 'locked'" }), change)
     pair.write("DELETE FROM n WHERE id = 'a' AND NOT done")
     expect(pair.sync()).toEqual([outcome])
+  })
+
+  it.each([
+    ['DELETE FROM n WHERE id = (SELECT min(id) FROM n)', CONFLICT],
+    ['UPDATE n SET done = 1 WHERE id = (SELECT min(id) FROM n)', CONFLICT],
+    ["DELETE FROM n WHERE id <= 'a'", [2]],
+    ["UPDATE n SET done = 1 WHERE id <= 'a'", [2]],
+  ])('%s, after a row with a lower key was added', (sql, outcome) => {
+    const pair = new Pair(NOTES)
+    pair.write(sql)
+    pair.others("INSERT INTO n (id) VALUES ('A')")
+    expect(pair.sync()).toEqual([outcome])
+  })
+
+  it('deleting other rows is fine if those of the device are gone', () => {
+    const pair = new Pair(NOTES)
+    pair.write("DELETE FROM n WHERE text = 'first'")
+    pair.others("UPDATE n SET id = 'b' WHERE id = 'a'")
+    expect(pair.sync()).toEqual(['done'])
+  })
+
+  it('an upsert that changes nothing is an idempotent insert', () => {
+    const pair = new Pair(NOTES)
+    pair.write("INSERT INTO n (id) VALUES ('b') ON CONFLICT DO UPDATE SET id = id")
+    pair.others("INSERT INTO n (id) VALUES ('b')")
+    expect(pair.sync()).toEqual(['done'])
   })
 
   it('many rows, with and without the same keys', () => {
@@ -240,6 +271,32 @@ describe('write effects - keys', () => {
     expect(pair.sync()).toEqual(['SQL_FAILED', 'done', CONFLICT, [0], CONFLICT, 'done'])
     expect(pair.rows('SELECT * FROM items')).toEqual([[1, 'x', 1]])
   })
+
+  it.each(['(a, b) REFERENCES P', '(b, a) REFERENCES p (Y, x)'])(
+    "children of a rejected row do not get somebody else's as parent, with FOREIGN KEY %s",
+    (key) => {
+      const pair = new Pair([
+        'CREATE TABLE p (x INT, y TEXT, PRIMARY KEY (x, y))',
+        `CREATE TABLE c (id INTEGER PRIMARY KEY, a INT, b TEXT, n, FOREIGN KEY ${key})`,
+        "INSERT INTO p VALUES (0, 'old'); INSERT INTO c VALUES (1, 0, 'old', 0)",
+      ])
+      pair.write("INSERT INTO p VALUES (1, 'new')")
+      pair.write("INSERT INTO c VALUES (2, '1', 'new', 0)")
+      pair.write("UPDATE c SET a = 1, b = 'new' WHERE id = 1")
+      pair.write('UPDATE c SET n = 1 WHERE id = 1')
+      pair.write("INSERT INTO c VALUES (3, 0, 'old', 0)")
+      pair.others("INSERT INTO p VALUES (1, 'new')")
+      expect(pair.sync()).toEqual(['SQL_FAILED', CONFLICT, CONFLICT, 'done', 'done'])
+    },
+  )
+
+  it('a rejected upsert of an existing row does not affect later writes', () => {
+    const pair = new Pair(NOTES)
+    pair.write("INSERT INTO n (id) VALUES ('a') ON CONFLICT DO UPDATE SET text = 'taken'")
+    pair.write("UPDATE n SET done = 1 WHERE id = 'a'")
+    pair.others('CREATE UNIQUE INDEX u ON n (text)', "UPDATE n SET text = 'taken' WHERE id = 'z'")
+    expect(pair.sync()).toEqual(['SQL_FAILED', 'done'])
+  })
 })
 
 describe.each([
@@ -316,11 +373,94 @@ describe.each([
     [{ parts: [null] }, 'SQL_REFUSED'],
     [{ segments: [[{ keys: 1 }]] }, 'SQL_REFUSED'],
     [[], 'SQL_REFUSED'],
+    [null, 'SQL_REFUSED'],
   ])('rejects the effects %j', (effects, code) => {
     const pair = open()
     pair.write('DELETE FROM t')
     pair.pending[0] = { ...pair.pending[0], effects: effects as never }
     expect(pair.sync()).toEqual([code])
+  })
+})
+
+describe('write effects - rows that pending writes have moved outside the filter', () => {
+  const open = (omitted: string[] = []) => {
+    const pair = new Pair(
+      ['CREATE TABLE t (a, b, done, PRIMARY KEY (a, b))', "INSERT INTO t VALUES ('it''s', x'00', 0)"],
+      {
+        caller: anna,
+        tables: [{ name: 'T', where: [{ column: 'done', is: '=', value: 0 }] }],
+        schema: [{ name: 't', key: ['a', 'b'], omitted } as never],
+      },
+    )
+    pair.others(rules('t'), "INSERT INTO t VALUES ('it''s', 1, 1)")
+    return pair
+  }
+
+  it.each([
+    ['UPDATE t SET done = 0', [[0], [1]]],
+    ['DELETE FROM t', [[1]]],
+    ["REPLACE INTO t VALUES ('it''s', x'00', 2)", [[1], [2]]],
+    ["INSERT INTO t VALUES ('it''s', x'00', 2) ON CONFLICT DO UPDATE SET done = 3", [[1], [3]]],
+  ])('%s reaches them, and no others', (sql, rows) => {
+    const pair = open()
+    pair.write('UPDATE t SET done = NULL')
+    expect(pair.write(sql)).toEqual([1])
+    expect(pair.sync()).toEqual(['done', 'done'])
+    expect(pair.rows('SELECT done FROM t ORDER BY done')).toEqual(rows)
+  })
+
+  it('so do later statements of the same write, and subqueries', () => {
+    const pair = open()
+    pair.write('UPDATE t SET done = 1', 'UPDATE t SET done = 2')
+    pair.write("INSERT INTO t SELECT 'count', count(*), 0 FROM t")
+    expect(pair.sync()).toEqual(['done', 'done'])
+    expect(pair.rows("SELECT done FROM t WHERE a != 'count' ORDER BY done")).toEqual([[1], [2]])
+  })
+
+  it('a write that fails reports its own error', () => {
+    const pair = open()
+    pair.write('UPDATE t SET done = 1')
+    expect(() => pair.write('INSERT INTO t SELECT * FROM t')).toThrow('UNIQUE')
+  })
+
+  it('a filter on an omitted column is left to the cluster', () => {
+    const pair = open(['done'])
+    pair.arrive('UPDATE t SET done = NULL')
+    pair.write('DELETE FROM t')
+    expect(pair.pending[0].effects?.parts?.[0].where).toBe('("done" IS 0)')
+  })
+})
+
+describe('write effects - from a faulty client', () => {
+  const outcomeOf = (json: string, limits = {}) => {
+    const pair = new Pair(NOTES)
+    pair.write("DELETE FROM n WHERE id = 'none'")
+    pair.effectsJson = json
+    Object.assign(pair.limits, limits)
+    return pair.sync()[0]
+  }
+  const probing = (probe: string) => JSON.stringify({ segments: [[{ count: 1, probe }]] })
+
+  it('the values of a probe are not read', () => {
+    expect(outcomeOf(probing("n WHERE 0 GROUP BY id UNION ALL SELECT x'00'"))).toBe(CONFLICT)
+  })
+
+  it('unknown fields may be nested deeply', () => {
+    expect(outcomeOf(`{"parts":[{"later":${'['.repeat(1e5)}${']'.repeat(1e5)}}]}`)).toBe('done')
+  })
+
+  it('names are limited', () => {
+    const omitted = Array.from({ length: 10_000 }, (_, i) => `c${i}`)
+    expect(outcomeOf(JSON.stringify({ parts: [{ table: 'n', omitted }] }))).toBe('SQL_REFUSED')
+  })
+
+  it('their size counts toward the budget', () => {
+    expect(outcomeOf(JSON.stringify({ later: 'x'.repeat(2e5) }), { stepsMax: 1e5 })).toBe('SQL_FAILED')
+  })
+
+  it('they are ignored below feature level 5', () => {
+    expect(outcomeOf(probing('n'))).toBe(CONFLICT)
+    expect(outcomeOf(probing('n'), { featureLevel: 4 })).toBe('done')
   })
 })
 
