@@ -55,8 +55,8 @@ async function open({ sub, email }) {
     form.reset()
   }
   find('#log-out').onclick = async () => {
-    const { waiting } = local.status
-    if (waiting > 0 && !confirm(`${waiting} changes were not sent yet. Log out, and lose them?`)) return
+    const unsaved = local.status.waiting + local.status.refused
+    if (unsaved > 0 && !confirm(`${unsaved} changes are only on this device. Log out, and lose them?`)) return
     await local.remove()
     await users.removeUser()
     location.reload()

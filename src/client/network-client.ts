@@ -276,6 +276,7 @@ class StreamClient implements NetworkClient {
     const init = {
       cluster: this.services().copies,
       identify: (signal: AbortSignal) => this.#identify(signal),
+      probe: (limits: { readonly timeoutMs: number }) => this.keys().whoAmI(limits),
       isRemoving,
       isOnline: this.#link?.isConnected === true || this.#logouts > 0,
       track: (replica: LocalReplica) => {

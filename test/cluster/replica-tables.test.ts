@@ -45,13 +45,18 @@ test('replicas - a partial replica with a local schema, whose tables come and go
   expect(await next()).toBe('1,2,4,*')
   await database.query(TAGS)
   await expect.poll(() => local.status.closedTables).toBeUndefined()
-  await expect(client.replica({ tables: ['tgas'], owner: 'bob', inMemory: true })).rejects.toThrow(
-    /no table tgas/,
-  )
+  const typo = new AbortController()
+  const onStatus = ({ problem }) => problem && typo.abort(new Error(problem.message))
+  await expect(
+    client.replica({ tables: ['tgas'], owner: 'bob', inMemory: true, signal: typo.signal, onStatus }),
+  ).rejects.toThrow(/no table tgas/)
 
   await cluster.kill(0)
   await local.write("DELETE FROM lists WHERE id = 'b'")
   expect(await next()).toBe('1,*')
   expect((await local.query("SELECT count(*) FROM search('tea')")).values).toEqual([[1]])
   await lists.return()
+  await local.setTables(['lists', 'later'], { timeoutMs: 600_000 }) // does not wait for a node that is down
+  expect(local.status).toMatchObject({ missingTables: ['later'] })
+  expect(local.status.problem?.code).not.toBe('PEER_UNREACHABLE')
 })

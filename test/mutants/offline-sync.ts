@@ -31,6 +31,17 @@ export const OFFLINE_SYNC: readonly Bug[] = [
         caughtBy: [WRITES],
       },
       {
+        what: 'closing a replica takes its writes in flight for unsent',
+        edits: [
+          edit(
+            'src/client/replica/host/replica-sync.ts',
+            'this.#lifetime.abort(threadEnded())',
+            "this.#lifetime.abort(new DebrosError('REPLICA_CLOSED', 'closed'))",
+          ),
+        ],
+        caughtBy: [unit('unit/client/replica/control', 'remembers that a write in flight was sent')],
+      },
+      {
         what: 'new rows may get other keys in the cluster than on the device',
         edits: [edit(RUN, '? shown.isSubsetOf(written) :', '? written.size > 0 :')],
         caughtBy: [WRITES],

@@ -290,7 +290,8 @@ export class ClusterLink {
             error.retryable ||
             UNSETTLED.has(error.code) ||
             (!isGreeting && this.#isOutdated(error, presented))) &&
-          call.isTriedOnce !== true &&
+          !call.isTriedOnce &&
+          error.code !== 'DEVICE_BEHIND' && // only a request that acknowledges more outcomes can succeed
           !(isUnnamed && error.outcome === 'unknown') &&
           // If the write may have been applied, the next leader can tell.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))
@@ -385,12 +386,13 @@ function failure(
   return outcome === error.outcome ? error : changed(error, { outcome })
 }
 
-function changed(
+/** The same error, with another outcome or advice on retrying. */
+export function changed(
   error: DebrosError,
   facts: Partial<Pick<DebrosError, 'outcome' | 'retryable'>>,
 ): DebrosError {
-  const { code, outcome, retryable } = error
-  return new DebrosError(code, errorMessage(error), { outcome, retryable, ...facts, cause: error })
+  const { code, message, outcome, retryable } = error
+  return new DebrosError(code, message, { outcome, retryable, ...facts, cause: error })
 }
 
 /** After this time without a byte, the client pings the node. */

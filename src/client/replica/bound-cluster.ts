@@ -12,14 +12,13 @@ export interface KnownCaller extends Pick<NetworkIdentity, 'kind' | 'name' | 'ri
   readonly isCurrent: () => boolean
 }
 
+export type Binding = { readonly caller: string; readonly isProven: boolean }
+
 export interface BoundClusterInit {
   readonly cluster: ClusterSide
   readonly identify: (signal: AbortSignal) => Promise<KnownCaller>
   /** See `ReplicaState.bind`. */
-  readonly bind: (binding: {
-    readonly caller: string
-    readonly isProven: boolean
-  }) => Promise<string | undefined>
+  readonly bind: (binding: Binding) => Promise<string | undefined>
   /** The replica belongs to somebody else. */
   readonly onOther: (error: unknown) => void
 }

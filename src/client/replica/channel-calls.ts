@@ -45,6 +45,8 @@ export class ChannelCalls<Other> {
   readonly #server: CallServer
   readonly #serving = new Set<Promise<void>>()
   readonly #closed = new AbortController()
+  /** Aborted when the channel has closed. */
+  readonly closed: AbortSignal = this.#closed.signal
 
   /** `handlers` gets {@link closed}. */
   constructor(channel: Channel, handlers: (closed: AbortSignal) => CallHandlers) {
@@ -56,11 +58,6 @@ export class ChannelCalls<Other> {
       (message) => this.#receive(message as Message),
       () => this.#end(),
     )
-  }
-
-  /** Aborted when the channel has closed. */
-  get closed(): AbortSignal {
-    return this.#closed.signal
   }
 
   /** Rejects with the error of the other side, with `REPLICA_THREAD_ENDED`, or immediately when the signal aborts. */

@@ -18,7 +18,7 @@ import { type ArgsOf, DebrosError, type ResultOf, sqlCodeFor } from '../../base/
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import type { Channel } from './channel.ts'
-import { type ChannelCallOptions, ChannelCalls } from './channel-calls.ts'
+import { type ChannelCallOptions, ChannelCalls, plainError } from './channel-calls.ts'
 import { clusterHandlers } from './cluster-relay.ts'
 import type { LiveUpdate } from './host/live-queries.ts'
 import type { HostHandlers, ReplicaIdentity } from './host/replica-host.ts'
@@ -144,11 +144,13 @@ export interface WriteResult {
   readonly timeMs: number | undefined
 }
 
-interface ReplicaInit {
+export interface ReplicaInit {
   readonly cluster: ClusterSide
   readonly what: ReplicaIdentity
   /** @default 10 s */
   readonly timeoutMs?: number
+  /** Rejects if no node can be reached. @default this is not checked */
+  readonly probe?: ((options: { readonly timeoutMs: number }) => Promise<unknown>) | undefined
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** Called once after the last use of the channel. */
   readonly onClosed?: () => void | Promise<void>
@@ -159,8 +161,8 @@ type HostCalls = ChannelCalls<HostHandlers>
 /** Only browsers know whether there is a network. */
 const device = globalThis as { readonly navigator?: { readonly onLine?: boolean } }
 
-/** How long the first open waits for a table that does not exist. A migration may be creating it. */
-const MIGRATION_MS = 3_000
+/** If all nodes refuse connections for so long, a stored replica stops waiting for its missing tables. */
+const PROBE_MS = 2_000
 const UNKNOWN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
 
 export class ChannelReplica implements LocalReplica {
@@ -280,11 +282,16 @@ export class ChannelReplica implements LocalReplica {
     if (statements.length === 0)
       throw new DebrosError('REQUEST_INVALID', 'a write has at least one statement')
     const id = crypto.randomUUID()
-    const { results, timeMs } = await this.ask('write', { id, statements })
-    const ask = (): Promise<WriteOutcome> =>
-      timeMs === undefined
-        ? Promise.resolve({ kind: 'done' })
-        : this.ask('outcome', { id, timeMs }).then(withSqlCode)
+    this.#lifetime.signal.throwIfAborted()
+    const { results, timeMs } = await this.ask('write', { id, statements }).catch((error: unknown) =>
+      error === this.#lifetime.signal.reason ? undecided(error) : Promise.reject(error),
+    )
+    const ask = (): Promise<WriteOutcome> => {
+      if (timeMs === undefined) return Promise.resolve({ kind: 'done' })
+      const outcome = this.ask('outcome', { id, timeMs }).then(withSqlCode, undecided)
+      outcome.catch(() => {}) // closing must not end a program that has not awaited it
+      return outcome
+    }
     return {
       id,
       results: queryResultsOf(results, undefined),
@@ -330,20 +337,19 @@ export class ChannelReplica implements LocalReplica {
     tables: readonly (string | CopiedTable)[],
     options: ReplicaWaitOptions = {},
   ): Promise<void> {
+    const before = this.#what.tables
     await this.ask('tables', tablesOf(tables))
     const { problem, missingTables } = await this.ready(options)
-    if (missingTables && problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
+    if (!missingTables || problem?.retryable !== false) return
+    await this.ask('tables', before) // otherwise, nothing would sync any more
+    throw new DebrosError(problem.code, problem.message)
   }
 
   get status(): ReplicaStatus {
     return this.#status
   }
 
-  statusChanges(): AsyncIterable<ReplicaStatus> {
-    return this.#statusChanges({})
-  }
-
-  async *#statusChanges(options: ChannelCallOptions): AsyncGenerator<ReplicaStatus> {
+  async *statusChanges(options: ChannelCallOptions = {}): AsyncGenerator<ReplicaStatus> {
     for (let known: ReplicaStatus | undefined; !this.#lifetime.signal.aborted; ) {
       known = await this.ask('status', known, options)
       this.#status = known
@@ -353,7 +359,7 @@ export class ChannelReplica implements LocalReplica {
 
   async #watchStatus(): Promise<void> {
     try {
-      for await (const status of this.#statusChanges({ isBackground: true })) {
+      for await (const status of this.statusChanges({ isBackground: true })) {
         Promise.resolve(status).then(this.#init.onStatus).catch(console.error)
       }
     } catch {
@@ -372,20 +378,23 @@ export class ChannelReplica implements LocalReplica {
     const late = new AbortController()
     let timer = setTimeout(() => late.abort(), timeoutMs)
     const any = AbortSignal.any([late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])])
+    // Without a cause, the nodes may only be slow.
+    const onUnreachable = (error: DebrosError) =>
+      error.code === 'PEER_UNREACHABLE' && error.cause && late.abort()
     let known: ReplicaStatus | undefined
     try {
       for (;;) {
-        const before = known?.progress?.receivedMs
+        const before = known
         known = await this.ask('status', known, { signal: any })
         this.#status = known
         const { isReady, missingTables, problem, progress } = known
         const isOffline = device.navigator?.onLine === false || (problem !== undefined && !progress)
         if (isReady && (!missingTables || isOffline || problem?.retryable === false)) return known
         if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
-        const isMissing = problem?.code === 'FEED_FILTER_INVALID'
-        if (progress?.receivedMs === before && !isMissing) continue
+        if (isReady && !before) this.#init.probe?.({ timeoutMs: PROBE_MS }).catch(onUnreachable)
+        if (progress?.receivedMs === before?.progress?.receivedMs) continue
         clearTimeout(timer)
-        timer = setTimeout(() => late.abort(), isMissing ? Math.min(timeoutMs, MIGRATION_MS) : timeoutMs)
+        timer = setTimeout(() => late.abort(), timeoutMs)
       }
     } catch (error) {
       if (error !== late.signal.reason) throw error
@@ -402,13 +411,9 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async close(): Promise<void> {
-    this.#closing ??= this.#close()
-    await this.#closing
-  }
-
-  async #close(): Promise<void> {
     this.fail(new DebrosError('REPLICA_CLOSED', 'the local replica was closed'))
-    await this.#init.onClosed?.()
+    this.#closing ??= Promise.resolve(this.#init.onClosed?.())
+    await this.#closing
   }
 
   async remove(): Promise<void> {
@@ -436,6 +441,12 @@ function owned(statement: SqlStatement): SqlStatement {
     positional: statement.positional.map(own),
     named: Object.fromEntries(Object.entries(statement.named).map(([name, value]) => [name, own(value)])),
   }
+}
+
+/** A write that is stored outlives the open replica, and may still be applied. */
+function undecided(cause: unknown): never {
+  const { code, message, retryable } = plainError(cause)
+  throw new DebrosError(code, message, { retryable, outcome: 'unknown', cause })
 }
 
 function withSqlCode<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {

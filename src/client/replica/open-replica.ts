@@ -1,12 +1,12 @@
 /** Opens the replica of tables that `client.replica` returns, as this platform can keep it. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import type { ClusterSide, CopiedTable } from '../../api/index.ts'
+import type { CopiedTable } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type ClientCredential, isBrowser, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
-import { ChannelReplica, type LocalReplica, type ReplicaStatus } from './local-replica.ts'
+import { ChannelReplica, type LocalReplica, type ReplicaInit, type ReplicaStatus } from './local-replica.ts'
 import { tablesOf, warnOfUnknown } from './replica-options.ts'
 
 export interface ReplicaOptions {
@@ -52,8 +52,7 @@ export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'i
   readonly onNetwork: () => void
 }
 
-interface OpenReplicaInit {
-  readonly cluster: ClusterSide
+interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster' | 'probe'> {
   readonly identify: BoundClusterInit['identify']
   /** Whether the cluster is likely to respond immediately. Then a stored replica is checked before it is shown. @default false */
   readonly isOnline?: boolean
@@ -108,6 +107,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     cluster,
     what: { owner, tables, schema: options.schema },
     timeoutMs,
+    probe: init.probe,
     onStatus: options.onStatus,
     onClosed: async () => {
       closed.abort()
@@ -118,9 +118,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
   const untrack = init.track?.(replica)
   try {
     thread = init.openThread({
-      ...(options.directory !== undefined && { directory: options.directory }),
-      ...(options.inMemory !== undefined && { inMemory: options.inMemory }),
-      ...(options.worker !== undefined && { worker: options.worker }),
+      ...options,
       copy: hashOf(JSON.stringify([...init.program, owner])).slice(0, 32),
       onChannel: (channel) => replica.reconnect(channel),
       onFailure: (error) => replica.fail(error),

@@ -12,6 +12,7 @@ import {
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { ClientReadLevel, ClientSqlRequest, decodeFrame } from '../../wire/index.ts'
+import { changed } from '../link/cluster-link.ts'
 import { decodeStream, mayWorkLater } from './network-feed.ts'
 import { type NetworkCallOptions, RemoteService, readCall, type ServiceContext } from './service-call.ts'
 import { upload } from './upload.ts'
@@ -90,7 +91,5 @@ export class RemoteCopies extends RemoteService implements ClusterSide {
 
 /** Marks the errors after which a local replica should reconnect as retryable. */
 export function copyError(error: unknown): unknown {
-  if (!(error instanceof DebrosError) || !mayWorkLater(error)) return error
-  const { code, message, outcome } = error
-  return error.retryable ? error : new DebrosError(code, message, { outcome, retryable: true, cause: error })
+  return error instanceof DebrosError && mayWorkLater(error) ? changed(error, { retryable: true }) : error
 }

@@ -184,7 +184,7 @@ export class WriteRun {
 
 /** Names a write independently of its number, which changes when the client registers again. */
 export function tagOf(seed: Uint8Array): string {
-  return Buffer.from(seed.subarray(0, 4)).toString('hex')
+  return Buffer.from(seed.subarray(-4)).toString('hex') // the first bytes are the time
 }
 
 const SHAPE: Required<WriteEffects> = {

@@ -57,9 +57,9 @@ export class LocalSchema {
     }
   }
 
-  /** Whether the app declares a local-only table of this name. */
-  has({ name }: Pick<CopiedTable, 'name'>): boolean {
-    return this.#tables.some((table) => isNamed(table, name))
+  /** Whether the app declares a local-only table of this name, or any. */
+  has(synced?: Pick<CopiedTable, 'name'>): boolean {
+    return this.#tables.some((table) => synced === undefined || isNamed(table, synced.name))
   }
 
   /** Drops everything derived. Call this before synced tables change. */
@@ -86,8 +86,11 @@ export class LocalSchema {
         this.#tables.flatMap((table) => migrationOf(database, table)),
       )
       const problems = [
-        ...this.#statements.map((sql) => (kindOf(sql) === 'table' ? undefined : derive(database, sql))),
-        ...linked.map((child) => run(database, actionsOf(database, child, synced))),
+        ...this.#statements.map((sql) => {
+          const reason = kindOf(sql) === 'table' ? undefined : derive(database, sql)
+          return reason && `${reason}, in this entry of \`schema\`: ${sql}`
+        }),
+        ...linked.map((child) => failureOf(database, actionsOf(database, child, synced))),
       ]
       this.problem = problems.find((problem) => problem !== undefined)
       if (problems.length > 0 && this.problem === undefined)
@@ -106,7 +109,7 @@ export class LocalSchema {
       this.#inEmpty(definitions, (database) =>
         database.read(parts.map(({ sql }) => statement(`EXPLAIN ${sql}`))),
       ).every((result) => result.kind !== 'error' || !result.message.startsWith('no such table'))
-    if (fits(synced.map(({ sql: [table = ''] }) => table))) return false
+    if (fits(synced.flatMap(({ sql }) => sql))) return false
     if (fits(this.#tables.map(({ sql }) => sql))) return true
     const message =
       'a write may use synced tables or local-only tables, but not both, and no views or full-text indexes'
@@ -152,14 +155,14 @@ function migrationOf(
 
 /** Creates a view, an index, or a full-text index that follows its `content` table. Returns the reason if it fails. */
 function derive(database: LocalDatabase, sql: string): string | undefined {
-  if (kindOf(sql) !== 'virtual') return run(database, [sql])
+  if (kindOf(sql) !== 'virtual') return failureOf(database, [sql])
   const words = wordsOf(sql)
   const option = (key: string): string | undefined =>
     words.find((_, i) => words[i - 2]?.word === key && words[i - 1]?.symbol === '=')?.name
   const name = words.find((_, i) => words[i + 1]?.word === 'using' && words[i + 2]?.name === 'fts5')?.name
   const content = option('content')
   if (!name || !content) return "a virtual table must be an FTS5 index with content='table'"
-  const failure = run(database, [sql])
+  const failure = failureOf(database, [sql])
   if (failure !== undefined) return failure
   const [index, columns] = [quote(name), columnsOf(database, name).map(quote)]
   const valuesOf = (row: string): string[] =>
@@ -170,7 +173,7 @@ function derive(database: LocalDatabase, sql: string): string | undefined {
     ([event, body]) =>
       `CREATE TRIGGER ${quote(`debros ${name} ${event}`)} AFTER ${event} ON ${quote(content)} BEGIN ${body} END`,
   )
-  return run(database, [`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, ...triggers])
+  return failureOf(database, [`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, ...triggers])
 }
 
 const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
@@ -228,15 +231,8 @@ function columnsOf(database: LocalDatabase, table: string): string[] {
   return textsOf(database, 'SELECT name FROM pragma_table_info(?)', table).flat()
 }
 
-function run(database: LocalDatabase, texts: readonly string[]): string | undefined {
-  return failureOf(
-    database,
-    texts.map((sql) => statement(sql)),
-  )
-}
-
 function must(database: LocalDatabase, texts: readonly string[]): void {
-  const failure = run(database, texts)
+  const failure = failureOf(database, texts)
   if (failure !== undefined) throw invalid(failure)
 }
 

@@ -48,13 +48,10 @@ export class LocalTables {
     for (const { name, sql, keepsRows } of tables) {
       const [table = '', ...indexes] = sql
       const dropped = keepsRows
-        ? this.#indexesOf(name).map(dropIndex)
+        ? this.#indexesOf(name).map((index) => `DROP INDEX ${quoteIdentifier(index)}`)
         : [`DROP TABLE IF EXISTS ${quoteIdentifier(name)}`]
       const created = keepsRows ? indexes : [table, ...indexes]
-      run(
-        this.#database,
-        [...dropped, ...created].map((text) => statement(text)),
-      )
+      run(this.#database, [...dropped, ...created])
     }
     const names = new Set(tables.map(({ name }) => name.toLowerCase()))
     const others = this.schema.filter(({ name }) => !names.has(name.toLowerCase()))
@@ -66,10 +63,7 @@ export class LocalTables {
     const kept = new Set(names.map((name) => name.toLowerCase()))
     const others = this.schema.filter(({ name }) => !kept.has(name.toLowerCase()))
     if (others.length === 0) return this
-    run(
-      this.#database,
-      others.map(({ name }) => statement(`DROP TABLE ${quoteIdentifier(name)}`)),
-    )
+    for (const { name } of others) run(this.#database, [`DROP TABLE ${quoteIdentifier(name)}`])
     const schema = this.schema.filter((table) => !others.includes(table))
     return new LocalTables(this.#database, schema)
   }
@@ -128,7 +122,7 @@ export class LocalTables {
   removeParts(name: string, parts: number, differing: readonly number[]): void {
     const table = this.#table(name)
     if (differing.length === parts) {
-      run(this.#database, [statement(`DELETE FROM ${quoteIdentifier(table.name)}`)])
+      run(this.#database, [`DELETE FROM ${quoteIdentifier(table.name)}`])
       return
     }
     const key = table.key.map(quoteIdentifier).join()
@@ -188,21 +182,21 @@ export function statement(sql: string, positional: readonly SqlParameter[] = [])
   return { sql, positional, named: {} }
 }
 
-function dropIndex(name: string): string {
-  return `DROP INDEX ${quoteIdentifier(name)}`
-}
-
-function run(database: LocalDatabase, statements: readonly SqlStatement[]): void {
+function run(database: LocalDatabase, statements: readonly (SqlStatement | string)[]): void {
   // The cluster has accepted these rows, but a CHECK can depend on the caller or the time, or have been ignored.
   // Changing a setting is slow, so that is only the second attempt.
   const failed =
     failureOf(database, statements) &&
-    failureOf(database, [statement('PRAGMA ignore_check_constraints = ON'), ...statements])
+    failureOf(database, ['PRAGMA ignore_check_constraints = ON', ...statements])
   if (failed !== undefined) throw differs(failed)
 }
 
-export function failureOf(database: LocalDatabase, statements: readonly SqlStatement[]): string | undefined {
-  if (statements.length === 0) return undefined
+export function failureOf(
+  database: LocalDatabase,
+  all: readonly (SqlStatement | string)[],
+): string | undefined {
+  if (all.length === 0) return undefined
+  const statements = all.map((one) => (typeof one === 'string' ? statement(one) : one))
   return database.apply({ statements, timeMs: 0, seed: 0 }).find((result) => result.kind === 'error')?.message
 }
 

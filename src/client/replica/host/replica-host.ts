@@ -36,6 +36,8 @@ const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the writ
 export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables' | 'schema'> {
   /** How often `setTables` has been called. Pages are told, so that the next thread continues with the newest tables. */
   readonly revision?: number
+  /** The tables before the first such call, with which new tabs open the replica. */
+  readonly first?: readonly CopiedTable[]
 }
 
 /** The calls of the host to a page. */
@@ -64,8 +66,6 @@ export interface HostHandlers {
 }
 
 interface Opened {
-  /** The tables with which the replica was opened. */
-  readonly first: readonly CopiedTable[]
   what: ReplicaIdentity
   readonly copy: ReplicaState
   readonly sync: ReplicaSync
@@ -87,6 +87,8 @@ export class ReplicaHost {
   #saveProblem: unknown
   #closing: Promise<void> | undefined
   readonly #ended = Promise.withResolvers<void>()
+  /** Resolves when the replica was closed or removed. */
+  readonly ended: Promise<void> = this.#ended.promise
 
   /** The replica is opened when the first page says which one it wants. */
   constructor(init: ReplicaHostInit) {
@@ -96,9 +98,9 @@ export class ReplicaHost {
 
   #open(what: ReplicaIdentity): void {
     if (this.#opened !== undefined) {
-      const { first, what: current } = this.#opened
-      const { revision = 0 } = what
-      const fits = revision > 0 || [first, current.tables].some((tables) => areEqual(what.tables, tables))
+      const current = this.#opened.what
+      const { revision = 0, first = what.tables } = what
+      const fits = areEqual(first, current.first ?? current.tables) || areEqual(what.tables, current.tables)
       if (what.owner !== current.owner || !fits || !areEqual(what.schema ?? [], current.schema ?? [])) {
         const message =
           'another tab has opened this local replica with other tables; close or reload that tab'
@@ -121,7 +123,7 @@ export class ReplicaHost {
       onStatus: () => this.#notifyWatchers(),
       ...(this.#init.random && { random: this.#init.random }),
     })
-    this.#opened = { first: what.tables, what, copy, sync }
+    this.#opened = { what, copy, sync }
     sync.start()
   }
 
@@ -139,11 +141,6 @@ export class ReplicaHost {
   get #parts(): Opened {
     if (this.#opened === undefined) throw new DebrosError('REPLICA_CLOSED', 'the replica is not open')
     return this.#opened
-  }
-
-  /** Resolves when the replica was closed or removed. */
-  get ended(): Promise<void> {
-    return this.#ended.promise
   }
 
   /** Connects a page, which can use the replica from then on, and offers its connection to the cluster. */
@@ -223,7 +220,7 @@ export class ReplicaHost {
       synced: (_, signal) => this.#synced(signal),
       tables: (tables) => {
         const { revision = 0, ...what } = this.#parts.what
-        this.#change({ ...what, tables, revision: revision + 1 })
+        this.#change({ first: what.tables, ...what, tables, revision: revision + 1 })
       },
       waiting: () => this.#parts.copy.waiting(),
       refused: () => this.#parts.copy.queue.refused,
@@ -308,7 +305,7 @@ export class ReplicaHost {
       const status = this.#status
       return JSON.stringify(status) === text ? undefined : status
     })
-    await this.#parts.copy.saveNew().catch(() => {}) // `#saveSoon` retries, and reports the problem
+    await this.#parts.copy.saveNew()
     return next
   }
 
@@ -385,12 +382,8 @@ export class ReplicaHost {
 function checkText(sql: string, texts: AnalysisCache): void {
   const { segments, refusal, usesSession } = texts.get(sql)
   if (refusal !== undefined) throw new DebrosError('SQL_FAILED', refusal)
-  const isAllowed =
-    !usesSession &&
-    segments.every(({ reshapes, verb, explain }) => {
-      return !reshapes && !explain && VERBS.has(verb)
-    })
-  if (isAllowed) return
+  const isPlain = segments.every(({ reshapes, verb, explain }) => !reshapes && !explain && VERBS.has(verb))
+  if (isPlain && !usesSession) return
   const message = 'a write to a local replica may contain only SELECT, INSERT, UPDATE and DELETE'
   throw new DebrosError('SQL_FAILED', message)
 }
@@ -399,10 +392,7 @@ const VERBS = new Set(['select', 'values', 'with', 'insert', 'replace', 'update'
 
 function sleep(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (signal.aborted) {
-      reject(signal.reason)
-      return
-    }
+    signal.throwIfAborted()
     const abort = (): void => {
       clearTimeout(timer)
       reject(signal.reason)

@@ -24,6 +24,7 @@ import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import type { RowCaller, RowPartsInit } from '../../../sql/portable/index.ts'
+import type { Binding } from '../bound-cluster.ts'
 import type { DeviceStorage } from '../device-storage.ts'
 import type { ReplicaProgress, ReplicaStatus } from '../local-replica.ts'
 import { LocalSchema, writeLocally } from './local-schema.ts'
@@ -108,13 +109,13 @@ export class ReplicaState {
     const { files } = init.storage
     this.#store = new ReplicaStore(init)
     const stored = this.#store.load()
-    this.#local = new LocalSchema(init.schema ?? [], () => this.#store.create())
+    this.#local = new LocalSchema(init.schema ?? [], () => this.#store.scratch())
     this.queue = new ReplicaWriteQueue(new RecordFile([files['writes-0'], files['writes-1']]))
     this.#tables = stored?.state.tables ?? init.tables
     this.#wanted = this.#tables
     this.want(init.tables)
     const restored = stored && this.#restored(stored)
-    this.#confirmed = restored ?? this.#copied()
+    this.#confirmed = restored ?? copied(this.#store.create())
     if (stored === undefined) return
     const { cursor, cursorMs, device, deviceId = this.queue.device, caller, closed = [] } = stored.state
     if (restored !== undefined) {
@@ -138,9 +139,13 @@ export class ReplicaState {
   }
 
   get status(): Pick<ReplicaStatus, 'progress' | 'missingTables' | 'closedTables' | 'problem'> {
-    const message = this.isComplete && this.#missing.length === 0 ? this.#local.problem : undefined
+    const [code, message] =
+      this.#store.hasStartedOver && this.#local.has()
+        ? ['REPLICA_DAMAGED', 'the local replica was corrupt, and its local-only tables have lost their rows']
+        : ['SQL_FAILED', this.#local.problem]
+    const isDue = message !== undefined && this.isComplete && this.#missing.length === 0
     return {
-      ...(message !== undefined && { problem: { code: 'SQL_FAILED', message, retryable: false } }),
+      ...(isDue && { problem: { code, message, retryable: false } }),
       ...(this.#progress !== undefined && { progress: this.#progress }),
       ...(this.#missing.length > 0 && { missingTables: this.#missing }),
       ...(this.#closed.length > 0 && { closedTables: this.#closed }),
@@ -163,11 +168,8 @@ export class ReplicaState {
     }
   }
 
-  /** `database`: has these tables. @default an empty one */
-  #copied(database?: LocalDatabase, schema: readonly CopiedSchema[] = []): Copied {
-    if (database !== undefined) return { database, tables: new LocalTables(database, schema) }
-    const empty = this.#store.create()
-    return { database: empty, tables: new LocalTables(empty, []) }
+  #randomSeed(): Uint8Array {
+    return this.#init.randomBytes?.(16) ?? crypto.getRandomValues(new Uint8Array(16))
   }
 
   get #now(): number {
@@ -193,13 +195,7 @@ export class ReplicaState {
    * Ties the replica to the first caller, and rejects all others with `REPLICA_OWNER_OTHER`. Earlier versions did not note the
    * caller, but the cluster knows who has registered a device. Then this returns the device, until the caller `isProven`.
    */
-  async bind({
-    caller,
-    isProven,
-  }: {
-    readonly caller: string
-    readonly isProven: boolean
-  }): Promise<string | undefined> {
+  async bind({ caller, isProven }: Binding): Promise<string | undefined> {
     const { queue } = this
     if (queue.caller === caller) return undefined
     if (queue.caller !== undefined) {
@@ -218,17 +214,15 @@ export class ReplicaState {
     const results = this.#checked(() =>
       this.#view.read(this.#confirmed.database, this.queue.waiting, statements, this.#context),
     )
-    if (results.some(({ kind }) => kind === 'error')) this.#checkTables(statements)
+    for (const result of results) if (result.kind === 'error') this.#checkTable(result.message)
     return results
   }
 
-  /** Throws the reason if failed statements name a table that the replica should have, but does not. */
-  #checkTables(statements: readonly SqlStatement[]): void {
-    const names = touchedBy(statements)
-    for (const { name } of this.#confirmed.tables.schema) names.delete(name.toLowerCase())
-    const missing = this.#missing.filter((name) => names.has(name.toLowerCase()))
-    if (missing.length > 0) throw notComplete(`these tables (${missing.join(', ')})`)
-    const closed = this.#closed.find(({ table }) => names.has(table.toLowerCase()))
+  /** Throws the reason if SQLite's error is about a table that the replica should have. */
+  #checkTable(message: string): void {
+    const name = /^no such table: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
+    if (this.#missing.some((table) => table.toLowerCase() === name)) throw notComplete(`the rows of ${name}`)
+    const closed = this.#closed.find(({ table }) => table.toLowerCase() === name)
     if (closed) throw new DebrosError('SQL_FAILED', `${closed.table} is not synced: ${closed.reason}`)
   }
 
@@ -241,7 +235,7 @@ export class ReplicaState {
       if (!this.#store.isDamaged) throw error
     }
     this.#store.startOver()
-    this.#confirmed = this.#copied()
+    this.#confirmed = copied(this.#store.create())
     this.#staged = undefined
     this.#view.invalidate({ isLost: true })
     this.#cursor = undefined
@@ -268,14 +262,14 @@ export class ReplicaState {
       return this.#writeLocally({ id, statements })
     this.queue.checkRoom()
     const timeMs = this.#now
-    const seed = this.queue.seedFor(timeMs, (this.#init.randomBytes ?? randomBytes)(16))
+    const seed = this.queue.seedFor(timeMs, this.#randomSeed())
     const pending = { statements, timeMs, seed }
     const { results, effects } = this.#checked(() =>
       this.#view.add(this.#confirmed.database, this.queue.waiting, { ...pending, ...this.#context }),
     )
     const failed = results.find((result) => result.kind === 'error')
     if (failed !== undefined) {
-      this.#checkTables(statements)
+      this.#checkTable(failed.message)
       throw new DebrosError('SQL_FAILED', failed.message)
     }
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
@@ -284,8 +278,7 @@ export class ReplicaState {
   }
 
   #writeLocally({ id, statements }: NewWrite): ReturnType<ReplicaState['write']> {
-    const bytes = (this.#init.randomBytes ?? randomBytes)(16)
-    const write = { statements, timeMs: this.#now, seed: 0, deviceSeed: { bytes } }
+    const write = { statements, timeMs: this.#now, seed: 0, deviceSeed: { bytes: this.#randomSeed() } }
     const results = this.#checked(() => writeLocally(this.#confirmed.database, id, write))
     this.#view.invalidate()
     this.#isChanged = true
@@ -300,12 +293,12 @@ export class ReplicaState {
   async #keep(id: string, stored: Promise<void>): Promise<void> {
     try {
       await stored
-      await this.saveNew()
     } catch (error) {
       this.queue.takeBack(id)
       this.#view.invalidate()
       throw error
     }
+    await this.saveNew()
   }
 
   get #context(): ViewContext {
@@ -340,16 +333,16 @@ export class ReplicaState {
       this.#reshape((tables) => tables.keepOnly([]))
       return whole
     }
-    const { tables: copied } = this.#staged ?? this.#confirmed
-    if (copied.schema.length === 0) return whole
+    const { tables: present } = this.#staged ?? this.#confirmed
+    if (present.schema.length === 0) return whole
     const tables = this.#wanted.map((table) => {
-      const known = copied.schema.find(({ name }) => name.toLowerCase() === table.name.toLowerCase())
+      const known = present.schema.find(({ name }) => name.toLowerCase() === table.name.toLowerCase())
       return { ...table, ...(known && { schema: known.digest }) }
     })
     // Staged rows are from no single point in time.
     const from = this.#staged === undefined && !this.#hasOtherTables && !isCompared ? this.#cursor : undefined
     if (from !== undefined) return { ...whole, tables, from }
-    const digests = copied.digests(this.#init.createHash).map((table) => {
+    const digests = this.#checked(() => present.digests(this.#init.createHash)).map((table) => {
       const isPrefix = !this.isComplete || this.#filling.has(table.name.toLowerCase())
       return isPrefix ? table : { ...table, rows: 0 }
     })
@@ -378,20 +371,13 @@ export class ReplicaState {
       receivedMs: this.#now,
     }
     this.#isChanged ||= !this.isComplete
-    switch (event.type) {
-      case 'schema':
-        this.#reshape((tables) => tables.define(event.tables))
-        return NOTHING
-      case 'parts':
-        this.#staging().tables.removeParts(event.table, event.parts, event.differing)
-        if (event.differing.length === event.parts) this.#filling.add(event.table.toLowerCase())
-        return NOTHING
-      case 'rows':
-        this.#staging().tables.insert(event.table, event.columns, event.rows)
-        return NOTHING
-      default:
-        return NOTHING
+    if (event.type === 'schema') this.#reshape((tables) => tables.define(event.tables))
+    if (event.type === 'rows') this.#staging().tables.insert(event.table, event.columns, event.rows)
+    if (event.type === 'parts') {
+      this.#staging().tables.removeParts(event.table, event.parts, event.differing)
+      if (event.differing.length === event.parts) this.#filling.add(event.table.toLowerCase())
     }
+    return NOTHING
   }
 
   #reshape(change: (tables: LocalTables) => LocalTables): void {
@@ -401,9 +387,7 @@ export class ReplicaState {
   }
 
   #staging(): Copied {
-    if (this.#staged === undefined) {
-      this.#staged = this.#copied(this.#confirmed.database.branch(), this.#confirmed.tables.schema)
-    }
+    this.#staged ??= copied(this.#confirmed.database.branch(), this.#confirmed.tables.schema)
     return this.#staged
   }
 
@@ -490,7 +474,7 @@ export class ReplicaState {
 
   /** Stores tables that have just arrived. Without them, the next thread could show nothing offline. */
   async saveNew(): Promise<void> {
-    if (this.isComplete && !this.#isStored) await this.save()
+    if (this.isComplete && !this.#isStored) await this.save().catch(() => {}) // the host retries, and reports it
   }
 
   get isChanged(): boolean {
@@ -538,6 +522,10 @@ export class ReplicaState {
 
 const NOTHING: Touched = new Set<string>()
 
+function copied(database: LocalDatabase, schema: readonly CopiedSchema[] = []): Copied {
+  return { database, tables: new LocalTables(database, schema) }
+}
+
 /** The tables that the statements write are among these names. */
 export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
   const names = new Set<string>()
@@ -549,10 +537,6 @@ export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
 export function areEqual<Data extends object>(a: Data, b: Data): boolean {
   const [first, second] = [encodeRecord(a), encodeRecord(b)]
   return first.length === second.length && first.every((byte, i) => byte === second[i])
-}
-
-function randomBytes(count: number): Uint8Array {
-  return crypto.getRandomValues(new Uint8Array(count))
 }
 
 function notComplete(tables = 'the tables'): DebrosError {

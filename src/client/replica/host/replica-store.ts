@@ -8,7 +8,7 @@ import {
   type SqliteBinary,
 } from '../../../sql/embedded.ts'
 import type { RowCaller } from '../../../sql/portable/index.ts'
-import type { DeviceFile, DeviceStorage } from '../device-storage.ts'
+import { type DeviceFile, type DeviceStorage, MemoryFile } from '../device-storage.ts'
 import { decodeRecord, encodeRecord, RecordFile } from './record-file.ts'
 
 /** The format that this version writes. Add a migration when it changes. */
@@ -47,6 +47,8 @@ export class ReplicaStore {
   readonly #file: RecordFile
   #disk: DeviceDisk
   #databases: LocalDatabases
+  #scratch: LocalDatabases | undefined
+  hasStartedOver = false
 
   constructor(init: ReplicaStoreInit) {
     this.#init = init
@@ -56,8 +58,14 @@ export class ReplicaStore {
     this.#databases = this.#empty()
   }
 
-  #empty(): LocalDatabases {
-    return new LocalDatabases({ binary: this.#init.sqlite, disk: this.#disk, cacheBytes: CACHE_BYTES })
+  #empty(disk = this.#disk): LocalDatabases {
+    return new LocalDatabases({ binary: this.#init.sqlite, disk, cacheBytes: CACHE_BYTES })
+  }
+
+  /** An empty database in memory, which works even if the files are corrupt. */
+  scratch(): LocalDatabase {
+    this.#scratch ??= this.#empty(new DeviceDisk(new MemoryFile()))
+    return this.#scratch.create()
   }
 
   /** The last stored state. Throws `REPLICA_VERSION_NEWER` and `REPLICA_OWNER_OTHER`; nothing has changed then. */
@@ -90,8 +98,11 @@ export class ReplicaStore {
     return this.#disk.damagedSlot !== undefined
   }
 
-  /** Abandons all databases. The next ones get a new file. */
+  /** Abandons all databases, with their local-only tables. The next ones get a new file. */
   startOver(): void {
+    // After a read that failed, the pages may well be intact.
+    if (!this.isDamaged && this.#disk.readError !== undefined) throw this.#disk.readError
+    this.hasStartedOver = true
     this.#disk = new DeviceDisk(this.#init.storage.files.pages)
     this.#databases = this.#empty()
   }
@@ -116,14 +127,19 @@ export class DeviceDisk implements DurableDisk {
   readonly #uses = new Map<number, number>()
   #id: Uint8Array | undefined
   damagedSlot: number | undefined
+  readError: unknown
 
   constructor(file: DeviceFile) {
     this.#file = file
   }
 
   read(target: Uint8Array, position: number): void {
-    const count = this.#file.read(target, PAGES_HEADER_BYTES + position)
-    target.fill(0, count)
+    try {
+      target.fill(0, this.#file.read(target, PAGES_HEADER_BYTES + position))
+    } catch (error) {
+      this.readError = error
+      throw error
+    }
   }
 
   write(bytes: Uint8Array, position: number): void {
@@ -178,7 +194,7 @@ export class DeviceDisk implements DurableDisk {
 
   adopt(id: Uint8Array): void {
     const header = new Uint8Array(ID_BYTES)
-    this.#file.read(header, 0)
+    this.read(header, -PAGES_HEADER_BYTES)
     assert(
       id.every((byte, i) => header[i] === byte),
       'the pages belong to the state',

@@ -4,6 +4,7 @@
  */
 import type { ClusterSide, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, toError } from '../../../base/index.ts'
+import { threadEnded } from '../channel-calls.ts'
 import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
 
@@ -57,7 +58,7 @@ export class ReplicaSync {
   }
 
   async close(): Promise<void> {
-    this.#lifetime.abort(new DebrosError('REPLICA_CLOSED', 'the local replica was closed'))
+    this.#lifetime.abort(threadEnded()) // with an unknown outcome, because writes may be in flight
     this.#subscription.abort(this.#lifetime.signal.reason)
     this.#wake?.()
     await this.#ended
@@ -151,21 +152,17 @@ export class ReplicaSync {
       if (event.type === 'reset') return true
       const touched = copy.receive(event)
       this.#problem = undefined
-      // Only `live` tells the last write that the cluster has. Replayed changes have earlier ones.
-      // A restore can set it back at any `live`, also in the middle of a subscription.
-      if (event.type === 'live') {
+      if (copy.queue.device !== device) this.resubscribe()
+      else if (event.type === 'live') {
         this.#isLive = true
+        // Only `live` tells the last write that the cluster has, also after a restore. Replayed changes have earlier ones.
         this.#decidedThrough = copy.device.last
         if (touched === 'all') this.#reloads++
+        rounds.caughtUp = rounds.current
+        if (rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
       }
-      const isRenewed = copy.queue.device !== device
-      if (isRenewed) this.#isLive = false
-      else if (event.type === 'live') rounds.caughtUp = rounds.current
       onUpdate(touched)
       this.wake()
-      if (isRenewed)
-        this.#subscription.abort() // it subscribes as another device
-      else if (event.type === 'live' && rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
       if (signal.aborted) return false
     }
     return false
@@ -266,8 +263,7 @@ export class ReplicaSync {
   #renew(error: unknown): void {
     const { copy, onUpdate } = this.#init
     onUpdate(copy.renew(errorMessage(error), { mayBeRestored: hasErrorCode(error, 'DEVICE_UNKNOWN') }))
-    this.#decidedThrough = 0
-    this.#subscription.abort()
+    this.resubscribe()
   }
 
   async #woken(): Promise<void> {

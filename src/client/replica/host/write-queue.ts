@@ -12,6 +12,7 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCode } from '../../../base/index.ts'
+import { tagOf } from '../../../sql/embedded.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
@@ -67,11 +68,10 @@ export const QUEUE_LIMITS = Object.freeze({
 /** The file is written anew when it has grown by this much, and to twice its size. */
 const GROWTH_BYTES_MIN = 256 * 1024
 const MARK_TIME_BYTES = 6
-
-interface Unwritten {
-  readonly record: QueueRecord
-  readonly done: () => void
-  readonly failed: (error: unknown) => void
+const DEPENDENT: WriteOutcome = {
+  kind: 'refused',
+  code: 'WRITE_CONFLICT',
+  message: 'this write is about a row of an earlier one that was cancelled or rejected. Redo both writes',
 }
 
 export class ReplicaWriteQueue {
@@ -91,7 +91,7 @@ export class ReplicaWriteQueue {
   #waiting: ReplicaWrite[] = []
   /** Oldest first. */
   #decided: ReplicaWrite[] = []
-  #unwritten: Unwritten[] = []
+  readonly #unwritten: (PromiseWithResolvers<void> & { readonly record: QueueRecord })[] = []
   #isWriting = false
   /** The next record has to come with everything else: the file may not have what it should, or is new. */
   #isIncomplete = true
@@ -198,11 +198,23 @@ export class ReplicaWriteQueue {
     this.#isIncomplete = true
   }
 
-  /** Ends a pending write that the cluster has not applied. The next write skips its number. */
+  /**
+   * Ends a pending write that the cluster has not applied, and those about rows that it added: the cluster may have other
+   * rows with these keys. The next write skips their numbers.
+   */
   refuse(number: number, outcome: WriteOutcome): void {
-    const refused = this.#waiting.filter((write) => write.number === number)
-    this.#waiting = this.#waiting.filter((write) => write.number !== number)
-    this.#remember(refused.map((write) => ({ ...write, number: 0, outcome })))
+    const lost = new Set<string>()
+    const refused: ReplicaWrite[] = []
+    this.#waiting = this.#waiting.filter((write) => {
+      const needsLost = write.effects?.segments
+        ?.flat()
+        .some(({ needs }) => needs?.some((tag) => lost.has(tag)))
+      if (write.number !== number && !needsLost) return true
+      lost.add(tagOf(write.seed))
+      refused.push({ ...write, number: 0, outcome: write.number === number ? outcome : DEPENDENT })
+      return false
+    })
+    this.#remember(refused)
     this.#isIncomplete = true
   }
 
@@ -357,10 +369,10 @@ export class ReplicaWriteQueue {
   /** Applies a change immediately. Resolves when it is durable. */
   async #change(record: QueueRecord): Promise<void> {
     this.#apply(record)
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    this.#unwritten.push({ record, done: resolve, failed: reject })
+    const stored = Promise.withResolvers<void>()
+    this.#unwritten.push({ ...stored, record })
     if (!this.#isWriting) void this.#write()
-    await promise
+    await stored.promise
   }
 
   /** Writes the accumulated changes in one batch. */
@@ -379,10 +391,11 @@ export class ReplicaWriteQueue {
           this.#file.append(taken.map(({ record }) => encodeRecord(record)))
           await this.#file.flush()
         }
-        for (const one of taken) one.done()
+        for (const { resolve } of taken) resolve()
       } catch (error) {
         this.#isIncomplete = true
-        for (const { failed } of taken) failed(error)
+        // Later changes fail too: they could store and send a write that is about to be taken back.
+        for (const { reject } of [...taken, ...this.#unwritten.splice(0)]) reject(error)
       }
     }
     this.#isWriting = false

@@ -85,6 +85,16 @@ test('client link - a write is repeated under its id at the next node', async ()
   expect(calls.at(-1)?.[0]).toBe('c')
 })
 
+test('client link - offline writes are not retried before their outcomes are acknowledged', async () => {
+  const { link, calls } = linkTo({
+    a: () => {
+      throw new DebrosError('DEVICE_BEHIND', 'read the outcomes first', { retryable: true })
+    },
+  })
+  await expect(link.call(write)).rejects.toMatchObject({ code: 'DEVICE_BEHIND' })
+  expect(calls).toHaveLength(1)
+})
+
 test('client link - the outcome combines those of all attempts', async () => {
   const lost = linkTo({ a: dies, b: noLeader }).link
   await expect(lost.call({ ...write, timeoutMs: 200 })).rejects.toMatchObject({ outcome: 'unknown' })

@@ -41,6 +41,22 @@ describe('cancel', () => {
       expect(await cancelled.outcome).toMatchObject({ kind: 'refused', code: 'WRITE_CANCELLED' })
     }))
 
+  test('also ends the writes about rows that the write had added, and no others', () =>
+    run(async ({ cluster }) => {
+      const replica = await opened()
+      cluster.isReachable = false
+      const cancelled = await replica.write("INSERT INTO notes VALUES (1, 'mine')")
+      await replica.write("INSERT INTO notes VALUES (2, 'new')")
+      const dependent = await replica.write("UPDATE notes SET text = 'overwritten' WHERE id = 1")
+      await replica.write("UPDATE notes SET text = 'edited' WHERE id = 2")
+      await replica.cancel(cancelled.id)
+      cluster.execute("INSERT INTO notes VALUES (1, 'theirs')")
+      cluster.isReachable = true
+      await replica.synced()
+      expect(stored()).toEqual(['edited', 'theirs'])
+      expect(await dependent.outcome).toMatchObject({ kind: 'refused', code: 'WRITE_CONFLICT' })
+    }))
+
   test('leaves a write that the cluster may have applied', () =>
     run(async ({ cluster }) => {
       const replica = await opened()
@@ -70,6 +86,84 @@ describe('cancel', () => {
       }),
   )
 })
+
+describe('closing', () => {
+  /** Applies writes, but neither the response nor the change reaches the device. */
+  function withoutAnswers() {
+    const side = world.cluster.side()
+    const applied = Promise.withResolvers<void>()
+    const cluster: ClusterSide = {
+      ...side,
+      async write(writes, options) {
+        world.cluster.losesAnswers = true
+        await side.write(writes, options).catch(() => applied.resolve())
+        await new Promise(() => {})
+      },
+    }
+    return { cluster, applied: applied.promise }
+  }
+
+  test('remembers that a write in flight was sent', () =>
+    run(async ({ cluster }) => {
+      const first = await opened()
+      await (await first.write(add('registered'))).outcome
+      await first.close()
+      const link = withoutAnswers()
+      await world.restart()
+      const replica = await opened(link)
+      const write = await replica.write(add('in flight'))
+      await link.applied
+      await world.restart()
+      cluster.isReachable = false
+      world.connect(replica)
+      expect(await replica.cancel(write.id)).toBe(false)
+      Object.assign(cluster, { isReachable: true, losesAnswers: false })
+      expect(await write.outcome).toMatchObject({ kind: 'done' })
+    }))
+
+  test('leaves the outcome of stored writes unknown, and nobody has to await it', () =>
+    run(async ({ cluster }) => {
+      const replica = await opened()
+      cluster.isReachable = false
+      const write = await replica.write(add('stored'))
+      const [awaited, _ignored] = [write.outcome, write.outcome]
+      const storing = replica.write(add('being stored')).catch((error) => error)
+      await replica.close()
+      await expect(awaited).rejects.toMatchObject({ code: 'REPLICA_CLOSED', outcome: 'unknown' })
+      expect(await storing).toMatchObject({ code: 'REPLICA_CLOSED', outcome: 'unknown' })
+      await expect(replica.write(add('late'))).rejects.toMatchObject({ outcome: 'not-applied' })
+    }))
+})
+
+test('a write is resent if the same subscription reports that the cluster has lost it', () =>
+  run(async ({ cluster, time }) => {
+    const side = cluster.side()
+    const sent: number[] = []
+    const acknowledged = Promise.withResolvers<void>()
+    const resent = Promise.withResolvers<void>()
+    const replica = await opened({
+      cluster: {
+        async *follow(request, options) {
+          for await (const event of side.follow(request, options)) {
+            yield event
+            if (event.type !== 'live') continue
+            await acknowledged.promise
+            await time.sleep(1)
+            yield event
+            await resent.promise
+          }
+        },
+        async write({ writes }) {
+          sent.push(...writes.map(({ number }) => number))
+          if (sent.length === 2) acknowledged.resolve()
+          if (sent.length > 2) resent.resolve()
+        },
+      },
+    })
+    await replica.write(add('lost'))
+    await Promise.race([resent.promise, time.sleep(60_000)])
+    expect(sent).toEqual([1, 2, 2])
+  }))
 
 describe('synced', () => {
   test('waits for earlier writes and commits, and the replica stays connected', () =>
@@ -128,6 +222,25 @@ describe('tables', () => {
       world.connect(second)
       await second.synced()
       await first.query('SELECT * FROM tags')
+      await world.open().query('SELECT * FROM tags')
+    }))
+
+  test('stay as they were if the cluster rejects the new ones', () =>
+    run(async ({ cluster }) => {
+      const side = cluster.side()
+      const replica = await opened({
+        cluster: {
+          ...side,
+          async *follow(request, options) {
+            if (request.tables.length > 1) throw new DebrosError('REQUEST_INVALID', 'no')
+            yield* side.follow(request, options)
+          },
+        },
+      })
+      await expect(replica.setTables(BOTH, { timeoutMs: 60_000 })).rejects.toThrow('no')
+      await replica.write(add('later'))
+      await replica.synced()
+      expect(stored()).toEqual(['later'])
     }))
 
   test('warn of unknown options', () =>
@@ -167,6 +280,24 @@ describe('a device', () => {
       expect(await world.open({ cluster: slow(900) }).ready({ timeoutMs: 1_000 })).toMatchObject({
         isReady: true,
       })
+    }))
+
+  test('waits for a table that is being created for as long as the app says', () =>
+    run(async ({ cluster }) => {
+      vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+      onTestFinished(() => void vi.useRealTimers())
+      const side = cluster.side()
+      let attempts = 0
+      const migrating: ClusterSide = {
+        ...side,
+        async *follow(request, options) {
+          vi.advanceTimersByTime(2_000)
+          if (++attempts < 4) throw new DebrosError('FEED_FILTER_INVALID', 'no table', { retryable: true })
+          yield* side.follow(request, options)
+        },
+      }
+      const status = await world.open({ cluster: migrating }).ready({ timeoutMs: 10_000 })
+      expect(status.isReady).toBe(true)
     }))
 
   test('that was away for a day offers its cursor before it hashes rows', () =>

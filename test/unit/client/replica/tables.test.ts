@@ -1,5 +1,5 @@
 /** Which rows, columns and tables a replica has, and what exists only on the device. */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { checkConditions, conditionsFromWire, conditionsToWire } from '../../../../src/sql/portable/index.ts'
 import { rowsIn, startReplica, startSource } from '../../../property/fed-replica.ts'
 
@@ -142,6 +142,24 @@ test.each([
   expect(replica.query('SELECT tag FROM tags')).toEqual([['x']])
 })
 
+test('a write that is stored stays, even if new tables cannot be stored', async () => {
+  const replica = startReplica(startSource(NOTES), { tables: named('notes') })
+  await replica.sync()
+  vi.spyOn(replica.storage.files.pages, 'flush').mockRejectedValue(new Error('full'))
+  await replica.write("DELETE FROM notes WHERE id = 'a'")
+  expect(replica.state.waiting()).toHaveLength(1)
+})
+
+test('corruption that the digests reveal starts a new download', async () => {
+  const source = startSource([NOTES[0], `${MANY} INSERT INTO notes SELECT i, hex(zeroblob(200)) FROM n`])
+  const replica = await synced(source, { tables: named('notes') })
+  replica.restart()
+  replica.storage.damage('pages')
+  await expect(replica.sync({ isCompared: true })).rejects.toMatchObject({ code: 'REPLICA_DAMAGED' })
+  await replica.sync()
+  expect(replica.query('SELECT count(*) FROM notes')).toEqual([[2_000]])
+})
+
 describe('the local schema', () => {
   const DRAFTS = 'CREATE TABLE drafts (id INTEGER PRIMARY KEY, text)'
   const tables = named('notes')
@@ -172,7 +190,7 @@ describe('the local schema', () => {
     }
     source.apply('ALTER TABLE notes RENAME text TO body')
     await replica.sync()
-    expect(replica.state.status.problem.message).toMatch(/no such column/)
+    expect(replica.state.status.problem.message).toMatch(/no such column.*CREATE VIRTUAL TABLE search/)
     expect(replica.query("SELECT body FROM notes WHERE id = 'a'")).toEqual([['milk']])
   })
 
@@ -197,6 +215,49 @@ describe('the local schema', () => {
     await replica.state.save()
     replica.restart({ schema: ["CREATE TABLE drafts (title DEFAULT 'new', text)"] })
     expect(replica.query('SELECT title || text FROM drafts ORDER BY 1').flat()).toEqual(['newa', 'newb'])
+  })
+
+  test('local-only rows survive a read that fails while the replica opens', async () => {
+    const replica = await synced(startSource(NOTES), { tables, schema: [DRAFTS] })
+    await replica.write("INSERT INTO drafts (text) VALUES ('kept')")
+    const { pages } = replica.storage.files
+    const read = vi.spyOn(pages, 'read')
+    replica.restart()
+    for (let good = read.mock.calls.length - 1; good >= 0; good--) {
+      read.mockReset()
+      for (let i = 0; i < good; i++) read.mockImplementationOnce(Object.getPrototypeOf(pages).read)
+      read.mockImplementationOnce(() => {
+        throw new Error('the disk is busy')
+      })
+      try {
+        replica.restart()
+      } catch {
+        replica.restart()
+      }
+      expect(replica.query('SELECT text FROM drafts')).toEqual([['kept']])
+    }
+  })
+
+  test('a view of a table that has not arrived says so', async () => {
+    const replica = await synced(startSource(NOTES), { tables })
+    replica.restart({ tables: named('notes', 'Tags'), schema: ['CREATE VIEW shown AS SELECT * FROM tags'] })
+    expect(() => replica.query('SELECT * FROM shown')).toThrow(/tags have not arrived/)
+  })
+
+  test('the status tells when corruption has emptied local-only tables', async () => {
+    const replica = await synced(startSource(NOTES), { tables, schema: [DRAFTS] })
+    replica.storage.damage('pages')
+    await replica.storage.files.pages.flush()
+    replica.restart()
+    await replica.sync()
+    expect(replica.state.status.problem).toMatchObject({ code: 'REPLICA_DAMAGED' })
+  })
+
+  test('a write to local-only tables is not queued because its first statement needs an index', async () => {
+    const source = startSource([...NOTES, 'CREATE UNIQUE INDEX one ON notes (text)'])
+    const replica = await synced(source, { tables, schema: [DRAFTS] })
+    const upsert = "INSERT INTO notes VALUES ('b', 'b') ON CONFLICT (text) DO UPDATE SET text = "
+    expect(() => replica.write(`${upsert} (SELECT text FROM drafts)`)).toThrow(/not both/)
   })
 
   test('a table that was synced before an update is local-only even before the next sync', async () => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { MemoryFile } from '../../../../src/client/replica/device-storage.ts'
 import { RecordFile } from '../../../../src/client/replica/host/record-file.ts'
 import { QUEUE_LIMITS, ReplicaWriteQueue } from '../../../../src/client/replica/host/write-queue.ts'
@@ -119,4 +119,20 @@ test("write queue - a rewound write keeps the cluster's counts, if it turns out 
   queue.rewind(1, 0)
   queue.decide({ last: 2, mark: '', refused: [] })
   expect(queue.find('a')?.outcome).toEqual({ kind: 'done', counts: [6] })
+})
+
+test('write queue - a write that could not be stored is not sent', async () => {
+  const own = [new MemoryFile(), new MemoryFile()] as const
+  const queue = new ReplicaWriteQueue(new RecordFile(own))
+  const flushing = Promise.withResolvers<void>()
+  const flushed = Promise.withResolvers<void>()
+  vi.spyOn(own[1], 'flush').mockImplementationOnce(() => {
+    flushing.resolve()
+    return flushed.promise
+  })
+  const { stored } = queue.add({ ...named(2), seed: new Uint8Array(16), statements: [] })
+  await flushing.promise
+  const results = Promise.allSettled([stored, queue.sending(2)])
+  flushed.reject(new Error('full'))
+  expect((await results).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
 })
