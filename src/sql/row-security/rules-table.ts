@@ -5,6 +5,7 @@ import type { Connection } from '../sqlite/connection.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { SqlCommand } from '../types.ts'
+import { type Reliance, relianceOf } from './reliance.ts'
 
 const RULE_LENGTH_MAX = 10_000
 /** SQLite's result code. */
@@ -97,19 +98,16 @@ export function addsRules({ statements }: Pick<SqlCommand, 'statements'>, texts:
 
 const ADDING = new Set(['insert', 'replace', 'with'])
 
-const SCHEMA = "SELECT type, name, sql FROM main.sqlite_schema WHERE type IN ('table', 'view', 'trigger')"
-
-const TIME = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
-const CURRENT = ['current_date', 'current_time', 'current_timestamp']
-const RANDOM = ['random', 'randomblob']
+const SCHEMA =
+  "SELECT type, name, sql, tbl_name FROM main.sqlite_schema WHERE type IN ('table', 'view', 'trigger')"
 
 /** The rules of a database for one version of its schema. It outlives the connections that need it. */
 export class RuleSet {
   readonly rules: readonly Rule[]
-  /** Type, name and CREATE statement of all tables, views and triggers. */
+  /** Type, name, CREATE statement and table of all tables, views and triggers. */
   readonly schema: readonly (readonly string[])[]
   readonly #version: string
-  #reliesOn: RuleSet['reliesOn'] | undefined
+  #reliesOn: Reliance | undefined
 
   constructor(connection: Connection) {
     this.#version = versionOf(connection)
@@ -117,23 +115,9 @@ export class RuleSet {
     this.schema = connection.texts(SCHEMA)
   }
 
-  /**
-   * Whether a caller that chooses the time or the random values of its statements, as sync clients do, could mislead a
-   * rule, a view, a trigger, or the default of an unreadable table. Examples are a rule with `expires > unixepoch()`,
-   * and a secret that a trigger generates. Any use of such a function's name counts.
-   */
-  get reliesOn(): { readonly time: boolean; readonly random: boolean } {
-    const uses = (functions: readonly string[]): boolean =>
-      this.#hidden().some((sql) => [...namesIn(sql)].some((name) => functions.includes(name)))
-    this.#reliesOn ??= { time: uses([...TIME, ...CURRENT]), random: uses(RANDOM) }
+  get reliesOn(): Reliance {
+    this.#reliesOn ??= relianceOf(this.rules, this.schema)
     return this.#reliesOn
-  }
-
-  #hidden(): string[] {
-    const isReadable = (name: string): boolean =>
-      this.rules.some(({ table, action }) => action === 'read' && isSameName(table, name))
-    const closed = this.schema.filter(([type, name = '']) => type !== 'table' || !isReadable(name))
-    return [...this.rules.map(({ allow }) => allow), ...closed.map(([, , sql = '']) => sql)]
   }
 
   /** Whether schema and rules are still the same. */

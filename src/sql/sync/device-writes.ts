@@ -201,7 +201,7 @@ class DeviceWrites {
       (isTooLong ? { code: 'SQL_FAILED', message: TIMEOUT } : this.#refusalOf(statements)) ??
       this.#run({
         ...this.#command,
-        ...this.#chanceOf(write),
+        ...this.#chanceOf(write, statements),
         statements,
         stepsMax,
         scope: this.#isChecked ? { parts: effects?.parts ?? [], write: run } : undefined,
@@ -269,10 +269,14 @@ class DeviceWrites {
    * A write uses the client's time and random values, unless those could mislead a rule, trigger or hidden default.
    * Generated primary keys always come from the client's seed, since a caller could choose them anyway.
    */
-  #chanceOf({ number, timeMs, seed }: Write): Pick<SqlCommand, 'timeMs' | 'seed' | 'deviceSeed'> {
+  #chanceOf(
+    { number, timeMs, seed }: Write,
+    statements: readonly SqlStatement[],
+  ): Pick<SqlCommand, 'timeMs' | 'seed' | 'deviceSeed'> {
     const { caller, timeMs: nowMs, seed: own } = this.#command
-    const { time = false, random = false } = caller === undefined ? {} : this.#session.reliesOn
-    if (random || (time && !this.#isChecked)) {
+    const { time = false, random = false, randomIn } = caller === undefined ? {} : this.#session.reliesOn
+    const reaches = ({ sql }: SqlStatement): boolean => randomIn?.isDisjointFrom(namesIn(sql)) !== true
+    if (this.#isChecked ? random && statements.some(reaches) : random || time) {
       // Each write of the batch gets its own seed.
       const ownSeed = (own ^ Math.imul(number, 0x9e3779b1)) >>> 0
       return { timeMs: nowMs, seed: ownSeed, deviceSeed: { bytes: seed, isForAll: false } }

@@ -19,7 +19,7 @@ export class WriteFilters {
 
   constructor({ tables = [], schema = [] }: ViewContext) {
     for (const { name: table, where: conditions = [] } of tables.filter(({ where }) => where?.length)) {
-      const where = conditionsToSql(conditions)
+      const where = conditionsToSql(conditions, table)
       this.parts.push({ table, where })
       const { key, omitted = [] } = schema.find(({ name }) => foldCase(name) === foldCase(table)) ?? {}
       const compared = checkConditions(conditions).map(foldCase)

@@ -279,7 +279,7 @@ it.each([
   ['a rule', `UPDATE debros_rules SET allow = 'unixepoch() > 1000' WHERE action = 'insert'`],
   [
     'a trigger',
-    'CREATE TRIGGER made AFTER INSERT ON notes BEGIN INSERT INTO tokens (x) VALUES (hex(randomblob(8))); END',
+    'CREATE TRIGGER made AFTER INSERT ON stamped BEGIN INSERT INTO tokens (x) VALUES (hex(randomblob(8))); END',
   ],
   ['a hidden default', 'CREATE TABLE codes (x DEFAULT CURRENT_TIMESTAMP)'],
 ])('device writes - %s that uses the time or random values is not misled by a caller', (_, sql) => {

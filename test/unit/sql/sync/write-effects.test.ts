@@ -259,6 +259,36 @@ describe('write effects - keys', () => {
     expect(pair.sync()).toEqual([outcome])
   })
 
+  const secret = 'code DEFAULT (randomblob(8))'
+  const trigger = (on: string, body: string) => `CREATE TRIGGER "${on}" AFTER ${on} BEGIN ${body}; END`
+
+  it.each([
+    ['an unrelated table', [`CREATE TABLE s (${secret})`], 'done'],
+    ['a trigger of another table', ['CREATE TABLE s (x)', trigger('INSERT ON s', 'SELECT random()')], 'done'],
+    ['a child', [`CREATE TABLE s (x REFERENCES r ON DELETE CASCADE, ${secret})`], 'done'],
+    ['a child that is reset', [`CREATE TABLE s (${secret} REFERENCES 'R' ON DELETE SET DEFAULT)`], CONFLICT],
+    [
+      'a trigger of a child',
+      ['CREATE TABLE s (x REFERENCES [R] ON DELETE CASCADE)', trigger('DELETE ON s', 'SELECT random()')],
+      CONFLICT,
+    ],
+    [
+      'a table behind triggers and a view',
+      [
+        `CREATE TABLE É (x, ${secret}); CREATE VIEW v AS SELECT 1`,
+        'CREATE TRIGGER i INSTEAD OF INSERT ON V BEGIN INSERT INTO É (x) VALUES (1); END',
+        trigger('INSERT ON R', "INSERT INTO 'v' VALUES (1)"),
+      ],
+      CONFLICT,
+    ],
+    ['a view', ['CREATE VIEW v AS SELECT random()'], CONFLICT],
+  ])('a random default as key, with hidden random values in %s', (_, schema, outcome) => {
+    const pair = new Pair(['CREATE TABLE r (id PRIMARY KEY DEFAULT (randomblob(8)))'], { caller: anna })
+    pair.others(rules('r'), ...schema)
+    pair.write('INSERT INTO r DEFAULT VALUES')
+    expect(pair.sync()).toEqual([outcome])
+  })
+
   it("later writes about a rejected row do not hit somebody else's", () => {
     const pair = new Pair(ITEMS)
     pair.write("INSERT INTO items VALUES (1, 'mine', 1), (2, 'too', 1)")
@@ -427,7 +457,7 @@ describe('write effects - rows that pending writes have moved outside the filter
     const pair = open(['done'])
     pair.arrive('UPDATE t SET done = NULL')
     pair.write('DELETE FROM t')
-    expect(pair.pending[0].effects?.parts?.[0].where).toBe('("done" IS 0)')
+    expect(pair.pending[0].effects?.parts?.[0].where).toBe('("T"."done" IS 0)')
   })
 })
 
