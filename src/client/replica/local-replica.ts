@@ -214,7 +214,6 @@ export class ChannelReplica implements LocalReplica {
     options: ChannelCallOptions = {},
   ): Promise<ResultOf<HostHandlers[Name]>> {
     for (;;) {
-      this.#lifetime.signal.throwIfAborted()
       const calls = await this.#current()
       try {
         return await calls.call(method, argument, { signal: this.#lifetime.signal, ...options })
@@ -315,6 +314,7 @@ export class ChannelReplica implements LocalReplica {
 
   async dismiss(ids: readonly string[]): Promise<void> {
     await this.ask('seen', ids)
+    this.#status = await this.ask('status', undefined)
   }
 
   async cancel(id: string): Promise<boolean> {

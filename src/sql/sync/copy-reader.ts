@@ -142,6 +142,9 @@ class CopyReader {
         planners.push(() => this.#plan(table, this.#allowed(table, rows, wanted.have !== undefined), wanted))
       } catch (error) {
         if (!acceptsClosed || !hasErrorCode(error, 'FEED_FILTER_INVALID')) throw error
+        // A new cluster may be waiting for its backup. Until then, devices keep their rows and their writes.
+        if (this.#session.connection.texts('SELECT 1 FROM main.sqlite_schema LIMIT 1').length === 0)
+          throw error
         closed.push({ table: wanted.name, reason: errorMessage(error) })
         planners.push(() => ({ rows: 0, send: () => this.#empty(wanted) }))
       }

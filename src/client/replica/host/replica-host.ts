@@ -197,14 +197,15 @@ export class ReplicaHost {
         throw error
       }
     }
-    const handlers: CallHandlers = this.#openHandlers(closed)
-    const guarded = Object.entries(handlers).map(([method, handle]) => [
-      method,
-      (argument: never, signal: AbortSignal) => {
-        if (refusal !== undefined) throw refusal
-        return handle(argument, signal)
-      },
-    ])
+    const guarded = Object.entries<CallHandlers[string]>(this.#openHandlers(closed)).map(
+      ([method, handle]) => [
+        method,
+        (argument: never, signal: AbortSignal) => {
+          if (refusal !== undefined) throw refusal
+          return handle(argument, signal)
+        },
+      ],
+    )
     return { open, ...Object.fromEntries(guarded) }
   }
 

@@ -319,11 +319,10 @@ export class ReplicaState {
    * fetched from scratch.
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
-    const { device } = this.queue
     this.#isBehind = true
     // Before the first sync, a missing table is most likely a typo.
     const whole = {
-      device,
+      device: this.queue.device,
       tables: this.#wanted,
       acceptsClosed: this.#cursorMs > 0 || this.queue.sentThrough > 0,
     }
@@ -528,9 +527,7 @@ function copied(database: LocalDatabase, schema: readonly CopiedSchema[] = []): 
 
 /** The tables that the statements write are among these names. */
 export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
-  const names = new Set<string>()
-  for (const { sql } of statements) for (const name of namesIn(sql)) names.add(name)
-  return names
+  return new Set(statements.flatMap(({ sql }) => [...namesIn(sql)]))
 }
 
 /** Compares plain data, which may contain blobs and bigints. */

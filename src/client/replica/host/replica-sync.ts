@@ -169,7 +169,7 @@ export class ReplicaSync {
   }
 
   async #send(): Promise<void> {
-    const { copy, onStatus } = this.#init
+    const { copy, onStatus, onUpdate } = this.#init
     const { signal } = this.#lifetime
     const { queue } = copy
     let failures = 0
@@ -202,7 +202,8 @@ export class ReplicaSync {
         if (hasErrorCode(error, 'DEVICE_GAP'))
           this.#subscription.abort() // `live` will say what the cluster has
         else if (isUnapplied(error) && !error.retryable && isOfWrite(error.code) && last > REGISTRATION) {
-          if (batch.length === 1) this.#refuse(last, error)
+          const { code, message } = error
+          if (batch.length === 1) onUpdate(copy.refuse(last, { kind: 'refused', code, message }))
           else alone = batch.length
           continue
         }
@@ -253,11 +254,6 @@ export class ReplicaSync {
       before = write.number
     }
     return batch
-  }
-
-  #refuse(number: number, { code, message }: DebrosError): void {
-    const { copy, onUpdate } = this.#init
-    onUpdate(copy.refuse(number, { kind: 'refused', code, message }))
   }
 
   #renew(error: unknown): void {

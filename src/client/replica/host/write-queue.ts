@@ -91,6 +91,8 @@ export class ReplicaWriteQueue {
   #waiting: ReplicaWrite[] = []
   /** Oldest first. */
   #decided: ReplicaWrite[] = []
+  /** Undefined after a change. Apps may await thousands of outcomes, and each is looked up after each event. */
+  #byId: Map<string, ReplicaWrite> | undefined
   readonly #unwritten: (PromiseWithResolvers<void> & { readonly record: QueueRecord })[] = []
   #isWriting = false
   /** The next record has to come with everything else: the file may not have what it should, or is new. */
@@ -140,9 +142,8 @@ export class ReplicaWriteQueue {
   }
 
   find(id: string): ReplicaWrite | undefined {
-    return (
-      this.#waiting.find((write) => write.id === id) ?? this.#decided.findLast((write) => write.id === id)
-    )
+    this.#byId ??= new Map([...this.#decided, ...this.#waiting].map((write) => [write.id, write]))
+    return this.#byId.get(id)
   }
 
   /** Undefined while the write is pending. */
@@ -183,6 +184,7 @@ export class ReplicaWriteQueue {
   /** Forgets writes that were not stored. */
   takeBack(id: string): void {
     this.#waiting = this.#waiting.filter((write) => write.id !== id)
+    this.#byId?.delete(id)
     this.#isIncomplete = true
   }
 
@@ -285,6 +287,7 @@ export class ReplicaWriteQueue {
       this.#remember([{ ...nothing, id: crypto.randomUUID(), timeMs, outcome }])
       this.#forgotten = last
     }
+    this.#byId = undefined
     this.#known = Math.min(this.#known, last)
     this.#isIncomplete = true
   }
@@ -328,6 +331,7 @@ export class ReplicaWriteQueue {
       case 'write': {
         const { write } = record
         if (this.find(write.id) !== undefined) return // it is in the first records, too
+        this.#byId?.set(write.id, write)
         if (write.outcome === undefined) this.#waiting.push(write)
         else this.#decided.push(write)
         this.#next = Math.max(this.#next, write.number + 1)
@@ -346,6 +350,7 @@ export class ReplicaWriteQueue {
       }
       case 'seen': {
         const ids = new Set(record.ids)
+        this.#byId = undefined
         this.#decided = this.#decided.map((write) =>
           isListed(write) && ids.has(write.id) ? { ...write, isDismissed: true } : write,
         )
@@ -357,6 +362,7 @@ export class ReplicaWriteQueue {
   /** Forgets the oldest ones, but none that is listed, nor one whose decision is not settled: it would be missing after a crash. */
   #remember(writes: readonly ReplicaWrite[]): void {
     this.#decided.push(...writes)
+    this.#byId = undefined
     const settled = this.#decided.filter((write) => write.number <= this.#known && !isListed(write))
     const forgotten = new Set(settled.slice(0, -QUEUE_LIMITS.doneMax))
     for (const { number, outcome, timeMs } of forgotten) {

@@ -55,6 +55,8 @@ describe('cancel', () => {
       await replica.synced()
       expect(stored()).toEqual(['edited', 'theirs'])
       expect(await dependent.outcome).toMatchObject({ kind: 'refused', code: 'WRITE_CONFLICT' })
+      await replica.dismiss([cancelled.id, dependent.id])
+      expect(replica.status.refused).toBe(0)
     }))
 
   test('leaves a write that the cluster may have applied', () =>

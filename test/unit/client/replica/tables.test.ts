@@ -160,6 +160,13 @@ test('corruption that the digests reveal starts a new download', async () => {
   expect(replica.query('SELECT count(*) FROM notes')).toEqual([[2_000]])
 })
 
+test('a new cluster that is still empty closes no tables', async () => {
+  const replica = await synced(startSource(NOTES), { tables: named('notes') })
+  const request = replica.state.request({ isCompared: true })
+  const feed = await startSource(['SELECT 1']).follow(request, undefined)
+  await expect(feed[Symbol.asyncIterator]().next()).rejects.toMatchObject({ retryable: true })
+})
+
 describe('the local schema', () => {
   const DRAFTS = 'CREATE TABLE drafts (id INTEGER PRIMARY KEY, text)'
   const tables = named('notes')

@@ -136,3 +136,15 @@ test('write queue - a write that could not be stored is not sent', async () => {
   flushed.reject(new Error('full'))
   expect((await results).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
 })
+
+test('write queue - looking up outcomes does not scan the queue each time', () => {
+  const { queue, add } = newQueue()
+  add(200)
+  let reads = 0
+  for (const write of queue.waiting) {
+    const { id } = write
+    Object.defineProperty(write, 'id', { get: () => ++reads && id })
+  }
+  for (let number = 2; number < 202; number++) expect(queue.outcomeOf(named(number))).toBeUndefined()
+  expect(reads).toBeLessThanOrEqual(200)
+})
