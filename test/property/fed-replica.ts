@@ -36,7 +36,7 @@ export function startSource(definitions: readonly string[], { foreignKeys = fals
     const [outcome] = engine.apply([
       { index: ++index, command: { ...command, featureLevel: NEWEST_LEVEL, statements }, wantResults: true },
     ])
-    return JSON.stringify(outcome)
+    return JSON.stringify(outcome, (_, value) => (typeof value === 'bigint' ? `${value}` : value))
   }
   const created = apply(...definitions)
   if (created.includes('"error"')) throw new Error(created)

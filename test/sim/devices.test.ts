@@ -34,8 +34,10 @@ const EVENTS = [
 
 const seen = new Set<string>()
 
-async function simulate(setbacks: Setbacks): Promise<void> {
-  for (let seed = first; seed <= last; seed++) {
+/** `rare`: an event that only some seeds have. More seeds run until it has occurred. */
+async function simulate(setbacks: Setbacks, rare?: string): Promise<void> {
+  const isLacking = () => rare !== undefined && !seen.has(rare) && !process.env.SEEDS
+  for (let seed = first; seed <= last || (isLacking() && seed <= last + 10); seed++) {
     const failure = await runDevices(sqlite, { seed, setbacks, note: (event) => seen.add(event) }).catch(
       String,
     )
@@ -49,7 +51,7 @@ test('devices - no device undoes a restore, and each lists what the restore undi
   simulate('restores'))
 
 test('devices - a new cluster gets lost writes again, and nothing is applied twice', () =>
-  simulate('disasters'))
+  simulate('disasters', 'applied again in a new cluster'))
 
 test('devices - one that goes back to its own backup repeats nothing, and loses no later write', () =>
   simulate('clones'))
