@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { CopyEvent, CopyRequest } from '../../src/api/index.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
+import { ahead } from '../../src/feeds/sync/copy-turns.ts'
 import { compileSqlite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
@@ -202,4 +203,18 @@ test('copies - what cannot be copied is refused with the reason', async () => {
     type: 'schema',
     tables: [{ name: 't', key: ['id'], keepsRows: false }],
   })
+})
+
+test('copies - a device that leaves during its download frees the read-ahead buffer', async () => {
+  const client = clientOf('leaver')
+  await client.database().createTable('CREATE TABLE notes (id INTEGER PRIMARY KEY, photo)')
+  await client.database().query(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)
+    INSERT INTO notes SELECT i, zeroblob(50000) FROM n`)
+  const request = new DeviceCopy(binary).request(NOTES, { withFrom: false, withHave: false })
+  for await (const { type } of client.services().copies.follow(request)) {
+    if (type !== 'rows') continue
+    await expect.poll(() => ahead.bytes).toBeGreaterThan(0)
+    break
+  }
+  await expect.poll(() => ahead.bytes).toBe(0)
 })

@@ -263,6 +263,8 @@ export class CopyFeed extends LocalStream<CopyMessage> {
 
   protected release(): void {
     this.#visible.stop()
+    // A generator that is left at a `yield` would keep its share of the read-ahead buffer forever.
+    this.#messages.return().catch(() => {}) // nobody reads it any more
   }
 }
 

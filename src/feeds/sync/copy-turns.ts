@@ -52,7 +52,7 @@ export async function* inTurn(
 }
 
 /** For all copies of this process. */
-const ahead = { bytes: 0 }
+export const ahead = { bytes: 0 }
 
 /** Buffers pieces for a slow client, because the reader thread is occupied until all are read. */
 export async function* readAhead(
