@@ -266,7 +266,7 @@ test('quotas - a sync client learns that its write was rejected, and continues',
     .client({ namespace: 'offline' })
     .replica({ tables: ['t'], owner: 'anna', inMemory: true })
   const large = await replica.write('INSERT INTO t VALUES (2, zeroblob(100000))')
-  const deletion = await replica.write('DELETE FROM t')
+  const deletion = await replica.write('DELETE FROM t WHERE id = 1')
   expect(await large.outcome).toMatchObject({
     kind: 'refused',
     message: expect.stringContaining('storedBytes'),

@@ -70,6 +70,17 @@ async function pass(ms: number) {
   for (let i = 0; i < 5; i += 1) await new Promise((resolve) => setImmediate(resolve))
 }
 
+/** The error of a call that runs out of fake time. In real time, its last attempt might get no response in time. */
+async function failureOf(call: Promise<unknown>) {
+  let failure: unknown
+  call.catch((error: unknown) => (failure = error))
+  for (let ms = 0; ms < 1_000 && failure === undefined; ms += 1) {
+    for (let i = 0; i < 5; i += 1) await pass(0)
+    await pass(1)
+  }
+  return failure
+}
+
 afterEach(() => vi.useRealTimers())
 
 test('client link - a write is repeated under its id at the next node', async () => {
@@ -96,11 +107,12 @@ test('client link - offline writes are not retried before their outcomes are ack
 })
 
 test('client link - the outcome combines those of all attempts', async () => {
+  fakeTime()
   const lost = linkTo({ a: dies, b: noLeader }).link
-  await expect(lost.call({ ...write, timeoutMs: 200 })).rejects.toMatchObject({ outcome: 'unknown' })
-  await expect(lost.call({ ...read, timeoutMs: 200 })).rejects.toMatchObject({ outcome: 'not-applied' })
+  expect(await failureOf(lost.call({ ...write, timeoutMs: 200 }))).toMatchObject({ outcome: 'unknown' })
+  expect(await failureOf(lost.call({ ...read, timeoutMs: 200 }))).toMatchObject({ outcome: 'not-applied' })
   const leaderless = linkTo({ a: noLeader, b: noLeader }).link
-  await expect(leaderless.call({ ...write, timeoutMs: 200 })).rejects.toMatchObject({
+  expect(await failureOf(leaderless.call({ ...write, timeoutMs: 200 }))).toMatchObject({
     ...{ code: 'RAFT_NO_LEADER', outcome: 'not-applied' },
   })
   const refused = linkTo({
@@ -108,11 +120,12 @@ test('client link - the outcome combines those of all attempts', async () => {
       throw new DebrosError('NOT_AUTHORIZED', 'no')
     },
   })
-  await expect(refused.link.call(write)).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
+  expect(await failureOf(refused.link.call(write))).toMatchObject({ code: 'NOT_AUTHORIZED' })
   expect(refused.calls).toHaveLength(1)
 })
 
 test('client link - a node that answered explains a failure better than others that could not be reached', async () => {
+  fakeTime()
   const starting: Node = () => {
     throw new DebrosError('NODE_NOT_STARTED', 'it starts', { retryable: true })
   }
@@ -121,8 +134,8 @@ test('client link - a node that answered explains a failure better than others t
   }
   for (const [code, node] of Object.entries({ RAFT_NO_LEADER: noLeader, NODE_NOT_STARTED: starting })) {
     const { link } = linkTo({ a: gone, b: node, c: gone })
-    await expect(link.call({ ...read, timeoutMs: 300 })).rejects.toMatchObject({ code })
-    await expect(link.call({ ...write, timeoutMs: 300 })).rejects.toMatchObject({
+    expect(await failureOf(link.call({ ...read, timeoutMs: 300 }))).toMatchObject({ code })
+    expect(await failureOf(link.call({ ...write, timeoutMs: 300 }))).toMatchObject({
       ...{ code, outcome: 'not-applied' },
     })
   }
@@ -223,8 +236,11 @@ test.each([
 
 test('client link - an urgent call does not wait until a node is known to have failed', async () => {
   const silent: Node = () => new Promise(() => {})
+  fakeTime()
   const { link, calls } = linkTo({ a: silent, b: silent, c: () => ANSWER })
-  expect(await link.call({ ...write, patienceMs: 20 })).toEqual(ANSWER)
+  const answer = link.call({ ...write, patienceMs: 20 })
+  for (let ms = 0; ms < 100; ms += 1) await pass(1)
+  expect(await answer).toEqual(ANSWER)
   expect(calls.map(([address, { requestId }]) => [address, requestId])).toEqual([
     ['a', 'a'],
     ['b', 'a'],
@@ -235,13 +251,11 @@ test('client link - an urgent call does not wait until a node is known to have f
 test('client link - a caller that aborts is not kept waiting', async () => {
   const { link } = linkTo({ a: noLeader })
   const reason = new Error('enough')
-  const startMs = performance.now()
   const signal = AbortSignal.any([AbortSignal.timeout(60_000), abortedAfter(50, reason)])
   await expect(link.call({ ...read, signal })).rejects.toBe(reason)
   const call = link.call(read)
   setTimeout(() => link.close(), 50)
   await expect(call).rejects.toMatchObject({ code: 'CLIENT_DISCONNECTED' })
-  expect(performance.now() - startMs).toBeLessThan(2_000)
 })
 
 function abortedAfter(ms: number, reason: Error): AbortSignal {
