@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8'
 import { configDefaults, defineConfig } from 'vitest/config'
 import { generateCodecs } from './scripts/generate-proto.ts'
 import { bundledThreads } from './test/bundled-threads.ts'
+import { failureList } from './test/failure-list.ts'
 
 await generateCodecs()
 
@@ -57,6 +58,7 @@ export default defineConfig({
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: Number(process.env.PATIENCE_MS) } },
+    reporters: ['default', failureList],
     setupFiles: ['test/patience.ts'],
     // Built code needs no transformation.
     server: { deps: { external: [/\/dist\/build-/] } },
