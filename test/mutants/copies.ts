@@ -59,7 +59,11 @@ export const COPIES: readonly Bug[] = [
       {
         what: 'a write to a local-only table during a download is lost when the download ends',
         edits: [
-          edit(`${HOST}/replica-state.ts`, 'this.#staged && writeLocally', 'undefined && writeLocally'),
+          edit(
+            `${HOST}/replica-state.ts`,
+            'this.#staged && writeLocally',
+            'this.#staged && Date.now() < 0 && writeLocally',
+          ),
         ],
         caughtBy: [
           unit(
