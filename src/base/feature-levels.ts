@@ -22,7 +22,8 @@
  *   5        The entry that puts the level into force also says whether foreign keys are enforced, and is repeated to
  *            change that. The off-site archive has timelines. Another build of SQLite enforces row-level security
  *            itself, and schema changes rewrite rules. It also charges work to a budget. Namespaces have limits, and can
- *            be deleted. Offline writes are checked against what they did on the device.
+ *            be deleted. Offline writes are checked against what they did on the device. Batches with conditions,
+ *            interactive transactions, and ALTER COLUMN.
  *            Not frozen, see `REVISION`.
  * ```
  */
@@ -36,7 +37,7 @@ export const NEWEST_LEVEL = 5
  * entries do. A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 4
+export const REVISION = 5
 
 /** A feature level as entries, snapshots and members report it. Only the newest level has revisions. */
 interface RevisedLevel {
@@ -100,6 +101,9 @@ export const TENANT_LEVEL = 5
 
 /** The feature level from which offline writes are checked against what they did on the device, and against restores. */
 export const WRITE_EFFECTS_LEVEL = 5
+
+/** The feature level that added batches, interactive transactions and ALTER COLUMN. */
+export const BATCH_LEVEL = 5
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {

@@ -1,4 +1,5 @@
 /** SQL text, CSV and row formats without SQLite, shared by nodes, clients and browsers. */
+export * from './batch.ts'
 export * from './csv-import.ts'
 export * from './quote.ts'
 export * from './read-cost.ts'

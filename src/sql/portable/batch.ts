@@ -1,0 +1,108 @@
+/**
+ * A batch is a list of single statements with conditions, which runs as on a SQLite connection of its own. The caller
+ * keeps that connection's state between batches. Interactive transactions and libSQL's protocol consist of batches.
+ */
+import type { SqlParameter, SqlStatement } from '../types.ts'
+
+/** As in Hrana. `step` is the position of an earlier step. If that was skipped, both `ok` and `error` are false. */
+export type StepCondition =
+  | { readonly type: 'ok' | 'error'; readonly step: number }
+  | { readonly type: 'not'; readonly cond: StepCondition }
+  | { readonly type: 'and' | 'or'; readonly conds: readonly StepCondition[] }
+  | { readonly type: 'is_autocommit' }
+
+/** Exactly one SQL statement. If it fails, later steps still run unless their conditions say otherwise. */
+export interface BatchStep extends SqlStatement {
+  /** @default the step always runs */
+  readonly condition?: StepCondition | undefined
+  /** @default true */
+  readonly wantsRows?: boolean | undefined
+}
+
+/** What a connection remembers outside of transactions. It comes from the caller, so it is untrusted. */
+export interface SessionState {
+  readonly lastInsertId: bigint
+  readonly changes: bigint
+  readonly totalChanges: bigint
+  /** The PRAGMAs that were set, by lower-case name. The others are as in any request. */
+  readonly settings: Readonly<Record<string, number>>
+}
+
+export const NEW_SESSION: SessionState = { lastInsertId: 0n, changes: 0n, totalChanges: 0n, settings: {} }
+
+export interface SqlBatch {
+  readonly steps: readonly BatchStep[]
+  readonly state: SessionState
+}
+
+/** Like `SqlValue`, but a REAL that is a whole number is `{ real }`. */
+export type TypedValue = Exclude<SqlParameter, boolean>
+
+export interface ResultColumn {
+  readonly name: string
+  /** As written in the table's definition. Undefined for expressions. */
+  readonly declaredType: string | undefined
+}
+
+export interface StepError {
+  readonly kind: 'error'
+  /**
+   * SQLite's primary result code, such as `SQLITE_CONSTRAINT`, or one of `SQL_PARSE_ERROR`, `SQL_NO_STATEMENT`,
+   * `SQL_MANY_STATEMENTS` and `ARGS_INVALID`, or the code of a `DebrosError`. With `SQLITE_BUSY`, nothing was applied.
+   */
+  readonly code: string
+  readonly message: string
+}
+
+export type StepResult =
+  | { readonly kind: 'skipped' }
+  | StepError
+  | {
+      readonly kind: 'done'
+      readonly columns: readonly ResultColumn[]
+      readonly values: readonly (readonly TypedValue[])[]
+      /** By this statement, so 0 for reads and schema changes. */
+      readonly rowsAffected: number
+      /** Undefined for statements that only read. */
+      readonly lastInsertId: bigint | undefined
+    }
+
+export interface BatchOutcome {
+  /** One for each step. */
+  readonly results: readonly StepResult[]
+  readonly state: SessionState
+}
+
+export interface StatementDescription {
+  readonly kind: 'description'
+  /** With their prefixes. Undefined for `?`. */
+  readonly parameters: readonly (string | undefined)[]
+  readonly columns: readonly ResultColumn[]
+  readonly isExplain: boolean
+  readonly isReadOnly: boolean
+}
+
+/** `results`: those of the steps before. */
+export function isMet(
+  condition: StepCondition | undefined,
+  results: readonly Pick<StepResult, 'kind'>[],
+  isAutocommit: boolean,
+): boolean {
+  const holds = (one: StepCondition): boolean => isMet(one, results, isAutocommit)
+  switch (condition?.type) {
+    case undefined:
+      return true
+    case 'ok':
+      return results[condition.step]?.kind === 'done'
+    case 'error':
+      return results[condition.step]?.kind === 'error'
+    case 'not':
+      return !holds(condition.cond)
+    case 'and':
+      return condition.conds.every(holds)
+    case 'or':
+      return condition.conds.some(holds)
+    case 'is_autocommit':
+      return isAutocommit
+  }
+}
