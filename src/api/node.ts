@@ -3,6 +3,7 @@
 import type { Counters } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
 import type { Guarded } from './access/index.ts'
+import type { BatchService, GuardedBatches } from './batches.ts'
 import type { ClusterService } from './cluster.ts'
 import type { CopyService } from './copies.ts'
 import type {
@@ -38,6 +39,7 @@ import type { GuardedStorage, StorageService } from './storage.ts'
 export interface NodeServices {
   readonly id: string
   readonly database: GuardedDatabase
+  readonly batches: GuardedBatches
   readonly lookups: LookupService
   readonly encodedWrites: GuardedEncodedWrites
   readonly queuedWrites: GuardedWriteQueue
@@ -65,6 +67,7 @@ export interface NodeAdjustment {
 /** A running node. Calls without a principal are made as the node, which may do everything. */
 export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly database: NodeDatabase
+  readonly batches: BatchService
   readonly encodedWrites: EncodedWriteService
   readonly queuedWrites: WriteQueue
   readonly storage: StorageService

@@ -81,7 +81,7 @@ function writeLimitsIn({ countsWork, valueBytesMax, databaseBytesMax, isTrial }:
   }
 }
 
-function statementsFromWire(wire: readonly WireStatement[]): SqlStatement[] {
+export function statementsFromWire(wire: readonly WireStatement[]): SqlStatement[] {
   let before = ''
   return wire.map(({ sql: own, sameSql, positional, named }) => {
     const sql = sameSql ? before : own
@@ -108,7 +108,7 @@ export function modeFromWire(mode: WireMode): SqlMode {
 }
 
 /** Most requests with many statements use the same text for all. */
-function statementToWire({ sql, positional, named }: SqlStatement, before: string): WireStatement {
+export function statementToWire({ sql, positional, named }: SqlStatement, before: string): WireStatement {
   const sameSql = sql !== '' && sql === before
   return {
     sql: sameSql ? '' : sql,
@@ -118,7 +118,7 @@ function statementToWire({ sql, positional, named }: SqlStatement, before: strin
   }
 }
 
-function parameterToWire(value: SqlParameter): WireValue {
+export function parameterToWire(value: SqlParameter): WireValue {
   if (typeof value === 'boolean') return { integer: value ? 1n : 0n }
   // Whole numbers become INTEGER only if they fit in 64 bits; 1e300 is whole, too.
   if (typeof value === 'number')
@@ -134,7 +134,7 @@ function valueToWire(value: Exclude<SqlValue, number>): WireValue {
   return { blob: value }
 }
 
-function parameterFromWire(wire: WireValue): SqlParameter {
+export function parameterFromWire(wire: WireValue): Exclude<SqlParameter, boolean> {
   if (wire.real !== undefined) return Number.isSafeInteger(wire.real) ? { real: wire.real } : wire.real
   return integerOrOther(wire)
 }

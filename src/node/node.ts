@@ -43,6 +43,7 @@ const PART_NAMES = [
   'raftAddress',
   'multiaddrs',
   'database',
+  'batches',
   'lookups',
   'encodedWrites',
   'queuedWrites',

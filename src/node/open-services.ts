@@ -42,8 +42,10 @@ import { Discovery, PeerBook } from '../p2p/index.ts'
 import { DurableTopics, PubSub, Topics, TransactionMessages } from '../pubsub/index.ts'
 import {
   Activity,
+  Batches,
   clusterUsage,
   EmbeddedDatabase,
+  embeddedBatches,
   embeddedEncodedWrites,
   embeddedQueue,
   embeddedStorage,
@@ -206,6 +208,7 @@ function createData(
     { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages },
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
+  const batches = new Batches()
   const lookups = new Lookups(core)
   const encodedWrites: GuardedEncodedWrites = {
     execute: (write, options) => database.executeEncoded(write, options),
@@ -215,13 +218,14 @@ function createData(
   // The same services for the node's own calls.
   const embedded = {
     database: new EmbeddedDatabase(database),
+    batches: embeddedBatches(batches),
     encodedWrites: embeddedEncodedWrites(encodedWrites),
     queuedWrites: embeddedQueue(queuedWrites),
     storage: embeddedStorage(storage),
   }
   const topics = new Topics({ ...network, identity: dataDir.identity })
   const pubsub = new PubSub({ ...core, topics, durable })
-  const forCallers = { database, lookups, encodedWrites, queuedWrites, copies, storage, pubsub }
+  const forCallers = { database, batches, lookups, encodedWrites, queuedWrites, copies, storage, pubsub }
   return { ...forCallers, embedded, servedBy, feeds, tableHistories, keyFeeds, topics, durable }
 }
 

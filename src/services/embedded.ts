@@ -1,6 +1,7 @@
 /** The data services as the node itself, and an application that embeds it, call them: with the node's principal. */
 import { type Authenticated, NODE } from '../api/access/index.ts'
 import {
+  type BatchService,
   type CallOptions,
   type CountOptions,
   type DatabaseResponse,
@@ -8,6 +9,7 @@ import {
   type EncodedWriteService,
   type Feed,
   type FollowOptions,
+  type GuardedBatches,
   type GuardedDatabase,
   type GuardedEncodedWrites,
   type GuardedStorage,
@@ -45,6 +47,14 @@ export function embeddedStorage(storage: GuardedStorage): StorageService {
     changed: (key, revision, options) => storage.changed(key, revision, asNode(options)),
     watch: (prefix, options) => storage.watch(prefix, asNode(options)),
     batch: (operations, options) => storage.batch(operations, asNode(options)),
+  }
+}
+
+export function embeddedBatches(batches: GuardedBatches): BatchService {
+  return {
+    run: (batch, options) => batches.run(batch, asNode(options)),
+    describe: (request, options) => batches.describe(request, asNode(options)),
+    abandon: (transaction, options) => batches.abandon(transaction, asNode(options)),
   }
 }
 

@@ -1,6 +1,8 @@
+export { Batches } from './batches/batch-service.ts'
 export { clusterUsage } from './cluster-usage.ts'
 export {
   EmbeddedDatabase,
+  embeddedBatches,
   embeddedEncodedWrites,
   embeddedQueue,
   embeddedStorage,

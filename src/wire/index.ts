@@ -1,4 +1,5 @@
 export { FrameDecoder, framePrefix } from './framing.ts'
+export * from './generated/batch.ts'
 export * from './generated/certificate.ts'
 export * from './generated/client.ts'
 export * from './generated/cluster.ts'

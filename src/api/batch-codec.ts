@@ -1,0 +1,89 @@
+/** Encodes the calls of `BatchService` and their responses. The service validates what is decoded here. */
+import {
+  NEW_SESSION,
+  type ResultColumn,
+  type SessionState,
+  type SqlBatch,
+  type StatementDescription,
+  type StepError,
+  type StepResult,
+} from '../sql/portable/index.ts'
+import {
+  BatchCall,
+  type BatchColumn,
+  BatchReply,
+  type BatchResult,
+  type BatchSession,
+  DescribeReply,
+  decodeFrame,
+} from '../wire/index.ts'
+import type { BatchResponse, InTransaction } from './batches.ts'
+import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
+
+export function encodeBatchCall({ steps, state, transaction }: SqlBatch & InTransaction): Uint8Array {
+  const wire = steps.map((step, i) => ({
+    ...statementToWire(step, steps[i - 1]?.sql ?? ''),
+    condition: step.condition && JSON.stringify(step.condition),
+    omitsRows: step.wantsRows === false,
+  }))
+  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction })
+}
+
+export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction {
+  return decodeFrame('batch', () => {
+    const { steps: wire, state, transaction } = BatchCall.decode(bytes)
+    const steps = statementsFromWire(wire).map((statement, i) => {
+      const { condition, omitsRows } = wire[i] ?? {}
+      return { ...statement, condition: condition ? JSON.parse(condition) : undefined, wantsRows: !omitsRows }
+    })
+    return { steps, state: stateFromWire(state), transaction }
+  })
+}
+
+export function encodeBatchResponse({ results, state, transaction }: BatchResponse): Uint8Array {
+  return BatchReply.encode({ results: results.map(resultToWire), state: stateToWire(state), transaction })
+}
+
+export function decodeBatchResponse(bytes: Uint8Array): BatchResponse {
+  const { results, state, transaction } = BatchReply.decode(bytes)
+  return { results: results.map(resultFromWire), state: stateFromWire(state), transaction }
+}
+
+export function encodeDescription(description: StatementDescription | StepError): Uint8Array {
+  if (description.kind === 'error') return DescribeReply.encode({ error: description })
+  return DescribeReply.encode({
+    ...description,
+    parameters: description.parameters.map((name) => name ?? ''),
+  })
+}
+
+export function decodeDescription(bytes: Uint8Array): StatementDescription | StepError {
+  const { error, parameters, columns, ...flags } = DescribeReply.decode(bytes)
+  if (error !== undefined) return { kind: 'error', ...error }
+  const names = parameters.map((name) => name || undefined)
+  return { kind: 'description', parameters: names, columns: columns.map(columnFromWire), ...flags }
+}
+
+function stateToWire(state: SessionState): BatchSession {
+  return { ...state, settings: JSON.stringify(state.settings) }
+}
+
+function stateFromWire(wire: BatchSession | undefined): SessionState {
+  return wire === undefined ? NEW_SESSION : { ...wire, settings: JSON.parse(wire.settings) }
+}
+
+function resultToWire(result: StepResult): BatchResult {
+  if (result.kind !== 'done') return result.kind === 'error' ? { error: result } : {}
+  return { done: { ...result, rows: result.values.map((row) => ({ values: row.map(parameterToWire) })) } }
+}
+
+function resultFromWire({ error, done }: BatchResult): StepResult {
+  if (done === undefined) return error === undefined ? { kind: 'skipped' } : { kind: 'error', ...error }
+  const { columns, rows, rowsAffected, lastInsertId } = done
+  const values = rows.map((row) => row.values.map(parameterFromWire))
+  return { kind: 'done', columns: columns.map(columnFromWire), values, rowsAffected, lastInsertId }
+}
+
+function columnFromWire({ name, declaredType }: BatchColumn): ResultColumn {
+  return { name, declaredType }
+}
