@@ -95,31 +95,36 @@ export class Admission {
     this.#scheduler.noteOther()
   }
 
-  /** On the leader: calls `propose` when it is the sharer's turn, and a second time if that was a trial that was stopped. */
+  /**
+   * On the leader: calls `propose` when it is the sharer's turn, and a second time if that was a trial that was stopped. A
+   * write that is `blocked` gives its turn back while it waits.
+   */
   async propose<T>(
     sharer: Sharer,
     { workMs, trialMs, bytes }: Cost & { readonly bytes: number },
-    { timeoutMs, signal }: CallLimits,
+    limits: CallLimits,
     propose: (turn: Turn) => Promise<T>,
+    blocked?: (left: () => CallLimits) => Promise<void> | undefined,
   ): Promise<T> {
-    const deadlineMs = performance.now() + timeoutMs
-    const left = (): CallLimits => ({
-      timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())),
-      signal,
-    })
+    const left = countdown(limits)
     const entryMs = ENTRY_MS + bytes / BYTES_PER_MS
     const inTurn = async (reservedMs: number, isTrial: boolean): Promise<T> => {
       const recentMs = (): number => this.#trialMs.get(sharer.share) ?? FIRST_TRIAL_MS
       const expectedMs = isTrial ? Math.max(reservedMs, recentMs()) : reservedMs
       const weight = Math.min(MARGIN_MS + entryMs + expectedMs, WORK_MS.full)
       const end = await this.#scheduler.take(sharer, left(), weight)
+      const waiting = blocked?.(left)
+      if (waiting !== undefined) {
+        end(0)
+        return await waiting.then(() => inTurn(reservedMs, isTrial))
+      }
       let usedMs = 0
       const onApplied = (applyMs = reservedMs): void => {
         usedMs = entryMs + applyMs * (reservedMs < WORK_MS.full ? 1 : FULL_FACTOR)
         if (isTrial) this.#trialMs.set(sharer.share, Math.max(applyMs, recentMs() / 2))
       }
       // The entry stays in the log when its caller gives up, so the turn must not end then.
-      const proposing = propose({ timeoutMs: Math.max(timeoutMs, TURN_MS_MAX), isTrial, onApplied })
+      const proposing = propose({ timeoutMs: Math.max(limits.timeoutMs, TURN_MS_MAX), isTrial, onApplied })
       const ended = proposing.finally(() => end(usedMs))
       const settled = ended.catch(() => {})
       await withinLimits<void>(left(), 'unknown', (done) => settled.then(() => done(undefined)))
@@ -131,6 +136,12 @@ export class Admission {
       return inTurn(workMs, false)
     })
   }
+}
+
+/** Returns a function that gives what is left of the limits. */
+export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
+  const deadlineMs = performance.now() + timeoutMs
+  return () => ({ timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())), signal })
 }
 
 export function overShare(): DebrosError {

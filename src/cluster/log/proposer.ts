@@ -7,16 +7,18 @@ import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import type { PrincipalFields } from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
-import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
+import { type Admission, type Cost, countdown, type LogSharer, type Turn } from './admission.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
 import { Attempts, type Router } from './router.ts'
+import type { WriteLeases } from './write-leases.ts'
 
 interface ProposerComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
   readonly admission: Admission
+  readonly writeLeases?: Pick<WriteLeases, 'queues'>
 }
 
 /** The fields of every forwarded request. */
@@ -38,6 +40,8 @@ export interface WriteKind<Write, Result> {
   readonly propose: (write: Write, request: RequestName, turn: Turn) => Promise<Result>
   /** For callers with a fair share. Undefined: it needs no turn. */
   readonly cost?: (write: Write) => Cost | undefined
+  /** The namespace whose write lease it waits for. Undefined: it changes no database. */
+  readonly leased?: (write: Write) => string | undefined
   readonly encode: (write: Write, head: WriteHead) => Uint8Array
   /** Validates a forwarded request, and checks its caller again. */
   readonly receive: (bytes: Uint8Array) => Promise<{ readonly write: Write; readonly head: WriteHead }>
@@ -115,7 +119,10 @@ export class Proposer<Write, Result> {
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }
     const { timeoutMs, sharer } = head
     const proposed = () => this.#propose(write, request, { timeoutMs, signal }, sharer, bytes.length)
-    return kind.encodeResult(await (kind.shedder?.(write).run(proposed, sharer) ?? proposed()), write)
+    // Everything that waits for a lease waits for its holder's commit, so that is never shed.
+    const isHolder = this.#components.writeLeases?.queues.isHolder(kind.leased?.(write) ?? '', request.id)
+    const shedder = isHolder ? undefined : kind.shedder?.(write)
+    return kind.encodeResult(await (shedder?.run(proposed, sharer) ?? proposed()), write)
   }
 
   #propose(
@@ -124,13 +131,28 @@ export class Proposer<Write, Result> {
     limits: CallLimits,
     sharer: Sharer | undefined,
     bytes: number,
-  ) {
-    const { admission } = this.#components
+  ): Promise<Result> {
+    const { admission, writeLeases: { queues } = {} } = this.#components
+    const kind = this.#kind
     if (sharer === undefined) admission.noteTrusted()
-    const cost = sharer && this.#kind.cost?.(write)
-    if (sharer === undefined || cost === undefined) return this.#kind.propose(write, request, limits)
-    return admission.propose(sharer, { ...cost, bytes }, limits, (turn) =>
-      this.#kind.propose(write, request, turn),
-    )
+    const cost = sharer && kind.cost?.(write)
+    const namespace = kind.leased?.(write)
+    const isLeased = queues !== undefined && namespace !== undefined
+    const propose = (turn: Turn): Promise<Result> => {
+      const proposal = kind.propose(write, request, turn)
+      return isLeased ? queues.track(namespace, proposal) : proposal
+    }
+    const blocked = (left: () => CallLimits): Promise<void> | undefined =>
+      isLeased
+        ? queues.blocked({ share: namespace, caller: sharer?.caller, id: request.id, bytes }, left)
+        : undefined
+    const unscheduled = (turn: CallLimits, left = countdown(turn)): Promise<Result> =>
+      blocked(left)?.then(() => unscheduled(left(), left)) ?? propose(turn)
+    const isHolder = isLeased && queues.isHolder(namespace, request.id)
+    const result =
+      sharer === undefined || cost === undefined
+        ? unscheduled(limits)
+        : admission.propose(sharer, { ...cost, bytes }, limits, propose, blocked)
+    return isHolder ? result.finally(() => queues.release(namespace, request.id)) : result
   }
 }

@@ -1,0 +1,159 @@
+/**
+ * The leader's side of write leases (write-leases.ts): a phase-fair lock for each namespace, in memory. Transactions hold it
+ * alone, first come, first served. Between two of them, all waiting writes go together. So a write waits for one
+ * transaction at most, and a transaction for one round of writes per transaction ahead of it.
+ *
+ * Waiting writes still count in the load shedder of the node that received them, which cannot know that they wait. So
+ * there are fewer places here than the shedder always admits, and a namespace gets half of them at most.
+ */
+import { type CallLimits, DebrosError, FairSlots, type Holder, withinLimits } from '../../base/index.ts'
+import { DEFAULT_SHEDDING, LEASE_MS } from '../defaults.ts'
+
+/** How long writes keep their turn if none of them finishes. They may be waiting for their fair share of the log. */
+const WRITES_TURN_MS = 100
+/** A waiting write takes one more place for this many bytes, which leaves room in what a member may forward. */
+const BYTES_PER_PLACE = 64 * 1024
+
+interface Waiter {
+  readonly id: string
+  readonly wake: (error?: Error) => void
+}
+
+class Queue {
+  readonly contenders = new Set<Waiter>()
+  readonly writes = new Set<Waiter>()
+  /** Whose turn it is. `draining`: the first contender waits for the writes in flight. */
+  turn: 'writes' | 'draining' | { readonly id: string; readonly sinceMs: number } = 'draining'
+  timer: ReturnType<typeof setTimeout> | undefined
+}
+
+export class LeaseQueues {
+  /** Only for namespaces whose lease is held or wanted. */
+  readonly #queues = new Map<string, Queue>()
+  /** The number of proposed writes that are not yet applied, by namespace. */
+  readonly #inFlight = new Map<string, number>()
+  readonly #places = {
+    contenders: new FairSlots(DEFAULT_SHEDDING.inFlightMin),
+    writes: new FairSlots(DEFAULT_SHEDDING.inFlightMin),
+  }
+
+  /** Resolves once `id` holds the lease, and all earlier writes are applied here. Rejects with `RAFT_BUSY` or on `limits`. */
+  async acquire(namespace: string, id: string, limits: CallLimits): Promise<void> {
+    if (this.renew(namespace, id)) return
+    const queue = this.#queues.get(namespace) ?? new Queue()
+    this.#queues.set(namespace, queue)
+    const waiting = this.#wait(queue, 'contenders', { id, share: namespace }, limits)
+    if (queue.turn === 'draining') this.#drain(namespace, queue)
+    await waiting
+  }
+
+  /** Returns whether `id` still holds the lease. */
+  renew(namespace: string, id: string): boolean {
+    const queue = this.#queues.get(namespace)
+    if (typeof queue?.turn !== 'object' || queue.turn.id !== id) return false
+    const isWanted = queue.contenders.size + queue.writes.size > 0
+    if (isWanted && performance.now() - queue.turn.sinceMs >= LEASE_MS.contended) this.release(namespace, id)
+    else this.#setTurn(queue, queue.turn, LEASE_MS.idle, () => this.release(namespace, id))
+    return this.isHolder(namespace, id)
+  }
+
+  release(namespace: string, id: string): void {
+    const queue = this.#queues.get(namespace)
+    if (queue === undefined || !this.isHolder(namespace, id)) return
+    if (queue.writes.size === 0) this.#drain(namespace, queue)
+    else this.#setTurn(queue, 'writes', WRITES_TURN_MS, () => this.#drain(namespace, queue))
+    for (const write of queue.writes) write.wake()
+  }
+
+  isHolder(namespace: string, id: string): boolean {
+    const turn = this.#queues.get(namespace)?.turn
+    return typeof turn === 'object' && turn.id === id
+  }
+
+  /** Forgets all leases, and rejects everything that waits. */
+  drop(error: Error): void {
+    for (const { contenders, writes, timer } of this.#queues.values()) {
+      clearTimeout(timer)
+      for (const waiter of [...contenders, ...writes]) waiter.wake(error)
+    }
+    this.#queues.clear()
+  }
+
+  /** Undefined if the write may be proposed now. Otherwise, ask again once this has resolved. Rejects as `acquire` does. */
+  blocked(
+    write: Holder & { readonly id: string; readonly bytes: number },
+    limits: () => CallLimits,
+  ): Promise<void> | undefined {
+    const queue = this.#queues.get(write.share)
+    if (queue === undefined || queue.turn === 'writes' || this.isHolder(write.share, write.id))
+      return undefined
+    return this.#wait(queue, 'writes', write, limits(), 1 + Math.floor(write.bytes / BYTES_PER_PLACE))
+  }
+
+  /** The next holder waits for `proposal`. Call this as soon as the write is not {@link blocked}. */
+  track<T>(namespace: string, proposal: Promise<T>): Promise<T> {
+    this.#inFlight.set(namespace, (this.#inFlight.get(namespace) ?? 0) + 1)
+    const done = (): void => {
+      const count = (this.#inFlight.get(namespace) ?? 0) - 1
+      if (count > 0) this.#inFlight.set(namespace, count)
+      else this.#inFlight.delete(namespace)
+      const queue = this.#queues.get(namespace)
+      if (typeof queue?.turn === 'string') this.#drain(namespace, queue)
+    }
+    proposal.then(done, (error: unknown) => {
+      // The entry stays in the log when its caller gives up, and nothing reports when it is applied.
+      if (error instanceof DebrosError && error.outcome === 'unknown') setTimeout(done, LEASE_MS.idle).unref()
+      else done()
+    })
+    return proposal
+  }
+
+  /** Admits no more writes, and grants the lease if none is in flight. */
+  #drain(namespace: string, queue: Queue): void {
+    this.#setTurn(queue, 'draining')
+    const [next] = queue.contenders
+    if (next === undefined) {
+      this.#queues.delete(namespace)
+      for (const write of queue.writes) write.wake()
+    } else if (!this.#inFlight.has(namespace)) {
+      const { id } = next
+      this.#setTurn(queue, { id, sinceMs: performance.now() }, LEASE_MS.idle, () =>
+        this.release(namespace, id),
+      )
+      next.wake()
+    }
+  }
+
+  #setTurn(queue: Queue, turn: Queue['turn'], timeoutMs?: number, onTimeout?: () => void): void {
+    clearTimeout(queue.timer)
+    queue.turn = turn
+    queue.timer = onTimeout && setTimeout(onTimeout, timeoutMs).unref()
+  }
+
+  async #wait(
+    queue: Queue,
+    line: 'contenders' | 'writes',
+    who: Holder & { readonly id: string },
+    limits: CallLimits,
+    places = 1,
+  ): Promise<void> {
+    const release = this.#places[line].take(who, places)
+    if (release === undefined) {
+      const message = "too many requests are waiting for the namespace's open transaction; try again shortly"
+      throw new DebrosError('RAFT_BUSY', message, { retryable: true })
+    }
+    let leave = (): void => {}
+    await withinLimits<void>(limits, 'not-applied', (done) => {
+      const wake = (error?: Error): void => {
+        leave()
+        done(error)
+      }
+      const waiter = { id: who.id, wake }
+      leave = () => void queue[line].delete(waiter)
+      queue[line].add(waiter)
+    }).finally(() => {
+      leave()
+      release()
+    })
+  }
+}

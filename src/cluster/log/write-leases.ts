@@ -1,0 +1,125 @@
+/**
+ * The write lease of a namespace keeps other SQL writes out while an interactive transaction is open, so that its commit
+ * does not conflict. Safety never depends on it: a commit is checked when it is applied. So the leader keeps leases in memory
+ * (lease-queues.ts), and forgets them when it steps down.
+ *
+ * A lease is named by the request id of its commit, which thereby passes the queue and releases the lease. The holder's
+ * node renews it in the background, so statements cost no round trip.
+ */
+import { type CallLimits, checkNamespace, TIMER_MS_MAX } from '../../base/index.ts'
+import type { Rpc } from '../../p2p/index.ts'
+import { REQUEST_ID_BYTES } from '../../raft/dedup/index.ts'
+import type { Consensus } from '../consensus.ts'
+import { LEASE_MS } from '../defaults.ts'
+import { LeaseQueues } from './lease-queues.ts'
+import { notLeader, type Router } from './router.ts'
+
+interface WriteLeasesComponents {
+  readonly consensus: Pick<Consensus, 'isLeader'>
+  readonly router: Pick<Router, 'route'>
+  readonly rpc: Pick<Rpc, 'handle' | 'call'>
+}
+
+/** Each is a call whose request is the id followed by the namespace, and whose response is 1 if the lease is held. */
+const ACTIONS = ['acquire', 'renew', 'release'] as const
+type Action = (typeof ACTIONS)[number]
+
+export class WriteLeases {
+  readonly queues = new LeaseQueues()
+  readonly #components: WriteLeasesComponents
+
+  constructor(components: WriteLeasesComponents) {
+    this.#components = components
+    for (const action of ACTIONS) {
+      components.rpc.handle(`lease/${action}`, 'member', async (bytes, { signal }) => {
+        const text = Buffer.from(bytes).toString('latin1')
+        const namespace = checkNamespace(text.slice(REQUEST_ID_BYTES))
+        // The member cancels the call when its own time is up.
+        const limits = { timeoutMs: TIMER_MS_MAX, signal }
+        return Uint8Array.of(
+          Number(await this.#lead(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)),
+        )
+      })
+    }
+  }
+
+  /**
+   * Waits for the lease. A read index taken afterwards covers all earlier writes. `commitId`: the request id that the commit
+   * will have. Rejects with `RAFT_BUSY` if too many wait, `CALL_TIMEOUT`, `CALL_ABORTED` or `RAFT_NO_LEADER`.
+   */
+  async acquire(namespace: string, commitId: string, limits: CallLimits): Promise<WriteLease> {
+    const tell = (action: Action): Promise<boolean> =>
+      this.#ask(action, namespace, commitId, { timeoutMs: LEASE_MS.idle }).catch(() => false)
+    await this.#ask('acquire', namespace, commitId, limits).catch((error: unknown) => {
+      void tell('release') // the grant may be on its way
+      throw error
+    })
+    return new WriteLease(tell)
+  }
+
+  roleChanged(): void {
+    if (!this.#components.consensus.isLeader) this.queues.drop(notLeader())
+  }
+
+  #ask(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
+    const { router, rpc } = this.#components
+    return router.route(
+      {
+        kind: 'read', // it can be retried like a read
+        local: (attempt) => this.#lead(action, namespace, id, attempt),
+        remote: async (leader, attempt) =>
+          (await rpc.call(leader, `lease/${action}`, Buffer.from(id + namespace, 'latin1'), attempt))[0] ===
+          1,
+      },
+      limits,
+    )
+  }
+
+  async #lead(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
+    if (!this.#components.consensus.isLeader) throw notLeader()
+    if (action === 'renew') return this.queues.renew(namespace, id)
+    if (action === 'acquire') await this.queues.acquire(namespace, id, limits)
+    else this.queues.release(namespace, id)
+    return action === 'acquire'
+  }
+}
+
+/** The holder's side. */
+export class WriteLease {
+  readonly #tell: (action: Action) => Promise<boolean>
+  readonly #renewals: ReturnType<typeof setInterval>
+  #isHeld = true
+  #running = 0
+  #usedMs = performance.now()
+
+  constructor(tell: (action: Action) => Promise<boolean>) {
+    this.#tell = tell
+    this.#renewals = setInterval(async () => {
+      const isIdle = this.#running === 0 && performance.now() - this.#usedMs >= LEASE_MS.idle
+      if (isIdle || !(await tell('renew'))) this.release()
+    }, LEASE_MS.renewal).unref()
+  }
+
+  /** As far as this node knows. A lost lease never comes back: acquire another. */
+  get isHeld(): boolean {
+    return this.#isHeld
+  }
+
+  /** The holder is not idle while `work` runs. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    this.#running++
+    try {
+      return await work()
+    } finally {
+      this.#running--
+      this.#usedMs = performance.now()
+    }
+  }
+
+  /** Idempotent. `isCommitted`: the leader has answered the commit, so it need not be told. */
+  release(isCommitted = false): void {
+    if (this.#isHeld && !isCommitted) void this.#tell('release')
+    this.#isHeld = false
+    clearInterval(this.#renewals)
+  }
+}
