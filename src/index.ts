@@ -118,11 +118,13 @@ export {
   type Removed,
   type RowChange,
   type RowFilter,
+  type SqlTransaction,
   type StatementInput,
   type StatementParameters,
   type StorageService,
   sql,
   type TableRow,
+  type TransactionOptions,
   type Transferred,
   type WalletProof,
 } from './api/index.ts'

@@ -106,7 +106,7 @@ export function ownValue(value: SqlValue): SqlValue {
   return value instanceof Uint8Array ? new Uint8Array(value) : value
 }
 
-function rowIdFromWire(id: bigint | undefined): number | bigint | undefined {
+export function rowIdFromWire(id: bigint | undefined): number | bigint | undefined {
   return id !== undefined && Number.isSafeInteger(Number(id)) ? Number(id) : id
 }
 

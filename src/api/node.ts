@@ -34,6 +34,7 @@ import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
 import type { QueryResult } from './sql-calls.ts'
 import type { ActivityService } from './status.ts'
 import type { GuardedStorage, StorageService } from './storage.ts'
+import type { TransactionOptions, TransactionWork } from './transaction.ts'
 
 /** The services that a node offers to its servers. */
 export interface NodeServices {
@@ -117,6 +118,11 @@ export interface NodeDatabase extends DatabaseService {
     parameters?: StatementParameters,
     options?: ReadOptions & RowSecurityOptions,
   ): AsyncIterable<Row>
+  /**
+   * Runs `work` in a serializable transaction, and commits when it returns. After a conflict or the loss of a node,
+   * `work` runs again, so it should have no other effects. Only calls of `tx` belong to the transaction.
+   */
+  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
   /** Applies all statements and messages, or none of them. Returns one result for each statement. */
   transaction(
     statements: readonly StatementInput[],

@@ -4,9 +4,9 @@
  */
 import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
-import { outcomeOfFailure } from '../sql/portable/index.ts'
+import { outcomeOfFailure, type StepResult } from '../sql/portable/index.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
-import { ownValue } from './feed-codec.ts'
+import { ownValue, rowIdFromWire } from './feed-codec.ts'
 
 /** `Values` are the types of a row's values, if you read `values`: `query<object, [number, string]>(…)`. */
 export interface QueryResult<Row = RowValues, Values extends readonly unknown[] = readonly SqlValue[]> {
@@ -101,6 +101,24 @@ function queryResultOf(result: SqlResult): QueryResult {
       return { ...NOTHING, rowsAffected: result.rowsAffected, lastInsertId: result.lastInsertId }
     default:
       return NOTHING
+  }
+}
+
+export function queryResultOfStep(result: StepResult | undefined): QueryResult {
+  if (result?.kind !== 'done') return NOTHING
+  const columns = result.columns.map(({ name }) => name)
+  const values = result.values.map((row) =>
+    row.map((value) =>
+      typeof value === 'object' && value && 'real' in value ? value.real : ownValue(value),
+    ),
+  )
+  const rows = values.map((row) => rowOf(columns, row))
+  return {
+    columns,
+    values,
+    rows,
+    rowsAffected: result.rowsAffected,
+    lastInsertId: rowIdFromWire(result.lastInsertId),
   }
 }
 

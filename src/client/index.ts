@@ -40,6 +40,7 @@ export {
   type RowChange,
   type RowFilter,
   type RowValues,
+  type SqlTransaction,
   sql,
   type TableRow,
   type TopicEvent,
@@ -47,6 +48,7 @@ export {
   type TopicMemberInit,
   type TopicMemory,
   type TopicMessage,
+  type TransactionOptions,
   type WalletProof,
 } from '../api/index.ts'
 export { DebrosError, type Outcome, type SqlCode } from '../base/index.ts'

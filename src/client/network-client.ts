@@ -1,6 +1,7 @@
 /** The client library: SQL, keys and values, and the state of the cluster, over one connection to any node. */
 import type {
   AppService,
+  BatchService,
   ClusterSide,
   DatabaseService,
   Login,
@@ -35,6 +36,7 @@ import {
   RemoteKeys,
   RemoteLogin,
 } from './services/network-auth.ts'
+import { remoteBatches } from './services/network-batches.ts'
 import { type NetworkDatabase, RemoteDatabase, StreamDatabase } from './services/network-database.ts'
 import { RemoteNetwork } from './services/network-info.ts'
 import { type NetworkLocks, releaseAll, StreamLocks, type Ticket } from './services/network-locks.ts'
@@ -118,6 +120,7 @@ export interface ClientServices extends Pick<NodeServices, 'login' | 'apps' | 'p
     DatabaseService,
     'execute' | 'query' | 'request' | 'changes' | 'live' | 'writeFromDevice'
   >
+  readonly batches: BatchService
   readonly identity: NetworkKeys
   /** Offline sync. Local replicas reconnect automatically when a node fails. */
   readonly copies: ClusterSide
@@ -247,6 +250,7 @@ class StreamClient implements NetworkClient {
   services(): ClientServices {
     this.#services ??= {
       database: new RemoteDatabase(this.#context),
+      batches: remoteBatches(this.#context),
       storage: new RemoteStorage(this.#context),
       login: this.logins(),
       apps: this.apps(),

@@ -217,7 +217,7 @@ function createData(
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
   // The same services for the node's own calls.
   const embedded = {
-    database: new EmbeddedDatabase(database),
+    database: new EmbeddedDatabase(database, embeddedBatches(batches)),
     batches: embeddedBatches(batches),
     encodedWrites: embeddedEncodedWrites(encodedWrites),
     queuedWrites: embeddedQueue(queuedWrites),

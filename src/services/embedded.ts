@@ -23,11 +23,14 @@ import {
   type RowFilter,
   type RowValues,
   rowsOfParts,
+  runTransaction,
   SqlCalls,
   type StatementInput,
   type StatementParameters,
   type StorageService,
   type TableRow,
+  type TransactionOptions,
+  type TransactionWork,
   type WriteQueue,
 } from '../api/index.ts'
 import type { SqlValue } from '../sql/index.ts'
@@ -75,11 +78,13 @@ export function embeddedEncodedWrites(writes: GuardedEncodedWrites): EncodedWrit
 /** Adds calls that reject if a statement fails. */
 export class EmbeddedDatabase implements NodeDatabase {
   readonly #service: GuardedDatabase
+  readonly #batches: BatchService
   readonly #calls = new SqlCalls<ReadOptions & MessageOptions & CountOptions>({
     request: (statements, options) => this.request(statements, { ...options, ownCounts: true }),
   })
 
-  constructor(service: GuardedDatabase) {
+  constructor(service: GuardedDatabase, batches: BatchService) {
+    this.#batches = batches
     this.#service = service
   }
 
@@ -123,11 +128,11 @@ export class EmbeddedDatabase implements NodeDatabase {
     return rowsOfParts(this.parts(...query))
   }
 
-  transaction(
-    inputs: readonly StatementInput[],
-    options: ReadOptions & MessageOptions = {},
-  ): Promise<readonly QueryResult[]> {
-    return this.#calls.transaction(inputs, options)
+  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
+  transaction(inputs: readonly StatementInput[], options?: ReadOptions): Promise<readonly QueryResult[]>
+  transaction(input: TransactionWork<unknown> | readonly StatementInput[], options = {}): Promise<unknown> {
+    if (typeof input === 'function') return runTransaction(this.#batches, input, options)
+    return this.#calls.transaction(input, options)
   }
 
   // The caller declares the types of the columns.

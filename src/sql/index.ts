@@ -7,7 +7,6 @@ export {
 } from './changes/change-events.ts'
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
-export type { Draft, DraftInit, DraftOutcome } from './drafts/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
 export { isDatabaseFull } from './engine/database.ts'
 export { SqlEngine } from './engine/engine.ts'

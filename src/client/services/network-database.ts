@@ -18,6 +18,7 @@ import {
   type RowValues,
   rowFilterToWire,
   rowsOfParts,
+  runTransaction,
   SqlCalls,
   type StatementInput,
   type StatementParameters,
@@ -25,12 +26,15 @@ import {
   sqlResultFromWire,
   statementOf,
   type TableRow,
+  type TransactionOptions,
+  type TransactionWork,
   toStatement,
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters, quoteIdentifier, type RowCaller, rejectCaller } from '../../sql/portable/index.ts'
 import { ClientSqlRequest, SqlRowsResult, DatabaseResponse as WireResponse } from '../../wire/index.ts'
+import { remoteBatches } from './network-batches.ts'
 import { decodeStream, follow, type NetworkFollowOptions } from './network-feed.ts'
 import { sendDeviceWrites } from './remote-sync.ts'
 import {
@@ -117,6 +121,11 @@ export interface NetworkDatabase {
     parameters?: NetworkParameters,
     options?: NetworkQueryOptions,
   ): AsyncIterable<NetworkRows>
+  /**
+   * Runs `work` in a serializable transaction, and commits when it returns. After a conflict or the loss of a node,
+   * `work` runs again, so it should have no other effects. Only calls of `tx` belong to the transaction.
+   */
+  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
   /** Applies all statements and messages, or none of them. */
   transaction(
     statements: readonly NetworkStatement[],
@@ -207,11 +216,14 @@ export class StreamDatabase extends RemoteService implements NetworkDatabase {
     return feed as Feed<Row, LiveChange<Row>> // the caller declares the types of the columns
   }
 
+  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
   transaction(
     statements: readonly NetworkStatement[],
-    options: NetworkTransactionOptions = {},
-  ): Promise<readonly NetworkResult[]> {
-    return this.#calls.transaction(statements, options)
+    options?: NetworkTransactionOptions,
+  ): Promise<readonly NetworkResult[]>
+  transaction(input: TransactionWork<unknown> | readonly NetworkStatement[], options = {}): Promise<unknown> {
+    if (typeof input === 'function') return runTransaction(remoteBatches(this.context), input, options)
+    return this.#calls.transaction(input, options)
   }
 
   async createTable(ddl: string, options: NetworkWriteOptions = {}): Promise<void> {

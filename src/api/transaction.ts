@@ -1,0 +1,203 @@
+/**
+ * `database.transaction(async (tx) => …)` of clients and embedded nodes. BEGIN is sent with the first statement. Until
+ * COMMIT is sent, nothing can have been applied, so only COMMIT can have an unknown outcome.
+ */
+import { DebrosError, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
+import type { SqlValue } from '../sql/index.ts'
+import { checkParameters, NEW_SESSION, type StepError, transactionStepOf } from '../sql/portable/index.ts'
+import type { BatchResponse, BatchService } from './batches.ts'
+import type { RowValues, StatementInput, StatementParameters } from './database.ts'
+import type { CallOptions } from './options.ts'
+import { type QueryResult, queryResultOfStep, statementOf, toStatement } from './sql-calls.ts'
+
+/** Calls run in the order in which they were made. Await all of them before the callback returns. */
+export interface SqlTransaction {
+  /** Runs a single statement. If it rejects with `SQL_FAILED`, you may catch that and continue. */
+  query<Row = RowValues, Values extends readonly SqlValue[] = readonly SqlValue[]>(
+    statement: StatementInput,
+    parameters?: StatementParameters,
+  ): Promise<QueryResult<Row, Values>>
+  /** Runs a nested transaction (a savepoint). If `work` throws, only its own changes are rolled back. */
+  transaction<T>(work: TransactionWork<T>): Promise<T>
+}
+
+export type TransactionWork<T> = (tx: SqlTransaction) => T | PromiseLike<T>
+
+/** `signal` and `timeoutMs` (by default none) cover all attempts, but do not interrupt a commit. */
+export interface TransactionOptions extends Pick<CallOptions, 'signal' | 'timeoutMs' | 'namespace'> {
+  /** Read one snapshot and reject writes. Such a transaction does not delay writers. @default false */
+  readonly readOnly?: boolean
+  /** How often the callback may run. @default 8 */
+  readonly attemptsMax?: number
+}
+
+const RERUN = new Set(['TRANSACTION_CONFLICT', 'TRANSACTION_EXPIRED', 'TRANSACTION_BUSY'])
+const BACKOFF_MS = 20
+const BACKOFF_MAX_MS = 1_000
+/** The node ends an idle transaction by itself, so a rollback is not worth a long wait. */
+const ROLLBACK_MS = 1_000
+
+export async function runTransaction<T>(
+  batches: BatchService,
+  work: TransactionWork<T>,
+  { readOnly = false, attemptsMax = 8, signal, ...options }: TransactionOptions = {},
+): Promise<T> {
+  // Ignoring one of these would bypass row-level security, lose messages or apply a retry twice.
+  const [unsupported] =
+    Object.entries(options).find(([name, value]) => /^(caller|messages|requestId)$/.test(name) && value) ?? []
+  if (unsupported) throw misuse(`the option ${unsupported} needs a list of statements instead of a callback`)
+  const deadlineMs = performance.now() + Math.min(options.timeoutMs ?? Infinity, TIMER_MS_MAX)
+  const leftMs = (): number => Math.max(1, Math.floor(deadlineMs - performance.now()))
+  const limited = <V>(start: () => Promise<V>): Promise<V | Promise<V>> =>
+    withinLimits({ signal, timeoutMs: leftMs() }, 'not-applied', (done) => {
+      const result = start()
+      void Promise.allSettled([result]).then(() => done(undefined, result))
+    })
+  for (let count = 1; ; count++) {
+    const attempt = new Attempt(batches, readOnly ? 'BEGIN TRANSACTION READONLY' : 'BEGIN', options)
+    try {
+      const value = await limited(() => new Scope(attempt).run(work))
+      await attempt.commit()
+      return value
+    } catch (error) {
+      // The attempt's own failure decides, because the callback may have caught or wrapped it.
+      const { failure } = attempt
+      await attempt.rollBack()
+      const isSafe = failure instanceof DebrosError && failure.outcome === 'not-applied'
+      if (!(isSafe && RERUN.has(failure.code) && count < attemptsMax)) throw error
+    }
+    const pauseMs = Math.random() * Math.min(BACKOFF_MS * 2 ** count, BACKOFF_MAX_MS)
+    await limited(() => new Promise((resolve) => setTimeout(resolve, pauseMs)))
+  }
+}
+
+/** The requests of one run of the callback. */
+class Attempt {
+  /** Why the transaction is over. Later statements must not be sent: they would each commit on their own. */
+  failure: Error | undefined
+  #last: Omit<BatchResponse, 'results'> = { state: NEW_SESSION }
+  readonly #ended = new AbortController()
+  readonly #batches: BatchService
+  readonly #begin: string
+  readonly #options: CallOptions
+
+  constructor(batches: BatchService, begin: string, options: CallOptions) {
+    this.#batches = batches
+    this.#begin = begin
+    this.#options = { ...options, signal: this.#ended.signal }
+  }
+
+  async send(input: StatementInput, isCommit = false): Promise<QueryResult> {
+    if (this.failure !== undefined) throw this.failure
+    const { state, transaction } = this.#last
+    const step = toStatement(input)
+    const steps = transaction ? [step] : [toStatement(this.#begin), { ...step, condition: AFTER_BEGIN }]
+    const response = await this.#batches.run({ steps, state, transaction }, this.#options).catch((cause) => {
+      const isHarmless = cause instanceof DebrosError && !isCommit
+      this.failure = isHarmless ? new DebrosError(cause.code, cause.message, { cause }) : toError(cause)
+      throw this.failure
+    })
+    this.#last = response
+    const failed = response.results.find((result) => result.kind === 'error')
+    if (failed === undefined && (isCommit || response.transaction))
+      return queryResultOfStep(response.results.at(-1))
+    const error = failed ? errorOf(failed) : misuse('the statement has ended the transaction', 'unknown')
+    if (response.transaction === undefined || error.code.startsWith('TRANSACTION_')) this.failure = error
+    throw error
+  }
+
+  async commit(): Promise<void> {
+    if (this.failure !== undefined || this.#last.transaction !== undefined) await this.send('COMMIT', true)
+  }
+
+  async rollBack(): Promise<void> {
+    this.failure ??= misuse('the transaction has been rolled back')
+    this.#ended.abort()
+    const options = { ...this.#options, signal: undefined, timeoutMs: ROLLBACK_MS }
+    if (this.#last.transaction) await this.#batches.abandon(this.#last.transaction, options).catch(() => {})
+  }
+}
+
+const AFTER_BEGIN = { type: 'ok', step: 0 } as const
+
+/** The `tx` of one callback. A nested transaction is a single item of its queue, so savepoints never interleave. */
+class Scope implements SqlTransaction {
+  readonly #attempt: Attempt
+  #queue: Promise<unknown> = Promise.resolve()
+  #pending = 0
+  #state: 'open' | 'nested' | 'ended' = 'open'
+
+  constructor(attempt: Attempt) {
+    this.#attempt = attempt
+  }
+
+  async run<T>(work: TransactionWork<T>): Promise<T> {
+    try {
+      const value = await work(this)
+      // Committing now could apply a part of what the callback meant to do.
+      if (this.#pending > 0) throw misuse('the callback returned before its statements finished: await them')
+      return value
+    } finally {
+      this.#state = 'ended'
+      await this.#queue
+    }
+  }
+
+  query<Row, Values extends readonly SqlValue[]>(
+    input: StatementInput,
+    parameters?: StatementParameters,
+    options?: unknown,
+  ): Promise<QueryResult<Row, Values>> {
+    return this.#enqueue(async () => {
+      if (options !== undefined) throw misuse('tx.query takes no options: pass them to database.transaction')
+      const statement = statementOf(input, parameters)
+      checkParameters([statement])
+      if (/begin|commit|rollback/.test(transactionStepOf(statement.sql).kind))
+        throw misuse('return from the callback to commit, throw to roll back, or nest with tx.transaction')
+      const result: unknown = await this.#attempt.send(statement)
+      return result as QueryResult<Row, Values> // the caller declares the types of the columns
+    })
+  }
+
+  transaction<T>(work: TransactionWork<T>): Promise<T> {
+    return this.#enqueue(async () => {
+      await this.#attempt.send('SAVEPOINT debros_nested')
+      if (this.#state === 'open') this.#state = 'nested'
+      try {
+        return await new Scope(this.#attempt).run(work)
+      } catch (error) {
+        if (this.#attempt.failure === undefined) await this.#attempt.send('ROLLBACK TO debros_nested')
+        throw error
+      } finally {
+        if (this.#state === 'nested') this.#state = 'open'
+        if (this.#attempt.failure === undefined) await this.#attempt.send('RELEASE debros_nested')
+      }
+    })
+  }
+
+  #enqueue<T>(call: () => Promise<T>): Promise<T> {
+    // Queued from within the nested callback, the call would deadlock.
+    if (this.#state === 'nested') return Promise.reject(misuse('a nested transaction is running: use its tx'))
+    const start = () =>
+      this.#state === 'ended' ? Promise.reject(misuse('the transaction has ended')) : call()
+    if (this.#state === 'ended') return start()
+    this.#pending++
+    const result = this.#queue.then(start)
+    const returned = result.finally(() => this.#pending--)
+    // Once the callback has ended, the transaction's own rejection reports the problem.
+    this.#queue = result.catch(() => (this.#state === 'ended' ? returned.catch(() => {}) : undefined))
+    return returned
+  }
+}
+
+function errorOf({ code, message }: StepError): DebrosError {
+  if (code === 'SQLITE_BUSY') return new DebrosError('TRANSACTION_CONFLICT', message, { retryable: true })
+  return new DebrosError(
+    /^(?:SQLITE_|SQL_PARSE_|SQL_NO_|SQL_MANY_|ARGS_)/.test(code) ? 'SQL_FAILED' : code,
+    message,
+  )
+}
+
+function misuse(message: string, outcome?: 'unknown'): DebrosError {
+  return new DebrosError('REQUEST_INVALID', message, { outcome })
+}
