@@ -34,7 +34,7 @@ export { Proposer, type RequestName, type WriteHead, type WriteKind } from './lo
 export { isUnderRepair, retryDuringRepair, untilInherited, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'
-export { type WriteLease, WriteLeases } from './log/write-leases.ts'
+export { WriteLeases } from './log/write-leases.ts'
 export {
   Bootstrap,
   type BootstrapOutcome,

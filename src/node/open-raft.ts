@@ -17,6 +17,7 @@ import {
   type Router,
   scopesOf,
   systemClock,
+  type WriteLeases,
 } from '../cluster/index.ts'
 import type { Feeds } from '../feeds/index.ts'
 import { createKvMachine, type KvMachine } from '../kv/index.ts'
@@ -47,6 +48,7 @@ import type { Outbound } from './outbound.ts'
  */
 export interface RaftListeners {
   router?: Router
+  writeLeases?: WriteLeases
   integrity?: Integrity
   outbound?: Outbound
   featureLevel?: FeatureLevel
@@ -205,6 +207,7 @@ export async function openRaft(
       settings,
       ...(bootstraps ? { bootstrap: [self] } : {}),
       onRoleChange: () => {
+        listeners.writeLeases?.roleChanged()
         listeners.router?.leaderChanged()
         listeners.outbound?.roleChanged()
         listeners.featureLevel?.roleChanged()

@@ -36,6 +36,7 @@ import {
   Router,
   Scrub,
   systemClock,
+  WriteLeases,
 } from '../cluster/index.ts'
 import { Copies, Feeds, KeyFeeds, RowFeeds, TableHistories } from '../feeds/index.ts'
 import { Discovery, PeerBook } from '../p2p/index.ts'
@@ -135,7 +136,8 @@ function createLogParts(
     { selfId, bootstraps, foreignKeys },
   )
   const logTime = new LogTime({ consensus, kv, logger })
-  const writing = { consensus, router, rpc, admission: new Admission(), featureLevel, logTime }
+  const writeLeases = new WriteLeases({ consensus, router, rpc })
+  const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
   return {
     core: { ...writing, selfId, stateMachine, sql, kv, authorizer, counters, logger: nodeLogger },
     integrity: new Integrity(

@@ -87,6 +87,7 @@ export class LoadSteps {
       method: METHOD,
       propose: (...write) => this.#propose(...write),
       cost: ({ step }) => ({ workMs: step.step === 'commit' ? WORK_MS.full : 0 }),
+      leased: ({ step }) => (step.step === 'commit' ? step.namespace : undefined),
       encode: ({ step, requestMode, payer }, head) =>
         WireRequest.encode({
           ...head,

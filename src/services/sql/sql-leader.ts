@@ -173,6 +173,10 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     return { workMs, trialMs: WORK_MS.trial * (request.device?.writes.length ?? 1) }
   }
 
+  leased({ logged, request }: LeaderRequest): string | undefined {
+    return logged && request.mode !== 'query' ? request.namespace : undefined
+  }
+
   shedder({ logged }: LeaderRequest) {
     return this.#components.shedders[logged ? 'writes' : 'reads']
   }
