@@ -34,6 +34,8 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly isMaintenance?: boolean
   /** See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined
+  /** See `SqlCommand`. */
+  readonly batch?: string | undefined
   /** See `SqlCommand`. Set by the leader. */
   readonly featureLevel?: number
 }
@@ -54,6 +56,7 @@ export function sqlRequestToWire(request: SqlRequest): WireRequest {
     ...(request.device !== undefined && {
       device: { ...request.device, writes: [...request.device.writes] },
     }),
+    ...(request.batch !== undefined && { batch: request.batch }),
     ...writeLimitsIn(request),
   }
 }
@@ -68,6 +71,7 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
     statements: statementsFromWire(wire.statements),
     ...(wire.caller !== undefined && { caller: rowCallerFromWire(wire.caller) }),
     ...(wire.device !== undefined && { device: wire.device }),
+    ...(wire.batch !== undefined && { batch: wire.batch }),
     ...writeLimitsIn(wire),
   }
 }

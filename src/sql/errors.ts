@@ -1,5 +1,13 @@
 import { DebrosError, errorMessage } from '../base/index.ts'
 
+/** The error of a command that exceeds its `databaseBytesMax`. */
+export const DATABASE_FULL =
+  'the limit storedBytes or callerWrittenBytesPerDay was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
+
+/** Errors of SQLite's tokenizer and parser. Other errors depend on the contents of the database. */
+export const GRAMMAR_ERROR =
+  /^(?:near ".*": syntax error|incomplete input|unrecognized token: .*|parser stack overflow)$/s
+
 /** This replica's databases can no longer be trusted, or are gone. Fatal: the node stops. */
 export function engineFailed(message: string, cause?: unknown): DebrosError {
   const reason = cause === undefined ? message : `${message}: ${errorMessage(cause)}`
@@ -116,9 +124,12 @@ export class StatementError extends Error {
    * levels 0 to 3, which cannot tell.
    */
   readonly keepsChanges: boolean | undefined
+  /** The name of SQLite's primary result code, or one of ours. */
+  readonly code: string
 
-  constructor(message: string, keepsChanges?: boolean) {
+  constructor(message: string, keepsChanges?: boolean, code = 'SQLITE_ERROR') {
     super(message)
+    this.code = code
     this.keepsChanges = keepsChanges
   }
 }

@@ -112,6 +112,8 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly deviceSeed?: DeviceSeed
   /** Its statements are writes of a device, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
   readonly device?: DeviceBatch
+  /** The statements are the steps of a batch with this plan, see `batches/plan.ts`. Needs BATCH_LEVEL. */
+  readonly batch?: string | undefined
   /** Internal SQL that runs at the end of the transaction. Not in entries: it is added while they are applied. */
   readonly closing?: () => string
   /** For one write of a sync client. Not in entries either. */
@@ -204,7 +206,7 @@ export interface SqlEntryItem extends Pick<SqlApplyItem, 'index' | 'wantResults'
   readonly isAgeless?: boolean
 }
 
-export interface SqlQueryOptions extends Pick<SqlWriteLimits, 'valueBytesMax'> {
+export interface SqlQueryOptions extends Pick<SqlCommand, 'valueBytesMax' | 'batch'> {
   /** The time that the statements see, in milliseconds since the epoch. @default the current time */
   readonly timeMs?: number
   /** The node itself needs the result, so the read does not wait for the namespace's fair share. */
@@ -236,7 +238,7 @@ export interface SqlQueryOptions extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   readonly signal?: AbortSignal | undefined
 }
 
-export type SqlStreamOptions = Omit<SqlQueryOptions, 'timeMs' | 'seed' | 'deadlineMs' | 'signal'>
+export type SqlStreamOptions = Omit<SqlQueryOptions, 'timeMs' | 'seed' | 'deadlineMs' | 'signal' | 'batch'>
 
 /** Some rows of a result. */
 export interface SqlRows {

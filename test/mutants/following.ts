@@ -212,7 +212,7 @@ export const FOLLOWING: readonly Bug[] = [
         what: 'what a statement keeps despite its error is not reported',
         edits: [
           edit(
-            'src/sql/engine/statement-runner.ts',
+            'src/sql/statements/statement-runner.ts',
             'const known = error instanceof StatementError ? error.keepsChanges : undefined',
             'const known = error === undefined ? false : undefined',
           ),

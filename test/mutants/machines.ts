@@ -196,7 +196,7 @@ export const MACHINES: readonly Bug[] = [
         what: 'SQL uses its own random numbers',
         edits: [
           edit(
-            'src/sql/engine/statement-runner.ts',
+            'src/sql/statements/statement-runner.ts',
             'this.#connection.seed(seed(statement, segment))',
             'this.#connection.seed(seed(statement, segment).map(() => Math.random() * 2 ** 32))',
           ),

@@ -22,6 +22,7 @@ const OUTCOME = { done: 0, doneWithResults: 1, doneBefore: 2, forgotten: 3, besi
 const GROUP_BYTES = 256 * 1024
 /** Bytes of an item besides its entry, at most. */
 const ITEM_HEAD_BYTES = 20
+const PACKED_BLOB_BYTES_MAX = 4096
 
 export interface PackedItems {
   readonly bytes: Uint8Array
@@ -106,7 +107,7 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
     writer.byte(OUTCOME.forgotten)
     return
   }
-  if (outcome.kind === 'done' && outcome.result.some(({ kind }) => kind === 'rows')) {
+  if (outcome.kind === 'done' && outcome.result.some(hasManyBytes)) {
     writer.byte(OUTCOME.beside)
     beside.push(outcome)
     return
@@ -118,6 +119,13 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
   if (!hasResults) return
   writeResults(writer, outcome.result)
   for (const result of outcome.result) if (result.kind !== 'error') writer.doubleLE(result.time)
+}
+
+/** Any rows, except for the outcome of a small batch. */
+function hasManyBytes(result: SqlResult): boolean {
+  if (result.kind !== 'rows') return false
+  const value = result.values.length === 1 && result.columns.length === 1 && result.values[0]?.[0]
+  return !(value instanceof Uint8Array && value.length <= PACKED_BLOB_BYTES_MAX)
 }
 
 export function unpackOutcomes({ bytes, beside }: PackedOutcomes, timesMs?: number[]): SqlOutcome[] {

@@ -1,5 +1,6 @@
 /** Properties of a command that follow from its SQL texts. */
 import { FIRST_LEVEL } from '../../base/index.ts'
+import { hasSettings } from '../batches/plan.ts'
 import { REPLACE } from '../legacy/change-triggers.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
 import { deviceStatementSeed, statementSeed } from '../sqlite/random.ts'
@@ -12,12 +13,15 @@ export interface CommandTraits {
   readonly refusal: string | undefined
   /** Needs its own connection, from its first statement to its last. */
   readonly usesSession: boolean
+  /** A batch that begins transactions or savepoints, which needs no connection of its own. */
+  readonly usesTransactions?: boolean
   readonly reshapes: boolean
   /** May change the rules of row-level security. */
   readonly writesRules: boolean
 }
 
 export function traitsOf(command: SqlCommand, analyses: Texts): CommandTraits {
+  if (command.batch !== undefined) return { command, refusal: undefined, ...batchTraits(command, analyses) }
   const isFirstLevel = (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL
   let refusal: string | undefined
   let usesSession = false
@@ -37,6 +41,24 @@ export function traitsOf(command: SqlCommand, analyses: Texts): CommandTraits {
   return isFirstLevel
     ? { command, refusal: undefined, usesSession: false, reshapes, writesRules }
     : { command, refusal, usesSession, reshapes, writesRules }
+}
+
+/** Its steps are rejected one by one. */
+export function batchTraits(
+  request: Pick<SqlCommand, 'statements' | 'batch' | 'caller'>,
+  analyses: Texts,
+): Omit<CommandTraits, 'command' | 'refusal'> {
+  const none = { usesSession: false, usesTransactions: false, reshapes: false, writesRules: false }
+  const traits = { ...none, usesSession: hasSettings(request) }
+  for (const { sql } of request.statements) {
+    const { segments, writesRules } = analyses.get(sql)
+    const session = segments[0]?.session
+    if (session === 'transaction' || session === 'savepoint') traits.usesTransactions = true
+    else traits.usesSession ||= session !== undefined
+    traits.writesRules ||= writesRules
+    traits.reshapes ||= writesRules || segments[0]?.reshapes === true // the first rule creates their table
+  }
+  return request.caller === undefined ? traits : { ...none, usesTransactions: traits.usesTransactions }
 }
 
 /** Whether a statement only changes a setting of its connection. */

@@ -1,23 +1,26 @@
 /** Reads a database. Nothing changes, whatever the statements are. */
-import { StatementError } from '../errors.ts'
+import { type BatchRequest, foreignKeysOf } from '../batches/plan.ts'
+import { runBatch } from '../batches/run-batch.ts'
+import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
 import type { RowCaller } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
+import { RowKeeper } from '../statements/row-keeper.ts'
+import {
+  actsOnConnection,
+  type Columns,
+  ResultBudget,
+  StatementRunner,
+} from '../statements/statement-runner.ts'
+import { withOpenEnd } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqlCommand, SqlQueryOptions, SqlResult, SqlStatement, SqlValue } from '../types.ts'
-import { limitOf, onlySets, seedsOf } from './command-traits.ts'
+import { batchTraits, limitOf, onlySets, seedsOf } from './command-traits.ts'
 import type { DatabaseComponents, OpenDatabase } from './open-database.ts'
-import { RowKeeper } from './result-history.ts'
-import { actsOnConnection, type Columns, ResultBudget, StatementRunner } from './statement-runner.ts'
-import { withOpenEnd } from './transaction.ts'
-
-/** Errors of SQLite's tokenizer and parser. Other errors depend on the contents of the database. */
-const GRAMMAR_ERROR =
-  /^(?:near ".*": syntax error|incomplete input|unrecognized token: .*|parser stack overflow)$/s
 
 export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   /** Whether nobody waits for the result, in which case the remaining statements fail. Called often. */
@@ -34,7 +37,8 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
 }
 
 /** Options for reading a request. */
-interface Reading extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller' | 'scope'> {
+interface Reading
+  extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller' | 'scope' | 'batch'> {
   readonly limit?: ExecutionLimit | undefined
   readonly qualifyColumns?: boolean | undefined
   /** Whether the request as a whole is a transaction, which its statements can neither begin nor end. */
@@ -68,6 +72,7 @@ export class DatabaseReads {
       ...whileAwaited,
       ...limitOf(command),
       caller: command.caller,
+      batch: command.batch,
       qualifyColumns: command.qualifyColumns,
       transaction: command.transaction,
       timeMs: command.timeMs,
@@ -195,8 +200,35 @@ export class DatabaseReads {
     return failure === undefined ? results : withFailure(statements, results, failure)
   }
 
+  #readBatch(request: BatchRequest & Pick<Reading, 'caller'>, { limit, timeMs, seed }: Reading): SqlResult[] {
+    const { analyses, elapsedMs } = this.#database.components
+    const { caller, statements } = request
+    const { usesSession, reshapes } = batchTraits(request, analyses)
+    const read = (session: SqliteSession): SqlResult[] => {
+      if (usesSession) session.reopen(this.#database.sticky)
+      const restricted = caller && session.limit(caller, statements, analyses)
+      if (limit !== undefined) session.guard.begin(limit)
+      return runBatch(session, request, {
+        mode: 'query',
+        analyses,
+        restricted,
+        keepStatements: !usesSession && !reshapes,
+        keeper: new RowKeeper({ isWanted: true }),
+        budget: new ResultBudget(),
+        guard: limit && session.guard,
+        seed,
+        elapsedMs,
+      })
+    }
+    const results = this.#database.guarded(timeMs, read, caller && 'by rules', foreignKeysOf(request))
+    if (usesSession || reshapes) this.#database.session?.reopen(this.#database.sticky)
+    return Array.isArray(results) ? results : [results]
+  }
+
   #read(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
-    if (reading.caller !== undefined) return this.#readRestricted(statements, reading, reading.caller)
+    const { batch, caller } = reading
+    if (batch !== undefined) return this.#readBatch({ statements, batch, caller }, reading)
+    if (caller !== undefined) return this.#readRestricted(statements, reading, caller)
     if (statements.some(({ sql }) => this.#database.components.analyses.get(sql).usesSession)) {
       return this.#readSession(statements, reading)
     }

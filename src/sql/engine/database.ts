@@ -1,7 +1,9 @@
 /** One namespace: applies commands to it, and loads what replaces or adds to it. */
 import { FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
+import { foreignKeysOf } from '../batches/plan.ts'
+import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { EngineFailure, OutOfMemory, StepsInDoubt } from '../errors.ts'
+import { DATABASE_FULL, EngineFailure, OutOfMemory, StepsInDoubt } from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
@@ -11,23 +13,19 @@ import { type Connection, NOTHING_STICKY, type Sticky } from '../sqlite/connecti
 import { type ExecutionGuard, isEstimated } from '../sqlite/execution-guard.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { statementSeed } from '../sqlite/random.ts'
+import { RowKeeper } from '../statements/row-keeper.ts'
+import { ResultBudget, StatementRunner } from '../statements/statement-runner.ts'
+import { type Numbered, rollback, runEach, runSession, runTransaction } from '../statements/transaction.ts'
 import { applyDeviceWrites, type DeviceTarget } from '../sync/device-writes.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { type CommandTraits, mayReplace, onlySets, seedsOf, traitsOf } from './command-traits.ts'
 import { DatabaseReads, originsFor } from './database-reads.ts'
 import { loadText } from './load-text.ts'
 import { OpenDatabase } from './open-database.ts'
-import { RowKeeper } from './result-history.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
-import { ResultBudget, StatementRunner } from './statement-runner.ts'
-import { type Numbered, rollback, runEach, runSession, runTransaction } from './transaction.ts'
 
 /** The error of a statement, whose changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
-/** The error of a command that exceeds its `databaseBytesMax`. */
-export const DATABASE_FULL =
-  'the limit storedBytes or callerWrittenBytesPerDay was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
-
 /** Whether these are the results of such a command. */
 export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
   return result?.kind === 'error' && result.message.startsWith(DATABASE_FULL)
@@ -69,7 +67,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const { analyses } = this.components
     if (!writesRules || analyses.featureLevel < RESTRICTED_CALLERS_LEVEL)
       return this.#apply(command, keeper, recorder)
-    if (!addsRules(command, analyses))
+    if (command.batch !== undefined || !addsRules(command, analyses))
       return this.#apply(command, keeper, recorder, rulesIn(this.#connection))
     const create = { sql: CREATE_RULES_TABLE, positional: [], named: {} }
     const whole = { ...command, statements: [create, ...command.statements] }
@@ -154,8 +152,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     isExact = false,
   ): SqlResult[] | undefined {
     try {
-      const session = this.open({ access: accessOf(command) })
-      const { reshapes, usesSession } = this.#traitsOf(command)
+      const session = this.open({ access: accessOf(command), foreignKeys: foreignKeysOf(command) })
+      const { reshapes, usesSession, usesTransactions } = this.#traitsOf(command)
       if (usesSession) session.reopen(session.connection.sticky)
       session.vfs.begin(command.timeMs, 'write')
       const guard = this.#guardFor(session, command, isExact)
@@ -165,7 +163,11 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (session.isLarge) return undefined
       if (session.misreports && !mayReplace(command) && hasError(results)) return undefined
       // The schema in memory must be the same as on a replica that starts from this state.
-      if (usesSession || reshapes || mayHaveUndone(session.connection, results)) {
+      if (
+        usesSession ||
+        reshapes ||
+        mayHaveUndone(session.connection, usesTransactions || hasError(results))
+      ) {
         session.reopen(session.connection.sticky)
       }
       return results
@@ -182,7 +184,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #applyCarefully(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
     const isLimited = countsWork === true || command.databaseBytesMax !== undefined
-    const isWhole = isLimited || command.transaction || this.#traitsOf(command).usesSession
+    const isSession = command.batch !== undefined || this.#traitsOf(command).usesSession
+    const isWhole = isLimited || command.transaction || isSession
     const budget = new ResultBudget()
     let stepsLeft = stepsMax
     const run = (part: Numbered): SqlResult[] => {
@@ -229,18 +232,18 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     statements: Numbered,
   ): SqlResult[] {
     const { analyses } = this.components
-    const { caller, closing } = command
+    const { batch, caller, closing } = command
     const texts = caller === undefined ? analyses : session.limit(caller, command.statements, analyses)
     const { connection } = session
     const { sticky } = connection
     const isApart = caller !== undefined || command.deviceSeed !== undefined
     if (isApart) connection.sticky = NOTHING_STICKY
-    const { reshapes, usesSession } = this.#traitsOf(command)
+    const { reshapes, usesSession, usesTransactions } = this.#traitsOf(command)
     if (recorder !== undefined && mayReplace(command)) session.expectReplace()
     const changes = recorder && new ChangeKeeping(recorder, session)
     const transactionChanges =
-      usesSession && changes ? new TransactionChanges(connection, changes) : undefined
-    const runner = new StatementRunner(connection, texts, {
+      (usesSession || usesTransactions) && changes ? new TransactionChanges(connection, changes) : undefined
+    const init = {
       ...rest,
       mode: command.mode,
       refusesSession: (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL,
@@ -255,8 +258,11 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       scope: command.scope && session.scoped(command.scope),
       changes,
       transactionChanges,
-    })
+    }
     const run = (): SqlResult[] => {
+      if (batch !== undefined)
+        return runBatch(session, { ...command, batch }, { ...init, analyses, restricted: caller && texts })
+      const runner = new StatementRunner(connection, texts, init)
       if (command.transaction) {
         return runTransaction(connection, runner, statements, recorder, {
           isSetting: (statement) => usesSession && onlySets(statement, this.components.analyses),
@@ -279,7 +285,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * throws, the database is in an unknown state, as with {@link apply}.
    */
   share(commands: readonly SqlCommand[]): SharedTransaction | undefined {
-    const session = this.open()
+    const session = this.open({ foreignKeys: foreignKeysOf(commands[0] ?? {}) })
     // The file only grows during a shared transaction, so if it fits at the end, it did after each command.
     const fits = (): boolean =>
       commands.every(({ databaseBytesMax = Infinity }) => this.file.size <= databaseBytesMax)
@@ -367,8 +373,8 @@ function accessOf({ caller }: Pick<SqlCommand, 'caller'>): SessionAccess {
  * Whether changes were rolled back without a virtual table noticing. Full-text search, for example, keeps
  * using a setting that was rolled back.
  */
-function mayHaveUndone(connection: Connection, results: readonly SqlResult[]): boolean {
-  return hasError(results) && connection.hasVirtualTables()
+function mayHaveUndone(connection: Connection, mayRollBack: boolean): boolean {
+  return mayRollBack && connection.hasVirtualTables()
 }
 
 function isTimeout(result: SqlResult): boolean {

@@ -49,6 +49,7 @@ const REQUEST = {
   countsWork: 0x48,
   valueBytesMax: 0x50,
   databaseBytesMax: 0x58,
+  batch: 0x62,
   isTrial: 0x78,
 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
@@ -115,6 +116,7 @@ export function encodeSqlEntry({
   putCount(REQUEST.countsWork, Number(command.countsWork ?? false))
   putOptional(REQUEST.valueBytesMax, command.valueBytesMax)
   putOptional(REQUEST.databaseBytesMax, command.databaseBytesMax)
+  if (command.batch !== undefined) putText(REQUEST.batch, command.batch)
   putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
   writer.close(from)
   return writer.take()
@@ -375,6 +377,9 @@ export class SqlEntryDecoder {
           break
         case REQUEST.countsWork:
           rare = { ...rare, countsWork: reader.count() !== 0 }
+          break
+        case REQUEST.batch:
+          rare = { ...rare, batch: reader.text() }
           break
         case REQUEST.isTrial:
           rare = { ...rare, isTrial: reader.count() !== 0 }

@@ -9,9 +9,9 @@ import { SqlTokens } from '../portable/index.ts'
 import { keepingRules } from '../row-security/schema-change.ts'
 import type { ChangeKeeping } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
+import { written } from '../statements/statement-runner.ts'
 import { loadedSegments, type Splitting, type SqlSegment } from '../text/sql-filter.ts'
 import type { SqlResult } from '../types.ts'
-import { written } from './statement-runner.ts'
 
 const PERIOD = 46
 /** A longer statement is scanned again with each further part. */

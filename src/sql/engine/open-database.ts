@@ -50,6 +50,13 @@ interface DatabaseOptions {
   readonly elapsedMs?: (() => number) | undefined
 }
 
+interface SessionUse {
+  /** What its next statements may do. @default 'all' */
+  readonly access?: SessionAccess | undefined
+  /** @default as configured */
+  readonly foreignKeys?: boolean | undefined
+}
+
 export class OpenDatabase<File extends DatabaseFile> {
   readonly components: DatabaseComponents
   /** Only use it for reading. */
@@ -72,8 +79,12 @@ export class OpenDatabase<File extends DatabaseFile> {
     return this.#session
   }
 
-  /** `isNew`: not in an instance that has served another database. `access`: what its next statements may do. */
-  open({ isNew = false, access = 'all' as SessionAccess } = {}): SqliteSession {
+  /** `isNew`: not in an instance that has served another database. */
+  open({
+    isNew = false,
+    access = 'all',
+    foreignKeys,
+  }: SessionUse & { readonly isNew?: boolean } = {}): SqliteSession {
     const { openSessions, sessions } = this.components
     if (this.#session === undefined) {
       openSessions.makeRoom()
@@ -82,6 +93,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     openSessions.used(this)
     this.#session.watch(this.components.watch())
     this.#session.admit(access)
+    this.#session.connection.enforceForeignKeys(foreignKeys ?? this.#session.foreignKeys)
     return this.#session
   }
 
@@ -92,11 +104,12 @@ export class OpenDatabase<File extends DatabaseFile> {
   guarded<T>(
     timeMs: number,
     run: (session: SqliteSession) => T,
-    access: SessionAccess = 'all',
+    access?: SessionAccess,
+    foreignKeys?: boolean,
   ): T | { kind: 'error'; message: string } {
     const sticky = this.sticky
     try {
-      const session = this.open({ access })
+      const session = this.open({ access, foreignKeys })
       session.vfs.begin(timeMs, 'read')
       const wasInTransaction = session.connection.isInTransaction
       const result = explained(session, () => run(session))

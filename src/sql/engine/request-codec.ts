@@ -30,7 +30,8 @@ export function* encodeSqlParts({ request, command }: SqlEntry): Generator<Uint8
     for (let bytes = 0; bytes < PART_BYTES && to < statements.length; to++) {
       bytes += bytesOf(statements[to] as SqlStatement) // below the length
     }
-    writer.bytes(encodeSqlEntry({ request, command: { ...command, statements: statements.slice(from, to) } }))
+    const part = { statements: statements.slice(from, to), batch: from === 0 ? command.batch : undefined }
+    writer.bytes(encodeSqlEntry({ request, command: { ...command, ...part } }))
     yield writer.take()
     from = to
   }

@@ -10,60 +10,6 @@ import type { SqlResult } from '../types.ts'
 import { decodeResults, ResultEncoder } from './result-codec.ts'
 import type { HistoryState, RestoredHistory } from './snapshot-format.ts'
 
-/**
- * Decides which rows of a request to collect: all if a caller wants them, otherwise those that are remembered
- * with the request. The others are only stepped over.
- *
- * Whether a request's rows are few enough to be remembered is replicated state, and must not depend on
- * whether a caller on this node wants them. So they are counted in the same way in both cases, including the
- * rows of statements that failed later.
- */
-export class RowKeeper {
-  readonly isWanted: boolean
-  readonly #rememberBytesMax: number
-  #bytesLeft: number
-  #isAgain = false
-
-  /** `rememberBytesMax`: in the units of `Statement.rowBytes`. By default, nothing is remembered. */
-  constructor({
-    isWanted,
-    rememberBytesMax = -1,
-  }: { isWanted: boolean; rememberBytesMax?: number | undefined }) {
-    this.isWanted = isWanted
-    this.#rememberBytesMax = rememberBytesMax
-    this.#bytesLeft = rememberBytesMax
-  }
-
-  /**
-   * The request starts again from the beginning. This time, it uses as much memory as it would if a caller
-   * waited for the rows.
-   */
-  again(): void {
-    this.#bytesLeft = this.#rememberBytesMax
-    this.#isAgain = true
-  }
-
-  /** Whether rows are read, even if only to measure them. */
-  get readsAll(): boolean {
-    return this.isWanted || this.#isAgain
-  }
-
-  /** Whether rows are still collected. */
-  get isGathering(): boolean {
-    return this.isWanted || this.canRemember
-  }
-
-  /** Whether everything counted so far can be remembered. */
-  get canRemember(): boolean {
-    return this.#bytesLeft >= 0
-  }
-
-  /** Everything that `isGathering` accepted has to be counted. */
-  count(bytes: number): void {
-    this.#bytesLeft -= bytes
-  }
-}
-
 export class ResultHistory {
   readonly outcomes: DedupTable
   readonly #encoder = new ResultEncoder()

@@ -11,6 +11,7 @@
  * A savepoint per command would undo only the failed one, but cost as much as sharing saves. Fixing the
  * batches in the log would require the leader to know how each one ends.
  */
+import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { OutOfMemory, StatementError, StepsInDoubt } from '../errors.ts'
 import type { VfsFile } from '../pages/block-file.ts'
@@ -18,20 +19,20 @@ import { ChangeKeeping } from '../session/change-keeping.ts'
 import { explained, type SqliteSession } from '../session/session.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import { statementSeed } from '../sqlite/random.ts'
+import type { RowKeeper } from '../statements/row-keeper.ts'
+import { ResultBudget, StatementRunner, type StatementRunnerInit } from '../statements/statement-runner.ts'
+import { rollback } from '../statements/transaction.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
-import type { RowKeeper } from './result-history.ts'
-import { ResultBudget, StatementRunner } from './statement-runner.ts'
-import { rollback } from './transaction.ts'
 
 /** Position in the header of a database file. Not 0 if pages are moved at a commit (`auto_vacuum`). */
 const LARGEST_ROOT_AT = 52
 const NUMBER_BYTES = 4
 
 /** Whether a commit in this database only makes changes durable. */
-export function canShare({ connection, foreignKeys }: SqliteSession, file: VfsFile): boolean {
-  // Foreign keys may be checked at a commit, and full-text tables write their collected changes.
-  return !foreignKeys && !isAutoVacuumed(file) && !connection.hasVirtualTables()
+export function canShare({ connection }: SqliteSession, file: VfsFile): boolean {
+  // Deferred foreign keys are checked at a commit, and full-text tables write their collected changes.
+  return !connection.checksAtCommit && !isAutoVacuumed(file) && !connection.hasVirtualTables()
 }
 
 function isAutoVacuumed(file: VfsFile): boolean {
@@ -84,21 +85,26 @@ export class SharedTransaction {
   }
 
   #run(
-    { statements, mode, seed, salt }: SqlCommand,
+    { statements, mode, seed, salt, batch }: SqlCommand,
     { keeper, guard, recorder }: Running,
   ): SqlResult[] | undefined {
     const { session, analyses, elapsedMs } = this.#components
-    const runner = new StatementRunner(session.connection, analyses, {
+    const init: StatementRunnerInit = {
       mode,
       keeper,
       keepStatements: true,
       seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
       elapsedMs,
       guard,
-      isTransaction: true,
+      isTransaction: batch === undefined,
       budget: new ResultBudget(),
       changes: recorder && new ChangeKeeping(recorder, session),
-    })
+    }
+    if (batch !== undefined) {
+      const results = runBatch(session, { statements, batch }, { ...init, analyses, isShared: true })
+      return results.at(-1)?.kind === 'error' ? undefined : results
+    }
+    const runner = new StatementRunner(session.connection, analyses, init)
     const results: SqlResult[] = []
     for (const [at, statement] of statements.entries()) {
       const result = runner.run(statement, at)

@@ -1,4 +1,5 @@
 /** Decides which items of a batch can share a transaction, see `shared-transaction.ts`. */
+import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
 import { BlockFile } from '../pages/block-file.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
@@ -57,7 +58,7 @@ export class Sharing {
     let statements = 0
     for (let at = from; at < items.length && statements < SHARING_MAX; at++) {
       const item = items[at] as EngineItem // below the length
-      if (!this.#canShare(item) || !isOfOneDatabase(taken, item)) break
+      if (!this.#canShare(item) || !isOfOneConnection(taken, item)) break
       taken.push(item)
       statements += item.command.statements.length
     }
@@ -86,6 +87,7 @@ export class Sharing {
     if (command.mode === 'load' || command.mode === 'query') return false
     if (command.device !== undefined || command.deviceSeed !== undefined) return false
     if (command.caller !== undefined || command.qualifyColumns === true || !isEstimated(command)) return false
+    if (hasSettings(command)) return false
     let before: string | undefined // in an import, all texts are the same
     return command.statements.every(({ sql }) => {
       const isPlain = sql === before || this.#analyses.get(sql).isPlainWrite
@@ -95,8 +97,11 @@ export class Sharing {
   }
 }
 
-function isOfOneDatabase([first]: readonly SharingItem[], { command }: SharingItem): boolean {
-  return first === undefined || first.command.namespace === command.namespace
+function isOfOneConnection([first]: readonly SharingItem[], { command }: SharingItem): boolean {
+  if (first === undefined) return true
+  return (
+    first.command.namespace === command.namespace && foreignKeysOf(first.command) === foreignKeysOf(command)
+  )
 }
 
 function statementsIn(items: readonly SharingItem[]): number {

@@ -52,7 +52,7 @@ export class ColumnOrigins {
   #declared(shadow: RawConnection, sql: string): (string | undefined)[] {
     return shadow.withStatement(sql, (pointer) => {
       const types = new Statement(shadow, pointer).declaredTypes()
-      return types.map((type) => (type === undefined ? undefined : tableOf(type)))
+      return types.map((type) => (type === undefined ? undefined : tableOf(type.toLowerCase())))
     })
   }
 }

@@ -56,6 +56,8 @@ interface ConnectionInit {
 
 const PAGE_BYTES = 4096
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VIRTUAL%'"
+/** Also matches names and comments, which only costs speed. */
+const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%DEFERRED%'"
 
 const INTEGER_BYTES = 8
 /** last_insert_rowid(), changes(), total_changes(): where SQLite's helper writes them. */
@@ -92,12 +94,14 @@ const SETTINGS: readonly string[] = [
 
 export class Connection extends RawConnection {
   readonly #generator: RandomGenerator
-  readonly #statements = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
+  #statements = statementCache()
   /** Set while SQLite compiles statements differently, for a sync client. They are cached apart, under this prefix. */
   variant: string | undefined
-  readonly #variants = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
+  #variants = statementCache()
   /** Whether the database has virtual tables. The connection is closed when the schema changes. */
   #virtualTables: boolean | undefined
+  #deferredKeys: boolean | undefined
+  #foreignKeys: boolean
 
   constructor(
     instance: SqliteInstance,
@@ -105,6 +109,7 @@ export class Connection extends RawConnection {
   ) {
     super(instance, DATABASE_NAME, authorizer)
     this.#generator = generator
+    this.#foreignKeys = foreignKeys
     this.run(`PRAGMA locking_mode = ${locking}`)
     for (const setting of SETTINGS) this.run(`PRAGMA ${setting}`)
     // The build, and so the presence of an authorizer, identifies the feature level.
@@ -149,6 +154,22 @@ export class Connection extends RawConnection {
 
   get isInTransaction(): boolean {
     return this.instance.api._sqlite3_get_autocommit(this.handle) === 0
+  }
+
+  /** Has no effect in a transaction. Much faster than opening a connection. */
+  enforceForeignKeys(isOn: boolean): void {
+    if (isOn === this.#foreignKeys || this.isInTransaction) return
+    this.#foreignKeys = isOn
+    // SQLite would compile them again when they run, so which error comes first would depend on what was kept.
+    this.#dropStatements()
+    this.run(`PRAGMA foreign_keys = ${Number(isOn)}`)
+  }
+
+  /** Whether a commit may find a violated foreign key. */
+  get checksAtCommit(): boolean {
+    if (!this.#foreignKeys) return false
+    this.#deferredKeys ??= this.column(DEFERRED_KEYS).length > 0
+    return this.#deferredKeys
   }
 
   /** Sets the source of all random values from now on. */
@@ -256,8 +277,14 @@ export class Connection extends RawConnection {
 
   /** Rolls back the open transaction. The instance can open another connection afterwards. */
   override close(): void {
-    for (const statement of [...this.#statements.values(), ...this.#variants.values()]) statement.finalize()
+    this.#dropStatements()
     super.close()
+  }
+
+  #dropStatements(): void {
+    for (const statement of [...this.#statements.values(), ...this.#variants.values()]) statement.finalize()
+    this.#statements = statementCache()
+    this.#variants = statementCache()
   }
 
   /** A loaded file may have another page size than ours. */
@@ -280,6 +307,10 @@ export class Connection extends RawConnection {
   column(sql: string): string[] {
     return this.texts(sql).map(([value = '']) => value)
   }
+}
+
+function statementCache(): Recent<Statement> {
+  return new Recent(STATEMENTS, (statement) => statement.finalize())
 }
 
 function lent<T>(statement: Statement | undefined, run: (statement: Statement) => T): T | undefined {

@@ -83,7 +83,8 @@ export class MemoryVfs {
   #temporaryBytes = 0
   #temporaryBytesMax = 0
   #failure: Error | undefined
-  #timeMs = 0
+  /** The time that statements see. */
+  timeMs = 0
   #readOnly = false
   #refusedWrite = false
   #writes = 0
@@ -119,7 +120,7 @@ export class MemoryVfs {
    * Call this between transactions only, except for shared ones.
    */
   begin(timeMs: number, access: 'read' | 'write' | 'shared write'): void {
-    this.#timeMs = timeMs
+    this.timeMs = timeMs
     this.#readOnly = access === 'read'
     if (access === 'shared write') {
       this.#temporaryBytesMax = SHARED_TEMPORARY_BYTES_MAX
@@ -132,6 +133,11 @@ export class MemoryVfs {
   /** After its connection was closed: whether something in the instance still uses it. */
   get hasOpenFiles(): boolean {
     return this.#files.some((file) => file !== undefined)
+  }
+
+  /** The size of the open temporary files. */
+  get temporaryBytes(): number {
+    return this.#temporaryBytes
   }
 
   /** Whether something tried to write to a read-only database. */
@@ -345,7 +351,7 @@ export class MemoryVfs {
   }
 
   #time(out: number): number {
-    this.#instance.memory.setInt64(out, BigInt(Math.trunc(this.#timeMs)) + UNIX_EPOCH_MS)
+    this.#instance.memory.setInt64(out, BigInt(Math.trunc(this.timeMs)) + UNIX_EPOCH_MS)
     return OK
   }
 

@@ -29,6 +29,19 @@ const AUTH = 23
  */
 const FATAL = new Set([2, 10, 15, 21, 22, 26])
 
+/** The other codes that a statement can cause, besides the generic one. */
+const CODE_NAMES: Readonly<Record<number, string>> = {
+  4: 'SQLITE_ABORT',
+  6: 'SQLITE_LOCKED',
+  8: 'SQLITE_READONLY',
+  13: 'SQLITE_FULL',
+  18: 'SQLITE_TOOBIG',
+  19: 'SQLITE_CONSTRAINT',
+  20: 'SQLITE_MISMATCH',
+  23: 'SQLITE_AUTH',
+  25: 'SQLITE_RANGE',
+}
+
 /** The maximum number of arguments, and their encoding. */
 const ANY_NUMBER = -1
 const UTF8 = 1
@@ -171,7 +184,8 @@ export class RawConnection {
     if (code === INTERRUPT) throw new Interrupted('execute timeout')
     // Refused functions have another code.
     const isRefused = code === AUTH || message.startsWith('not authorized to use function: ')
-    if (isRefused && this.authorizer) throw new StatementError(this.authorizer.reason)
+    if (isRefused && this.authorizer)
+      throw new StatementError(this.authorizer.reason, undefined, CODE_NAMES[AUTH])
     if (code === TOO_BIG && this.authorizer) {
       // Stored rows raise the limit for values, and a new connection may read more of them.
       if (guard?.valueBytesMax !== undefined && guard.isEstimate) throw new StepsInDoubt()
@@ -179,11 +193,12 @@ export class RawConnection {
       throw new StatementError(
         `${message}: a value and a row can have at most ${bytesMax} bytes`,
         keepsChanges,
+        CODE_NAMES[code],
       )
     }
     if (code === CORRUPT) throw new CorruptionReport(message)
     if (FATAL.has(code)) throw new EngineFailure(`${message} (code ${code})`)
-    throw new StatementError(message, keepsChanges)
+    throw new StatementError(message, keepsChanges, CODE_NAMES[code])
   }
 
   /** Registers a SQL function, by its function pointer. */

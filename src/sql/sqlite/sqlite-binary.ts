@@ -69,6 +69,7 @@ export interface SqliteApi {
   ): number
   _sqlite3_bind_parameter_count(statement: Handle): number
   _sqlite3_bind_parameter_index(statement: Handle, name: Pointer): number
+  _sqlite3_bind_parameter_name(statement: Handle, index: number): Pointer
   _sqlite3_column_count(statement: Handle): number
   _sqlite3_column_name(statement: Handle, column: number): Pointer
   /** Returns 0 for expressions. */

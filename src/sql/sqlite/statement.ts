@@ -42,6 +42,15 @@ export class Statement {
     return this.#parameterCount
   }
 
+  /** With their prefixes. Undefined for `?`. */
+  parameterNames(): (string | undefined)[] {
+    const { api, memory } = this.#connection.instance
+    return Array.from({ length: this.parameterCount }, (_, i) => {
+      const name = api._sqlite3_bind_parameter_name(this.#pointer, i + 1)
+      return name === 0 ? undefined : memory.string(name)
+    })
+  }
+
   /** Columns of the result. 0 if the statement returns no rows. Reliable after the first step. */
   get columnCount(): number {
     return this.#connection.instance.api._sqlite3_column_count(this.#pointer)
@@ -163,12 +172,12 @@ export class Statement {
     return this.#columns((column) => memory.string(api._sqlite3_column_name(this.#pointer, column)))
   }
 
-  /** The type as written in CREATE TABLE, in lower case. Undefined for expressions. */
+  /** The type as written in CREATE TABLE. Undefined for expressions. */
   declaredTypes(): (string | undefined)[] {
     const { api, memory } = this.#connection.instance
     return this.#columns((column) => {
       const type = api._sqlite3_column_decltype(this.#pointer, column)
-      return type === 0 ? undefined : memory.string(type).toLowerCase()
+      return type === 0 ? undefined : memory.string(type)
     })
   }
 

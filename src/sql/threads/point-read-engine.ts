@@ -47,11 +47,11 @@ export class PointReadEngine {
   }
 
   /** Undefined if it fails, or needs too many pages. In that case, the database is closed. */
-  read(namespace: string, statement: SqlStatement): SqlResult | undefined {
+  read(namespace: string, statement: SqlStatement, batch?: string): SqlResult | undefined {
     const opened = this.#opened.get(namespace)
     if (opened === undefined) return undefined
     opened.file.readsLeft = PAGES_MAX
-    const [result] = opened.database.reads.read([statement])
+    const result = opened.database.reads.read([statement], { batch }).at(-1)
     if (result?.kind === 'rows') return result
     if (opened.file.readsLeft < 0) this.close(namespace)
     return undefined

@@ -9,6 +9,7 @@
  * - the schema is small, because SQLite has to parse it first.
  * A read that needs many pages after all (for a large value) is abandoned, and runs in a reader thread.
  */
+import { hasSettings } from '../batches/plan.ts'
 import { PublishedState } from '../engine/publication.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
 import type { ReadCost } from '../portable/index.ts'
@@ -87,7 +88,7 @@ export class PointReads {
     if (text?.database === undefined || view === undefined) return undefined
     if (this.#engine.idOf(namespace, view) !== text.database) return undefined
     this.#lastUsedMs = nowMs
-    const result = this.#engine.read(namespace, statements[0] as SqlStatement) // there is one
+    const result = this.#engine.read(namespace, statements[0] as SqlStatement, read.options.batch) // there is one
     if (result !== undefined) return [result]
     if (this.#engine.idOf(namespace, view) === undefined) text.isExcluded = true
     return undefined
@@ -159,7 +160,7 @@ export class PointReads {
   #textOf({ namespace, statements, options }: PointRead): Text | undefined {
     const [statement] = statements
     if (statement === undefined || statements.length > 1 || options.qualifyColumns === true) return undefined
-    if (options.caller !== undefined) return undefined // restricted callers need a connection of their own
+    if (options.caller !== undefined || hasSettings(options)) return undefined // these need their own connection
     if (statement.sql.length > TEXT_LENGTH_MAX) return undefined
     const key = `${namespace}\0${statement.sql}`
     let text = this.#texts.get(key)

@@ -5,8 +5,8 @@
 
 import { assert, type CallError } from '../../base/index.ts'
 import type { Publication } from '../engine/publication.ts'
-import type { Columns } from '../engine/statement-runner.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
+import type { Columns } from '../statements/statement-runner.ts'
 import type { CopyPiece, CopyRead } from '../sync/copy-read.ts'
 import type { SqlQueryOptions, SqlResult, SqlStatement, SqlStreamOptions, SqlValue } from '../types.ts'
 

@@ -43,7 +43,7 @@ export const PROOFS: readonly Proof[] = [
         what: 'a transaction continues after its first statement has failed',
         edits: [
           edit(
-            'src/sql/engine/transaction.ts',
+            'src/sql/statements/transaction.ts',
             `    if (result.kind !== 'error') continue
     recorder?.rewind(mark)`,
             `    if (result.kind !== 'error' || results.length === 1) continue

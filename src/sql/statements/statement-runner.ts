@@ -25,7 +25,7 @@ import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
-import type { RowKeeper } from './result-history.ts'
+import type { RowKeeper } from './row-keeper.ts'
 import { standAlone } from './transaction.ts'
 
 /**
@@ -83,6 +83,10 @@ export interface StatementRunnerInit {
   readonly changes?: ChangeKeeping | undefined
   /** The same, if statements may start and end transactions. */
   readonly transactionChanges?: TransactionChanges | undefined
+  /** For batches: binds and runs a compiled statement, whose result is then empty. */
+  readonly execute?: (segment: SqlSegment, compiled: Statement, statement: SqlStatement) => void
+  /** Receives the error behind a result, unless that is a timeout. */
+  readonly onError?: (error: Error) => void
 }
 
 /**
@@ -105,7 +109,8 @@ export class ResultBudget {
   take(bytes: number): void {
     this.#bytesLeft -= bytes
     if (this.#bytesLeft < 0) {
-      throw new StatementError(`the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`)
+      const message = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
+      throw new StatementError(message, undefined, 'RESPONSE_TOO_LARGE')
     }
   }
 }
@@ -140,8 +145,9 @@ export class StatementRunner {
       if (error instanceof Interrupted) return this.#timeout(statement)
       const isOwnFault =
         error instanceof StatementError || (error instanceof CorruptionReport && this.#connection.isSound())
-      if (isOwnFault) return { kind: 'error', message: error.message + this.#keptBy(error, written) }
-      throw error
+      if (!isOwnFault) throw error
+      this.#init.onError?.(error)
+      return { kind: 'error', message: error.message + this.#keptBy(error, written) }
     }
   }
 
@@ -317,7 +323,7 @@ export class StatementRunner {
   }
 
   #runCompiled(segment: SqlSegment, parameters: Parameters, isLast: boolean): Outcome | undefined {
-    const { guard, keepStatements, mode } = this.#init
+    const { execute, guard, keepStatements, mode } = this.#init
     // A PRAGMA may take effect while it is compiled. The others are not worth keeping.
     const isRepeatable = keepStatements && !segment.explain && segment.verb !== 'pragma'
     const compiled = isRepeatable
@@ -326,8 +332,13 @@ export class StatementRunner {
     if (compiled === undefined) return undefined
     try {
       if (mode === 'query' && !isReadOnly(segment, compiled)) {
-        throw new StatementError('attempt to change database via query operation')
+        throw new StatementError(
+          'attempt to change database via query operation',
+          undefined,
+          'SQLITE_READONLY',
+        )
       }
+      if (execute !== undefined) return void execute(segment, compiled, parameters.statement)
       parameters.bind(compiled, mode === 'execute' || segment.effect !== 'read')
       return this.#step(segment, compiled, isLast)
     } finally {
@@ -402,11 +413,11 @@ export class StatementRunner {
     const found = isRow ? compiled.storageClasses() : []
     const origins = explain ? [] : (this.#init.origins?.(sql) ?? [])
     const columns = names.map((name, i) => (origins[i] === undefined ? name : `${origins[i]}.${name}`))
-    return { columns, types: columns.map((_, i) => declared[i] ?? found[i] ?? '') }
+    return { columns, types: columns.map((_, i) => declared[i]?.toLowerCase() ?? found[i] ?? '') }
   }
 }
 
-function isReadOnly(segment: SqlSegment, compiled: Statement): boolean {
+export function isReadOnly(segment: SqlSegment, compiled: Statement): boolean {
   if (actsOnConnection(segment)) return true
   return segment.effect === 'ask' ? compiled.isReadOnly : segment.effect === 'read'
 }
@@ -447,12 +458,12 @@ function lengthOf(texts: readonly string[]): number {
 
 /** A request statement's parameters, consumed from left to right by the statements of its string. */
 class Parameters {
-  readonly #statement: SqlStatement
+  readonly statement: SqlStatement
   readonly #given: number
   taken = 0
 
   constructor(statement: SqlStatement) {
-    this.#statement = statement
+    this.statement = statement
     let given = statement instanceof PackedStatement ? statement.count : statement.positional.length
     for (const _ in statement.named) given++
     this.#given = given
@@ -466,12 +477,12 @@ class Parameters {
       const got = tellAll ? this.#given : left
       throw new StatementError(`not enough args to execute query: want ${want} got ${got}`)
     }
-    this.taken += compiled.bind(this.#statement, this.taken)
+    this.taken += compiled.bind(this.statement, this.taken)
   }
 
   /** One name can stand for several placeholders, and for those of every statement of the string. */
   #areEnough(compiled: Statement): boolean {
-    const { positional, named } = this.#statement
+    const { positional, named } = this.statement
     const unnamed = compiled.parameterCount - compiled.placeholdersOf(named).size
     return unnamed <= positional.length - this.taken
   }

@@ -1,0 +1,111 @@
+/**
+ * The results of a request with a batch: one BLOB with the outcome, followed by the last error of a step, if any. So they are
+ * forwarded, deduplicated and checked for timeouts like others. A request that was undone as a whole has only its error.
+ */
+import { createHash } from 'node:crypto'
+import { ByteReader } from '../bytes/byte-reader.ts'
+import { ByteWriter } from '../bytes/byte-writer.ts'
+import { readValue, writeValue } from '../bytes/values.ts'
+import { DATABASE_FULL } from '../errors.ts'
+import type {
+  BatchOutcome,
+  SqlBatch,
+  StatementDescription,
+  StepError,
+  StepResult,
+  TypedValue,
+} from '../portable/index.ts'
+import type { SqlResult } from '../types.ts'
+
+export interface AppliedBatch extends BatchOutcome {
+  /**
+   * The step that began a transaction which was still open at the end, and was rolled back. `results` and `state` are
+   * those before that step.
+   */
+  readonly openAt?: number | undefined
+}
+
+const KINDS = ['skipped', 'error', 'done'] as const
+const DIGEST_BYTES = 16
+
+const writer = new ByteWriter()
+
+/** `failure`: the message of the last error, including those of steps from `openAt` on. */
+export function resultsOf(outcome: AppliedBatch, time: number, failure: string | undefined): SqlResult[] {
+  const { lastInsertId, changes, totalChanges, settings } = outcome.state
+  writer.begin()
+  writer.byte(Number(outcome.openAt !== undefined))
+  for (const counter of [lastInsertId, changes, totalChanges]) writeInteger(counter)
+  writer.text(JSON.stringify(settings))
+  writer.count(outcome.results.length)
+  for (const result of outcome.results) writeStep(result)
+  const rows: SqlResult = { kind: 'rows', columns: [''], types: [''], values: [[writer.take()]], time }
+  return failure === undefined ? [rows] : [rows, { kind: 'error', message: failure }]
+}
+
+/** If the request was undone as a whole, every step has its error. */
+export function batchOutcomeOf([result]: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
+  if (result?.kind !== 'rows') return { results: steps.map(() => errorOf(result)), state }
+  const reader = new ByteReader(result.values[0]?.[0] as Uint8Array) // see `resultsOf`
+  const isOpen = reader.byte() === 1
+  const integer = (): bigint => BigInt(readValue(reader) as number | bigint)
+  const counters = { lastInsertId: integer(), changes: integer(), totalChanges: integer() }
+  const settings = JSON.parse(reader.text())
+  const results = reader.list(() => readStep(reader))
+  return { results, state: { ...counters, settings }, ...(isOpen && { openAt: results.length }) }
+}
+
+/** For the results of a `describeRequest`. */
+export function descriptionOf([result]: readonly SqlResult[]): StatementDescription | StepError {
+  if (result?.kind !== 'rows') return errorOf(result)
+  // JSON has null for undefined parameter names, and leaves out undefined types.
+  const found: StatementDescription | StepError = JSON.parse(result.values[0]?.[0] as string)
+  if (found.kind === 'error') return found
+  const columns = found.columns.map(({ name, declaredType }) => ({ name, declaredType }))
+  return { ...found, columns, parameters: found.parameters.map((name) => name ?? undefined) }
+}
+
+function errorOf(result: SqlResult | undefined): StepError {
+  const message = result?.kind === 'error' ? result.message : 'the batch has no result'
+  return { kind: 'error', code: message.startsWith(DATABASE_FULL) ? 'SQLITE_FULL' : 'SQL_FAILED', message }
+}
+
+/** Covers everything that a caller can learn from the result. */
+export function digestOf(result: StepResult): string {
+  writer.begin()
+  writeStep(result)
+  return createHash('sha256').update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
+}
+
+function writeStep(result: StepResult): void {
+  writer.byte(KINDS.indexOf(result.kind))
+  if (result.kind === 'error') for (const text of [result.code, result.message]) writer.text(text)
+  if (result.kind !== 'done') return
+  writer.count(result.columns.length)
+  for (const { name, declaredType } of result.columns) {
+    writer.text(name)
+    writeValue(writer, declaredType ?? null)
+  }
+  writer.count(result.values.length)
+  for (const row of result.values) for (const value of row) writeValue(writer, value)
+  writer.count(result.rowsAffected)
+  writeInteger(result.lastInsertId)
+}
+
+/** Small numbers take fewer bytes. */
+function writeInteger(integer: bigint | undefined): void {
+  writeValue(writer, Number.isSafeInteger(Number(integer)) ? Number(integer) : (integer ?? null))
+}
+
+function readStep(reader: ByteReader): StepResult {
+  const kind = KINDS[reader.byte()]
+  if (kind === 'error') return { kind, code: reader.text(), message: reader.text() }
+  if (kind !== 'done') return { kind: 'skipped' }
+  const optional = <T extends TypedValue>(): T | undefined =>
+    (readValue(reader) ?? undefined) as T | undefined
+  const columns = reader.list(() => ({ name: reader.text(), declaredType: optional<string>() }))
+  const values = reader.list(() => columns.map(() => readValue(reader)))
+  const rowsAffected = reader.count()
+  const id = optional<number | bigint>()
+  return { kind, columns, values, rowsAffected, lastInsertId: id === undefined ? id : BigInt(id) }
+}

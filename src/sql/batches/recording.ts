@@ -1,0 +1,96 @@
+/**
+ * Runs an interactive transaction, and records each step with its time and a digest of its result. A draft does that
+ * first. Its commit repeats the steps on every replica: if all digests are equal, the caller has seen exactly what it would
+ * have seen at that point of the log.
+ */
+import type { BatchStep, SessionState, StepResult } from '../portable/index.ts'
+import type { SqliteSession } from '../session/session.ts'
+import { statementSeed } from '../sqlite/random.ts'
+import { RowKeeper } from '../statements/row-keeper.ts'
+import { ResultBudget } from '../statements/statement-runner.ts'
+import type { Texts } from '../text/analysis-cache.ts'
+import { pragmaTableUse } from '../text/pragmas.ts'
+import { digestOf } from './outcome.ts'
+import { checkState, type RecordedStep, type Replay } from './plan.ts'
+import { StepRunner, type StepRunnerInit } from './step-runner.ts'
+import { pragmaOf } from './step-text.ts'
+
+type RecordingInit = Omit<Replay, 'steps'> &
+  Pick<StepRunnerInit, 'analyses'> &
+  Partial<Omit<StepRunnerInit, 'seed'>>
+
+export class Recording {
+  readonly runner: StepRunner
+  /** Of the last step that {@link repeat} ran. */
+  lastResult: StepResult | undefined
+  readonly #session: SqliteSession
+  readonly #analyses: Texts
+  readonly #start: Omit<Replay, 'steps'>
+  readonly #steps: RecordedStep[] = []
+
+  /** Throws `REQUEST_INVALID` for an invalid state. */
+  constructor(session: SqliteSession, { state, seed, salt, ...init }: RecordingInit) {
+    checkState(state)
+    this.#session = session
+    this.#analyses = init.analyses
+    this.#start = { state, seed, salt }
+    this.runner = new StepRunner(session, state, {
+      keepStatements: false,
+      budget: new ResultBudget(),
+      ...init,
+      mode: 'request',
+      keeper: new RowKeeper({ isWanted: true }), // digests cover all rows
+      seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
+      elapsedMs: () => 0,
+    })
+  }
+
+  get state(): SessionState {
+    return this.runner.state
+  }
+
+  get hasWritten(): boolean {
+    return this.runner.hasWritten
+  }
+
+  get isInTransaction(): boolean {
+    return this.runner.isInTransaction
+  }
+
+  get replay(): Replay {
+    return { ...this.#start, steps: this.#steps }
+  }
+
+  describe(sql: string): ReturnType<StepRunner['describe']> {
+    return this.runner.describe(sql)
+  }
+
+  /** Ignores the step's condition. */
+  run({ sql, positional, named, wantsRows }: BatchStep, timeMs: number): StepResult {
+    const step = { sql, positional, named, timeMs }
+    const result = this.#run(step)
+    const [segment] = this.#analyses.get(sql).segments
+    // EXPLAIN shows memory addresses, and these PRAGMAs report on the connection.
+    const isPragma = segment?.verb === 'pragma' && segment.effect === 'read'
+    const isLocal = segment?.explain || (isPragma && pragmaTableUse(pragmaOf(sql)) === 'refused')
+    if (!isLocal || segment?.session === 'setting')
+      this.#steps.push({ ...step, digest: isLocal ? '' : digestOf(result) })
+    return wantsRows === false && result.kind === 'done' ? { ...result, values: [] } : result
+  }
+
+  /** Runs the steps of another recording, up to the first with another result. Returns false if there is one. */
+  repeat(steps: readonly RecordedStep[]): boolean {
+    return steps.every((step, i) => {
+      this.lastResult = this.#run(step)
+      this.#steps.push(step)
+      if (step.digest !== '' && step.digest !== digestOf(this.lastResult)) return false
+      // After a schema change, the same error may end the transaction. Later steps must not run outside of it.
+      return this.isInTransaction || (i === steps.length - 1 && this.lastResult.kind === 'done')
+    })
+  }
+
+  #run(step: Omit<RecordedStep, 'digest'>): StepResult {
+    this.#session.vfs.timeMs = step.timeMs
+    return this.runner.run(step, this.#steps.length)
+  }
+}

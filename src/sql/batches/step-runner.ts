@@ -1,0 +1,264 @@
+/**
+ * Runs the steps of batches on a connection, for entries, reads and drafts alike. `StatementRunner` filters, seeds, limits
+ * and records each statement. This adds strict arguments, typed results, error codes, and the state of the caller's session.
+ */
+
+import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
+import type {
+  BatchStep,
+  ResultColumn,
+  SessionState,
+  StatementDescription,
+  StepError,
+  StepResult,
+  TypedValue,
+} from '../portable/index.ts'
+import { addsRules, CREATE_RULES_TABLE } from '../row-security/rules-table.ts'
+import type { SqliteSession } from '../session/session.ts'
+import type { Connection } from '../sqlite/connection.ts'
+import type { Statement } from '../sqlite/statement.ts'
+import {
+  actsOnConnection,
+  isReadOnly,
+  StatementRunner,
+  type StatementRunnerInit,
+} from '../statements/statement-runner.ts'
+import { rollback } from '../statements/transaction.ts'
+import type { Texts } from '../text/analysis-cache.ts'
+import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
+import type { SqlParameter, SqlStatement } from '../types.ts'
+import { SETTINGS } from './plan.ts'
+import { beginningOf, pragmaOf } from './step-text.ts'
+
+export interface StepRunnerInit extends StatementRunnerInit {
+  readonly analyses: Texts
+  /** The analyses for a restricted caller, see `SqliteSession.limit`. */
+  readonly restricted?: Texts | undefined
+  /** The connection's transaction is a shared one, which the steps must not notice. */
+  readonly isShared?: boolean
+}
+
+type Done = Extract<StepResult, { kind: 'done' }>
+
+const NOTHING: Done = { kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }
+const NO_ARGUMENTS = { positional: [], named: {} }
+const ROW_VERBS = new Set(['insert', 'replace', 'update', 'delete', 'with'])
+
+export class StepRunner {
+  /** Whether a step may have changed the database. */
+  hasWritten = false
+  /** The message of the last error. */
+  failure: string | undefined
+  readonly #connection: Connection
+  readonly #init: StepRunnerInit
+  readonly #runner: StatementRunner
+  /** The same for a transaction that began with READONLY. */
+  #reader: StatementRunner | undefined
+  #isReadOnly = false
+  readonly #settings: Record<string, number>
+  /** Of the current step. */
+  #wantsRows = true
+  #done: Done | undefined
+  #error: Error | undefined
+
+  /** Replaces the connection's counters. Settings other than `foreign_keys` remain until it is closed. */
+  constructor({ connection, foreignKeys }: SqliteSession, state: SessionState, init: StepRunnerInit) {
+    this.#connection = connection
+    this.#init = init
+    this.#settings = { ...state.settings }
+    const { foreign_keys: enforces = Number(foreignKeys), ...others } = state.settings
+    if (init.restricted === undefined) {
+      connection.enforceForeignKeys(enforces === 1)
+      for (const name in others) connection.run(`PRAGMA ${name} = ${others[name]}`)
+    }
+    connection.sticky = state
+    this.#runner = this.#runnerFor(init.mode)
+  }
+
+  get isInTransaction(): boolean {
+    return this.#init.isShared !== true && this.#connection.isInTransaction
+  }
+
+  get state(): SessionState {
+    const settings = { ...this.#settings }
+    // The end of a transaction resets it.
+    if (settings.defer_foreign_keys === 1) settings.defer_foreign_keys = this.#setting('defer_foreign_keys')
+    return { ...this.#connection.sticky, settings }
+  }
+
+  /** `at` selects its random numbers. Throws only errors that are not the statement's fault. */
+  run(step: SqlStatement, at: number, wantsRows: BatchStep['wantsRows'] = true): StepResult {
+    const text = this.#textOf(step.sql)
+    const result = problemOf(text) ?? this.#run(step, at, text, wantsRows)
+    if (result.kind === 'error') this.failure = result.message
+    this.#isReadOnly &&= this.isInTransaction
+    return result
+  }
+
+  rollBack(): void {
+    rollback(this.#connection)
+    this.#init.transactionChanges?.rolledBack()
+  }
+
+  describe(sql: string): StatementDescription | StepError {
+    const text = this.#textOf(sql)
+    const problem = problemOf(text)
+    if (problem !== undefined) return problem
+    const segment = text.segments[0] as SqlSegment // there is one
+    const isRead = segment.effect === 'read' || actsOnConnection(segment)
+    const bare = { kind: 'description', parameters: [], columns: [], isExplain: segment.explain } as const
+    // A PRAGMA may take effect while it is compiled.
+    if (segment.session !== undefined && segment.session !== 'temporary')
+      return { ...bare, isReadOnly: isRead }
+    let compiled: Statement | undefined
+    try {
+      compiled = this.#connection.prepare(segment.sql, this.#init.guard?.meter) as Statement // it is not empty
+      const [parameters, columns] = [compiled.parameterNames(), columnsOf(segment, compiled)]
+      return { ...bare, parameters, columns, isReadOnly: isReadOnly(segment, compiled) }
+    } catch (error) {
+      if (error instanceof StatementError) return errorOf(error)
+      throw error
+    } finally {
+      compiled?.release()
+    }
+  }
+
+  #run(step: SqlStatement, at: number, text: SqlText, wantsRows: boolean): StepResult {
+    const segment = text.segments[0] as SqlSegment // there is one
+    const { analyses, restricted } = this.#init
+    if (restricted !== undefined && segment.verb === 'pragma') return NOTHING // see `foreignKeysOf`
+    if (text.writesRules && restricted === undefined && addsRules({ statements: [step] }, analyses)) {
+      const created = this.#attempt({ ...NO_ARGUMENTS, sql: CREATE_RULES_TABLE }, at)
+      if (created !== undefined) return created
+    }
+    // Nobody competes for locks, and IMMEDIATE would write the first page of an empty database.
+    const beginning = segment.verb === 'begin' ? beginningOf(segment.sql) : undefined
+    const isWrite = segment.effect === 'write' && !actsOnConnection(segment)
+    const counters = segment.explain ? this.#connection.sticky : undefined
+    this.hasWritten ||= isWrite && !this.#isReadOnly
+    this.#wantsRows = wantsRows
+    const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
+    if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write sets them
+    if (segment.session === 'setting') {
+      const name = pragmaOf(segment.sql)
+      if (SETTINGS.has(name)) this.#settings[name] = this.#setting(name)
+    }
+    this.#isReadOnly ||= error === undefined && beginning === 'read-only'
+    return error ?? this.#done ?? NOTHING
+  }
+
+  #attempt(statement: SqlStatement, at: number): StepError | undefined {
+    this.#done = undefined
+    this.#error = undefined
+    if (this.#isReadOnly) this.#reader ??= this.#runnerFor('query')
+    const result = ((this.#isReadOnly && this.#reader) || this.#runner).run(statement, at)
+    if (result?.kind !== 'error') return undefined
+    if (this.#error !== undefined) return errorOf(this.#error)
+    // The budget is spent, so no later step could end the transaction.
+    if (this.isInTransaction) this.rollBack()
+    return { kind: 'error', code: 'SQL_TIMEOUT', message: result.message }
+  }
+
+  #runnerFor(mode: StepRunnerInit['mode']): StatementRunner {
+    return new StatementRunner(
+      this.#connection,
+      { get: (sql) => this.#textOf(sql) },
+      {
+        ...this.#init,
+        mode,
+        execute: (segment, compiled, statement) => this.#execute(segment, compiled, statement),
+        onError: (error) => (this.#error = error),
+      },
+    )
+  }
+
+  /** In a batch, restricted callers may also send what libSQL's clients put around their statements. */
+  #textOf(sql: string): SqlText {
+    const { analyses, restricted } = this.#init
+    const text = analyses.get(sql)
+    const [segment] = text.segments
+    if (restricted === undefined || segment?.session === 'transaction') return text
+    const setsKeys = segment?.session === 'setting' && pragmaOf(segment.sql) === 'foreign_keys'
+    return setsKeys ? text : restricted.get(sql)
+  }
+
+  #setting(name: string): number {
+    return Number(this.#connection.column(SETTINGS.get(name) as string)[0]) // the name is known
+  }
+
+  #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
+    const { budget, keeper } = this.#init
+    const guard = segment.verb === 'vacuum' ? this.#init.guard?.meter : this.#init.guard
+    const isRead = isReadOnly(segment, compiled)
+    bind(compiled, statement)
+    this.hasWritten ||= !isRead
+    let isRow = compiled.step(guard)
+    const columns = columnsOf(segment, compiled)
+    const values: TypedValue[][] = []
+    for (; isRow; isRow = compiled.step(guard)) {
+      if (!this.#wantsRows) continue
+      const bytes = compiled.measureRow()
+      if (isRead) budget.take(bytes)
+      keeper.count(bytes)
+      const row = keeper.readsAll || keeper.isGathering ? compiled.exactRow() : undefined
+      if (row !== undefined && keeper.isGathering) values.push(row)
+    }
+    const last = isRead ? undefined : this.#connection.lastWrite
+    // Other statements leave the count of an earlier one.
+    const rowsAffected = last !== undefined && ROW_VERBS.has(segment.verb) ? last.rowsAffected : 0
+    this.#done = {
+      kind: 'done',
+      columns,
+      values,
+      rowsAffected,
+      lastInsertId: last && BigInt(last.lastInsertId),
+    }
+  }
+}
+
+function problemOf({ segments, refusal }: SqlText): StepError | undefined {
+  const error = (code: string, message: string): StepError => ({ kind: 'error', code, message })
+  if (segments.length > 1) return error('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
+  if (refusal !== undefined) return error('SQL_FAILED', refusal)
+  return segments.length === 0 ? error('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
+}
+
+function errorOf(error: Error): StepError {
+  const code = error instanceof StatementError ? error.code : 'SQLITE_CORRUPT'
+  const message = code === 'SQLITE_READONLY' ? 'attempt to write a readonly database' : error.message
+  // SQLite has no code for syntax errors.
+  const isSyntax = code === 'SQLITE_ERROR' && GRAMMAR_ERROR.test(message)
+  return { kind: 'error', code: isSyntax ? 'SQL_PARSE_ERROR' : code, message }
+}
+
+function columnsOf({ explain }: SqlSegment, compiled: Statement): ResultColumn[] {
+  const types = explain ? [] : compiled.declaredTypes()
+  return compiled.columnNames().map((name, i) => ({ name, declaredType: types[i] }))
+}
+
+/** Every placeholder needs an argument, and every argument a placeholder. Names may have their prefix. */
+function bind(compiled: Statement, statement: SqlStatement): void {
+  const { named } = statement
+  const unused = new Set(Object.keys(named))
+  let bound = statement
+  if (unused.size > 0) {
+    const rest = statement.positional.toReversed()
+    const positional = compiled.parameterNames().map((name = '?', i): SqlParameter => {
+      const key = [name, name.slice(1)].find((one) => one !== '' && Object.hasOwn(named, one))
+      if (key !== undefined) unused.delete(key)
+      const value = key === undefined ? rest.pop() : named[key]
+      if (value === undefined) throw invalidArguments(`there is no argument for parameter ${i + 1} (${name})`)
+      return value
+    })
+    const [name] = unused
+    if (name !== undefined) throw invalidArguments(`the statement has no parameter named ${name}`)
+    bound = { ...statement, named: {}, positional: [...positional, ...rest] }
+  }
+  const [wanted, given] = [compiled.parameterCount, bound.positional.length]
+  if (given !== wanted) throw invalidArguments(`the statement takes ${wanted} arguments, but got ${given}`)
+  compiled.bind(bound, 0)
+}
+
+function invalidArguments(message: string): StatementError {
+  return new StatementError(message, false, 'ARGS_INVALID')
+}
