@@ -110,7 +110,13 @@ const BUILDS: readonly Build[] = [
   {
     name: 'rules-5',
     options: [...EXTENDED, 'DEBROS_ROW_SECURITY', 'DEBROS_METER'],
-    functions: withHelpers([...HELPERS, ...ROW_SECURITY_HELPERS, ...DEVICE_HELPERS, ...METER_HELPERS]),
+    functions: withHelpers([
+      ...HELPERS,
+      ...ROW_SECURITY_HELPERS,
+      ...DEVICE_HELPERS,
+      ...METER_HELPERS,
+      'foreign_keys',
+    ]),
     changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...DEVICE_WRITES, ...METER],
   },
 ]

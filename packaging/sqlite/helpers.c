@@ -53,6 +53,15 @@ int debros_bind_integer(sqlite3_stmt *pStmt, int index, double value){
   return sqlite3_bind_int64(pStmt, index, (i64)value);
 }
 
+#ifdef DEBROS_METER
+/* Like PRAGMA foreign_keys, but also inside a transaction. Returns the previous setting. */
+int debros_foreign_keys(sqlite3 *db, int isOn){
+  int wasOn = (db->flags & SQLITE_ForeignKeys)!=0;
+  sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, isOn, (int*)0);
+  return wasOn;
+}
+#endif
+
 /*
 ** Asks about what a statement does that may not be allowed, also inside a view or trigger that came with a file.
 ** Everything else, above all access to tables and columns, needs no call of JavaScript.

@@ -29,7 +29,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-5': {
-    sha256: 'af6e764a812eab43d6761eeece6eeb59d587b025b6b3305b3d6b65660287eff9',
+    sha256: '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -3,6 +3,7 @@
  * and records each statement. This adds strict arguments, typed results, error codes, and the state of the caller's session.
  */
 
+import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
 import type {
   BatchStep,
@@ -110,6 +111,7 @@ export class StepRunner {
     // A PRAGMA may take effect while it is compiled.
     if (segment.session !== undefined && segment.session !== 'temporary')
       return { ...bare, isReadOnly: isRead }
+    if (alterColumnOf(this.#connection, segment)) return { ...bare, isReadOnly: false } // SQLite cannot compile it
     let compiled: Statement | undefined
     try {
       compiled = this.#connection.prepare(segment.sql, this.#init.guard?.meter) as Statement // it is not empty

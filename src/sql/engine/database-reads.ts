@@ -1,4 +1,6 @@
 /** Reads a database. Nothing changes, whatever the statements are. */
+
+import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { type BatchRequest, foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
@@ -109,11 +111,12 @@ export class DatabaseReads {
     })
   }
 
-  #parse({ sql, verb, reshapes }: SqlSegment): string | undefined {
+  #parse(segment: SqlSegment): string | undefined {
+    const { sql, verb, reshapes } = segment
     if (verb === 'pragma') return undefined // it may take effect while it is compiled
     const outcome = this.#database.guarded(this.#database.components.now(), ({ connection }) => {
       try {
-        connection.useOnce(sql, () => undefined)
+        if (!alterColumnOf(connection, segment)) connection.useOnce(sql, () => undefined)
         return undefined
       } catch (error) {
         if (error instanceof StatementError) return error.message

@@ -3,6 +3,7 @@
  * accepted and has no effect inside the one around the whole text. Foreign keys can be switched on or off
  * where SQLite would allow it, before anything else; that setting ends with the text.
  */
+import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { CorruptionReport, StatementError } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { SqlTokens } from '../portable/index.ts'
@@ -129,6 +130,11 @@ class TextLoad {
 
   #execute(segment: SqlSegment, at: number): void {
     this.#connection.seed(this.#init.seed(at))
+    const change = alterColumnOf(this.#connection, segment)
+    if (change !== undefined) {
+      alterColumn(this.#connection, change, this.#init)
+      return
+    }
     this.#connection.useOnce(segment.sql, (statement) => {
       const want = statement.parameterCount
       if (want > 0) throw new StatementError(`not enough args to execute query: want ${want} got 0`)

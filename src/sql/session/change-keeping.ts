@@ -60,6 +60,13 @@ export class ChangeKeeping {
     return result
   }
 
+  /** Runs the rebuild of a table, inside {@link around}. It returns whether rows are different afterwards. */
+  rebuilding(run: () => boolean): void {
+    this.#session.beforeSchema('drop') // the copied rows are not changes
+    if (run() && this.#session.watchesSchema)
+      this.recorder.note(EVENT.reset, 'ALTER COLUMN has converted stored values')
+  }
+
   #noteSchema({ sql, verb }: Pick<SqlSegment, 'sql' | 'verb'>, tables: readonly ChangedText[]): void {
     if (tables.length === 0) return
     // Replayed on a local replica, CREATE TABLE AS could select other rows, so send the resulting definitions.

@@ -122,6 +122,8 @@ export interface SqliteApi {
   _debros_is_direct?(context: Pointer, count: number, values: Pointer): void
   /** From feature level 4 on. */
   _debros_draw_keys?(words: Pointer): void
+  /** From feature level 5 on. Also works inside a transaction. Returns the previous setting. */
+  _debros_foreign_keys?(db: Handle, isOn: number): number
   /** The next seven are in packaging/sqlite/row-security.c, from feature level 5 on. */
   _debros_restrict?(db: Handle): void
   _debros_add_rule?(table: Pointer, action: number, rule: Pointer): number

@@ -10,6 +10,7 @@
  * A string may hold several statements. They run in order until one fails, and the result is that of the
  * last.
  */
+import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { CorruptionReport, Interrupted, StatementError, StepsInDoubt } from '../errors.ts'
@@ -324,6 +325,12 @@ export class StatementRunner {
 
   #runCompiled(segment: SqlSegment, parameters: Parameters, isLast: boolean): Outcome | undefined {
     const { execute, guard, keepStatements, mode } = this.#init
+    const change = alterColumnOf(this.#connection, segment)
+    if (change !== undefined) {
+      if (mode === 'query') throw writeInQuery()
+      alterColumn(this.#connection, change, this.#init)
+      return written(this.#connection)
+    }
     // A PRAGMA may take effect while it is compiled. The others are not worth keeping.
     const isRepeatable = keepStatements && !segment.explain && segment.verb !== 'pragma'
     const compiled = isRepeatable
@@ -331,13 +338,7 @@ export class StatementRunner {
       : this.#connection.prepare(segment.sql, guard?.meter)
     if (compiled === undefined) return undefined
     try {
-      if (mode === 'query' && !isReadOnly(segment, compiled)) {
-        throw new StatementError(
-          'attempt to change database via query operation',
-          undefined,
-          'SQLITE_READONLY',
-        )
-      }
+      if (mode === 'query' && !isReadOnly(segment, compiled)) throw writeInQuery()
       if (execute !== undefined) return void execute(segment, compiled, parameters.statement)
       parameters.bind(compiled, mode === 'execute' || segment.effect !== 'read')
       return this.#step(segment, compiled, isLast)
@@ -415,6 +416,10 @@ export class StatementRunner {
     const columns = names.map((name, i) => (origins[i] === undefined ? name : `${origins[i]}.${name}`))
     return { columns, types: columns.map((_, i) => declared[i]?.toLowerCase() ?? found[i] ?? '') }
   }
+}
+
+function writeInQuery(): StatementError {
+  return new StatementError('attempt to change database via query operation', undefined, 'SQLITE_READONLY')
 }
 
 export function isReadOnly(segment: SqlSegment, compiled: Statement): boolean {

@@ -1,0 +1,202 @@
+/**
+ * Runs libSQL's `ALTER TABLE t ALTER COLUMN a TO a <definition>`. libSQL only edits the schema, which leaves rows and indexes
+ * that contradict it. Here the table is rebuilt: its rows move to a temporary table, and back into a new one of the same
+ * name. So SQLite converts and checks them as in any INSERT, and whatever refers to the table needs no change.
+ */
+import { primaryKeyOf, rowIdAlias, UNSPEAKABLE } from '../changes/watched-schema.ts'
+import { Interrupted, StatementError } from '../errors.ts'
+import { foldCase, quoteIdentifier, quoteString } from '../portable/index.ts'
+import type { ChangeKeeping } from '../session/change-keeping.ts'
+import type { Connection } from '../sqlite/connection.ts'
+import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
+import type { SqlSegment } from '../text/sql-filter.ts'
+import { type ColumnChange, columnChangeOf, withDefinition } from './column-text.ts'
+
+const SAVEPOINT = 'debros_alter_column'
+const COPY = 'temp.debros_alter_column'
+/** In the rows of `PRAGMA table_xinfo`. */
+const NAME = 1
+const HIDDEN = 6
+
+/** Undefined for other statements, and before `BATCH_LEVEL`, whose builds of SQLite report a syntax error. */
+export function alterColumnOf(connection: Connection, segment: SqlSegment): ColumnChange | undefined {
+  const isPossible = segment.verb === 'alter' && connection.instance.api._debros_foreign_keys !== undefined
+  return isPossible ? columnChangeOf(segment.sql) : undefined
+}
+
+interface AlterColumnOptions {
+  readonly guard?: ExecutionGuard | undefined
+  readonly changes?: ChangeKeeping | undefined
+}
+
+/** Changes nothing if it throws. */
+export function alterColumn(
+  connection: Connection,
+  change: ColumnChange,
+  { guard, changes }: AlterColumnOptions,
+): void {
+  const { handle, instance, sticky } = connection
+  const rebuild = (): boolean => new TableRebuild(connection, guard, change).run()
+  connection.run(`SAVEPOINT ${SAVEPOINT}`)
+  // Otherwise, DROP TABLE would run the actions of foreign keys.
+  const foreignKeys = instance.api._debros_foreign_keys?.(handle, 0) ?? 0
+  try {
+    if (changes === undefined) rebuild()
+    else changes.rebuilding(rebuild)
+    connection.run(`RELEASE ${SAVEPOINT}`)
+  } catch (error) {
+    // Some errors roll back the whole transaction. After an engine failure, the connection is discarded.
+    if (error instanceof StatementError && connection.isInTransaction) {
+      connection.run(`ROLLBACK TO ${SAVEPOINT}`)
+      connection.run(`RELEASE ${SAVEPOINT}`)
+    }
+    throw error
+  } finally {
+    instance.api._debros_foreign_keys?.(handle, foreignKeys)
+    connection.sticky = sticky
+  }
+}
+
+class TableRebuild {
+  readonly #connection: Connection
+  readonly #guard: ExecutionGuard | undefined
+  readonly #change: ColumnChange
+  /** As the schema spells it. */
+  readonly #name: string
+  readonly #table: string
+  readonly #hasRowIds: boolean
+
+  constructor(connection: Connection, guard: ExecutionGuard | undefined, change: ColumnChange) {
+    this.#connection = connection
+    this.#guard = guard
+    this.#change = change
+    const found = this.#rows(`PRAGMA table_list(${quoteString(change.table)})`)
+    const [schema, name = '', type, , withoutRowId] = found.at(-1) ?? []
+    if (schema === undefined || (change.schema ?? schema) !== schema)
+      throw new StatementError(`no such table: ${change.table}`)
+    if (schema !== 'main' || type !== 'table' || /^sqlite_/i.test(name))
+      throw new StatementError(`ALTER COLUMN needs an ordinary table, which ${schema}.${name} is not`)
+    this.#name = quoteString(name)
+    this.#table = `main.${quoteIdentifier(name)}`
+    this.#hasRowIds = withoutRowId === '0'
+  }
+
+  /** Returns whether a value or a rowid may have changed. */
+  run(): boolean {
+    const { column, definition } = this.#change
+    const before = this.#columns()
+    const names = before.map((info) => info[NAME] ?? '')
+    const position = names.map(foldCase).indexOf(column)
+    if (position === -1) throw new StatementError(`no such column: ${column}`)
+    const [create = '', ...dependents] = this.#definitions()
+    const violations = this.#violations()
+    const representation = this.#representation()
+    const counter = this.#counter()
+
+    // The unary plus removes the affinity. Values that older rows take from a default are stored from now on.
+    const rowId = this.#hasRowIds ? rowIdAlias(names) : undefined
+    const copied = [...names.keys()].filter((i) => i === position || before[i]?.[HIDDEN] === '0')
+    const values = copied.map((i) => `+${quoteIdentifier(names[i] ?? '')} AS c${i}`)
+    this.#rows(`CREATE TABLE ${COPY} AS SELECT ${rowId ?? 'NULL'} AS id, ${values} FROM ${this.#table}`)
+    this.#rows(`DROP TABLE ${this.#table}`)
+    this.#rows(withDefinition(create, position, definition))
+    const after = this.#columns()
+    if (after.length !== before.length || foldCase(after[position]?.[NAME] ?? '') !== column)
+      throw new StatementError(
+        'the definition must begin with the name of the column: use RENAME COLUMN to change it',
+      )
+    // drizzle-kit leaves PRIMARY KEY out of the definition, which must not silently remove the key.
+    if (foldCase(primaryKeyOf(after).join()) !== foldCase(primaryKeyOf(before).join()))
+      throw new StatementError(
+        'ALTER COLUMN cannot add or remove PRIMARY KEY: keep it as it is in the definition',
+      )
+
+    // An INTEGER PRIMARY KEY comes after the rowid, and so overrides it. OR ABORT overrides ON CONFLICT clauses.
+    const stored = copied.filter((i) => after[i]?.[HIDDEN] === '0')
+    const targets = [...(rowId ? [rowId] : []), ...stored.map((i) => quoteIdentifier(names[i] ?? ''))]
+    const sources = [...(rowId ? ['id'] : []), ...stored.map((i) => `c${i}`)]
+    this.#rows(`INSERT OR ABORT INTO ${this.#table} (${targets}) SELECT ${sources} FROM ${COPY}`)
+    for (const sql of [`DROP TABLE ${COPY}`, ...dependents, ...counter]) this.#rows(sql)
+    for (const [child, count] of violations) {
+      if (this.#countViolations(child) > count)
+        throw new StatementError(
+          `FOREIGN KEY constraint failed: rows of ${child} would have no parent`,
+          false,
+          'SQLITE_CONSTRAINT',
+        )
+    }
+    return this.#representation() !== representation
+  }
+
+  #columns(): string[][] {
+    return this.#rows(`PRAGMA main.table_xinfo(${this.#name})`)
+  }
+
+  /** The statements that create the table, and then its indexes and triggers. */
+  #definitions(): string[] {
+    const where = `WHERE tbl_name = ${this.#name} COLLATE NOCASE AND sql NOT NULL ORDER BY type <> 'table', rowid`
+    const texts = [
+      ...this.#rows(`SELECT sql FROM main.sqlite_schema ${where}`),
+      ...this.#rows(`SELECT 'CREATE TEMP' || substr(sql, 7) FROM temp.sqlite_schema ${where}`),
+    ].flat()
+    if (texts.some((sql) => sql.includes(UNSPEAKABLE)))
+      throw new StatementError('ALTER COLUMN needs a table whose schema is valid UTF-8')
+    return texts
+  }
+
+  /** The statement that restores the AUTOINCREMENT counter, if there is one. */
+  #counter(): string[] {
+    if (this.#rows('PRAGMA main.table_list(sqlite_sequence)').length === 0) return []
+    const where = `WHERE name = ${this.#name}`
+    const counters = this.#rows(`SELECT quote(seq) FROM main.sqlite_sequence ${where}`)
+    return counters.map(([seq]) => `UPDATE main.sqlite_sequence SET seq = max(seq, ${seq}) ${where}`)
+  }
+
+  /** Differs after a conversion, which always changes a storage class, and if a column becomes the rowid. */
+  #representation(): string {
+    const column = quoteIdentifier(this.#change.column)
+    const counts = ['integer', 'real', 'text'].map((type) => `total(typeof(${column}) = '${type}')`)
+    const indexes = this.#rows(`PRAGMA main.index_list(${this.#name})`)
+    const hasKeyIndex = indexes.some(([, , , origin]) => origin === 'pk')
+    return `${hasKeyIndex} ${this.#rows(`SELECT ${counts} FROM ${this.#table}`)}`
+  }
+
+  /** The existing violations of foreign keys, in this table and those that refer to it. Only new ones are errors. */
+  #violations(): Map<string, number> {
+    const counts = new Map<string, number>()
+    const isOwn = (name = ''): boolean => foldCase(name) === foldCase(this.#change.table)
+    for (const [name = ''] of this.#rows("SELECT name FROM main.sqlite_schema WHERE type = 'table'")) {
+      const keys = this.#rows(`PRAGMA main.foreign_key_list(${quoteString(name)})`)
+      if (!isOwn(name) && !keys.some(([, , parent]) => isOwn(parent))) continue
+      try {
+        counts.set(name, this.#countViolations(name))
+      } catch (error) {
+        // SQLite cannot check a key whose parent has no unique index, and drizzle-kit drops all indexes first.
+        if (error instanceof Interrupted || !(error instanceof StatementError)) throw error
+      }
+    }
+    return counts
+  }
+
+  #countViolations(table: string): number {
+    let count = 0
+    this.#each(`PRAGMA main.foreign_key_check(${quoteString(table)})`, () => count++)
+    return count
+  }
+
+  #rows(sql: string): string[][] {
+    const rows: string[][] = []
+    this.#each(sql, (row) => rows.push(row.map(String)))
+    return rows
+  }
+
+  /** Unlike other internal statements, these are charged to the caller's budget. */
+  #each(sql: string, see: (row: readonly unknown[]) => void): void {
+    const statement = this.#connection.prepare(sql, this.#guard?.meter)
+    try {
+      while (statement?.step(this.#guard)) see(statement.row())
+    } finally {
+      statement?.release()
+    }
+  }
+}
