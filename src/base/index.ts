@@ -36,6 +36,7 @@ export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
 export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from './fair-shares.ts'
 export {
   AUTO_UPGRADE_LEVEL_MAX,
+  BATCH_LEVEL,
   checkLevel,
   checkRevised,
   FEEDS_LEVEL,

@@ -26,7 +26,15 @@ export {
   WRITE_QUEUE_BYTES_MAX,
   WRITE_QUEUE_DRAIN_MS,
 } from './defaults.ts'
-export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'
+export {
+  Admission,
+  type Cost,
+  countdown,
+  type LogSharer,
+  overShare,
+  type Turn,
+  WORK_MS,
+} from './log/admission.ts'
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'
 export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'
@@ -34,7 +42,7 @@ export { Proposer, type RequestName, type WriteHead, type WriteKind } from './lo
 export { isUnderRepair, retryDuringRepair, untilInherited, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'
-export { WriteLeases } from './log/write-leases.ts'
+export { WriteLease, WriteLeases } from './log/write-leases.ts'
 export {
   Bootstrap,
   type BootstrapOutcome,

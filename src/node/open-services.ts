@@ -210,7 +210,7 @@ function createData(
     { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages },
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
-  const batches = new Batches()
+  const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups(core)
   const encodedWrites: GuardedEncodedWrites = {
     execute: (write, options) => database.executeEncoded(write, options),
@@ -400,6 +400,7 @@ async function startServices(
   await outbound.start()
   cleanup.add('backups and changes', () => outbound.stop())
   cleanup.add('copies of databases', () => database.close())
+  cleanup.add('transactions', () => parts.batches.stop())
   archiveCopy?.start()
   cleanup.add('copy of the archive', async () => await archiveCopy?.stop())
   await topics.start()

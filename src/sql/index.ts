@@ -1,3 +1,6 @@
+export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
+export { batchRequest, describeRequest } from './batches/plan.ts'
+export { beginsReadOnly, onlyReads } from './batches/step-text.ts'
 export {
   byColumn,
   type CopiedEvent,
@@ -7,6 +10,7 @@ export {
 } from './changes/change-events.ts'
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
+export type { Draft, DraftOutcome } from './drafts/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
 export { isDatabaseFull } from './engine/database.ts'
 export { SqlEngine } from './engine/engine.ts'

@@ -149,6 +149,13 @@ export class Quotas extends BackgroundJob {
     return outcome
   }
 
+  /** The size to which a write of an unrestricted caller could grow the database now. Undefined: no quota applies. */
+  async databaseBytesMax(namespace: string): Promise<number | undefined> {
+    const tenant = this.#tenantOf(namespace, '')
+    const room = tenant && (await this.#roomFor(tenant))()
+    return room && Math.min(this.#components.sql.usedBytes(namespace) + room.bytes, Number.MAX_SAFE_INTEGER)
+  }
+
   /** Counts the growth of databases as it is applied, because a caller need not wait for its result. */
   published({ growth = [] }: PublishedSchemas): void {
     const { consensus } = this.#components

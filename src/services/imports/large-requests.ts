@@ -55,9 +55,9 @@ export class LargeRequests {
    * Whether the request may be too large for an entry. Throws `RAFT_ENTRY_TOO_LARGE` if it is too large even
    * for pieces.
    */
-  mayBeLarge({ mode, statements, device }: SqlRequest): boolean {
+  mayBeLarge({ mode, statements, device, batch = '' }: SqlRequest): boolean {
     if (mode === 'query') return false
-    let besides = device === undefined ? 0 : DEVICE_WRITE_BYTES
+    let besides = batch.length + (device === undefined ? 0 : DEVICE_WRITE_BYTES)
     for (const write of device?.writes ?? [])
       besides += DEVICE_WRITE_BYTES + Buffer.byteLength(write.effects ?? '')
     if (bytesAtMost(statements) + besides <= this.#roomBytes) return hasMany(statements)

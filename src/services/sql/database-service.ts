@@ -6,6 +6,7 @@ import {
   checkPermission,
   checkRight,
   isBound,
+  type Principal,
   requirePrincipal,
   type SqlAccess,
   type SqlAccessOptions,
@@ -30,6 +31,7 @@ import {
 } from '../../api/index.ts'
 import type { Identity } from '../../auth/index.ts'
 import {
+  BATCH_LEVEL,
   type Counters,
   checkNamespace,
   DEFAULT_NAMESPACE,
@@ -42,6 +44,7 @@ import {
 import {
   type Admission,
   type CallLimits,
+  checkRestricted,
   isUnderRepair,
   type LogSharer,
   limitsOf,
@@ -70,6 +73,7 @@ import {
   type SqlRows,
   withOwnCounts,
 } from '../../sql/index.ts'
+import type { RowCaller } from '../../sql/portable/index.ts'
 import { StreamsRequest } from '../../wire/index.ts'
 import { LargeRequests } from '../imports/large-requests.ts'
 import { LoadSteps } from '../imports/load-steps.ts'
@@ -114,6 +118,15 @@ interface SqlServiceInit {
 export interface RepeatableWrite {
   /** Rejects as `execute` does. Attempts must not overlap. */
   attempt(limits: CallLimits): Promise<DatabaseResponse>
+}
+
+/** The caller of an authorized request. */
+export interface SqlCaller {
+  readonly namespace: string
+  readonly principal: Principal
+  readonly mayWrite: boolean
+  /** Set if row-level security applies. */
+  readonly restricted?: RowCaller | undefined
 }
 
 type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
@@ -252,6 +265,45 @@ export class SqlService implements GuardedDatabase {
     // While a table does not exist here yet, a read of it would look like a write and need a leader.
     if (this.#reads.effectiveLevel(options.level) === 'none') await this.#reads.resumed(namespace, options)
     return !(await this.#components.sql.classify(namespace, statements)).includes(false)
+  }
+
+  /** For `Batches`. Counts the request, and throws as `request` rejects. */
+  authorizeBatch(inputs: readonly StatementInput[], options: SqlOptions): SqlCaller {
+    const access = this.#authorize('request', options)
+    const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
+    const caller = callerFor(access, options)
+    // Its statements are refused one by one, when they run.
+    if (caller !== undefined) checkRestricted(caller, [])
+    const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
+    const mayWrite = access !== 'read-only'
+    const target = { namespace, mode: mayWrite ? 'request' : 'query', caller, publicCaller } as const
+    this.#init.timeLimits.checkTexts(target, inputs)
+    return { namespace, principal: principalIn(options), mayWrite, restricted: caller }
+  }
+
+  /** Runs an authorized request with a batch, as a linearizable read or as an entry. */
+  async runBatch(
+    batch: Pick<Prepared, 'request' | 'principal' | 'requestId'>,
+    limits: CallLimits,
+    { isCommit = false } = {},
+  ): Promise<readonly SqlResult[]> {
+    const { mode } = batch.request
+    const { featureLevel } = this.#components
+    const prepared = classified(this.#components, {
+      ...batch,
+      asked: mode,
+      executionTimeoutMs: 0,
+      usesSession: false,
+    })
+    await this.#untilRowSecurity(prepared, limits)
+    if (mode === 'query') return (await this.#read(prepared, { ...limits, level: 'linearizable' })).results
+    if (featureLevel.inForce < BATCH_LEVEL) await featureLevel.require(BATCH_LEVEL, limits)
+    return (await this.#throughLog(prepared, limits, isCommit)).results
+  }
+
+  /** Resolves once this node's copy of the database has all writes that were committed before. */
+  readIndex(namespace: string, limits: CallLimits): Promise<void> {
+    return this.#reads.untilRead(namespace, {}, limits)
   }
 
   writeFromDevice: GuardedDatabase['writeFromDevice'] = async (writes, given) => {
@@ -440,12 +492,12 @@ export class SqlService implements GuardedDatabase {
     return { ...(await read), servedBy: this.#init.servedBy() }
   }
 
-  async #throughLog(prepared: Prepared, limits: CallLimits): Promise<DatabaseResponse> {
+  /** The commit of a transaction is never shed, because the writes in the shedder may be waiting for it. */
+  async #throughLog(prepared: Prepared, limits: CallLimits, isCommit = false): Promise<DatabaseResponse> {
     const mayBeLarge = this.#checkWrite(prepared)
-    return await this.#components.shedders.writes.run(
-      () => (mayBeLarge ? this.#inPieces(prepared, limits) : this.#atLeader(prepared, true, limits)),
-      this.#sharerOf(prepared),
-    )
+    const write = () =>
+      mayBeLarge ? this.#inPieces(prepared, limits) : this.#atLeader(prepared, true, limits)
+    return await (isCommit ? write() : this.#components.shedders.writes.run(write, this.#sharerOf(prepared)))
   }
 
   #sharerOf({ principal, request }: Pick<Prepared, 'principal' | 'request'>): LogSharer | undefined {

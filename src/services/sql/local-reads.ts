@@ -95,11 +95,11 @@ export class LocalReads {
 
   /** Works on any node: it gets a read index, and waits for the namespace's entries up to it. */
   async linearizable(reading: Reading, options: ReadOptions, limits: CallLimits): Promise<LocalResult> {
-    await this.#untilRead(reading.request.namespace, options, limits)
+    await this.untilRead(reading.request.namespace, options, limits)
     return await this.#read(reading, options.signal)
   }
 
-  async #untilRead(namespace: string, options: ReadOptions, limits: CallLimits): Promise<void> {
+  async untilRead(namespace: string, options: ReadOptions, limits: CallLimits): Promise<void> {
     const { consensus, router } = this.#components
     const timeoutMs = Math.min(limits.timeoutMs, options.linearizableTimeoutMs ?? limits.timeoutMs)
     const scope = sqlScope(namespace)
@@ -149,7 +149,7 @@ export class LocalReads {
     }
     const { consensus } = this.#components
     const isFresh = level === 'weak' && consensus.isLeader && consensus.inherited
-    if (!isFresh) await this.#untilRead(namespace, options, limitsOf(options))
+    if (!isFresh) await this.untilRead(namespace, options, limitsOf(options))
   }
 
   /**
@@ -204,9 +204,10 @@ export class LocalReads {
     { request, executionTimeoutMs, ...foretold }: Reading,
     signal: AbortSignal | undefined,
   ): Promise<LocalResult> {
-    const { caller, namespace, statements, transaction, qualifyColumns = false } = request
+    const { batch, caller, namespace, statements, transaction, qualifyColumns = false } = request
     const deadline = executionTimeoutMs > 0 ? { deadlineMs: monotonicMs() + executionTimeoutMs } : {}
     const options = {
+      batch,
       caller,
       transaction,
       qualifyColumns,

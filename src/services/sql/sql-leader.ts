@@ -151,8 +151,9 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     checkNamespace(request.namespace)
     const { permissions, what } = NEEDED[request.mode]
     await checkClient(this.#components, head, permissions, what)
-    // The statements of sync clients are validated when they are applied.
-    const usesSession = request.device === undefined ? inspect(request.statements).usesSession : false
+    // The statements of sync clients and batches are validated when they are applied.
+    const usesSession =
+      (request.device ?? request.batch) === undefined && inspect(request.statements).usesSession
     const messages = wireMessages && streamsFromWire(wireMessages)
     const write = {
       request,

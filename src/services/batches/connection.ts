@@ -1,0 +1,246 @@
+/**
+ * Runs batches as a SQLite connection would, by splitting them into parts. Steps outside of a transaction that stays open
+ * run together, as one read or one entry. The others run on a draft. The text only suggests where a transaction stays
+ * open: if SQLite finds one in a part, it rolls that back and reports where it began.
+ */
+import { DebrosError, type FairSlots } from '../../base/index.ts'
+import { namedRequestId } from '../../cluster/index.ts'
+import {
+  type BatchOutcome,
+  type BatchStep,
+  isMet,
+  type SessionState,
+  type SqlBatch,
+  type StatementDescription,
+  type StepCondition,
+  type StepError,
+  type StepResult,
+  transactionStepOf,
+} from '../../sql/portable/index.ts'
+import type { BatchBackend, RunningCall } from './backend.ts'
+import { rolledBack, Transaction } from './transaction.ts'
+
+type Phase =
+  | { readonly kind: 'autocommit' }
+  /** `beginning`: its first step has not run yet. */
+  | { readonly kind: 'beginning' | 'open'; readonly transaction: Transaction }
+  /** Rolled back without the caller's request. Its further steps must not be applied one by one. */
+  | { readonly kind: 'aborted'; readonly error: StepError }
+  /** Drivers send ROLLBACK after a failed COMMIT, and its error would hide the real one. */
+  | { readonly kind: 'commit-failed' }
+
+/** A batch in progress. */
+interface Progress {
+  readonly steps: readonly BatchStep[]
+  readonly results: StepResult[]
+  readonly call: RunningCall
+  state: SessionState
+  /** The step that is expected to begin a transaction which stays open. */
+  opensAt: number
+  /** Why no further step can run. */
+  failure?: StepError
+}
+
+const AUTOCOMMIT: Phase = { kind: 'autocommit' }
+const ROLLED_BACK: StepResult = {
+  kind: 'done',
+  columns: [],
+  values: [],
+  rowsAffected: 0,
+  lastInsertId: undefined,
+}
+/** Why a transaction could not begin. These are results of its first step, as in SQLite. */
+const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
+
+/** One call at a time. */
+export class Connection {
+  readonly #backend: BatchBackend
+  readonly #slots: FairSlots
+  #phase = AUTOCOMMIT
+
+  constructor(backend: BatchBackend, slots: FairSlots) {
+    this.#backend = backend
+    this.#slots = slots
+  }
+
+  /** `autocommit`: it has no state that the next batch needs. */
+  get phase(): Phase['kind'] {
+    return this.#phase.kind
+  }
+
+  /** After a rejection, no transaction is open. */
+  async run({ steps, state }: SqlBatch, call: RunningCall): Promise<BatchOutcome> {
+    const isNew = this.#phase === AUTOCOMMIT
+    const progress: Progress = { steps, results: [], call, state, opensAt: isNew ? openingStep(steps) : -1 }
+    const { results } = progress
+    for (let step = steps[0]; step !== undefined; step = steps[results.length]) {
+      try {
+        await this.#advance(step, progress)
+      } catch (error) {
+        const isFirst = isNew && results.length === 0
+        const isKnown = error instanceof DebrosError && error.outcome === 'not-applied'
+        if (isKnown && (!isFirst || BEGIN_ERRORS.has(error.code))) {
+          // Earlier steps may have been applied, so their results must reach the caller.
+          if (this.#phase.kind !== 'open') progress.failure = stepErrorOf(error)
+          this.abort(error)
+          continue
+        }
+        this.#enter(AUTOCOMMIT)
+        const isWhole = isFirst && progress.opensAt < 0
+        if (isKnown || isWhole || !(error instanceof DebrosError)) throw error
+        throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
+      }
+    }
+    return { results, state: progress.state }
+  }
+
+  /** Undefined outside of a transaction. */
+  async describe(sql: string): Promise<StatementDescription | StepError | undefined> {
+    const phase = this.#phase
+    if (phase.kind !== 'open') return phase.kind === 'aborted' ? phase.error : undefined
+    try {
+      return await phase.transaction.draft.describe(sql)
+    } catch (error) {
+      if (!(error instanceof DebrosError)) throw error
+      this.abort(error)
+      return stepErrorOf(error)
+    }
+  }
+
+  /** Rolls back, unless a commit is in progress. */
+  abort(reason: Pick<StepError, 'code' | 'message'>): void {
+    if (this.#phase.kind === 'beginning') this.#enter(AUTOCOMMIT)
+    if (this.#phase.kind === 'open') this.#enter({ kind: 'aborted', error: stepErrorOf(reason) })
+  }
+
+  #enter(phase: Phase): void {
+    if ('transaction' in this.#phase) this.#phase.transaction.close()
+    this.#phase = phase
+  }
+
+  /** Runs `step`, which is the next one, and the steps that can run with it. */
+  async #advance(step: BatchStep, progress: Progress): Promise<void> {
+    const { results, failure } = progress
+    const phase = this.#phase
+    if (phase.kind === 'open') return await this.#runOnDraft(phase.transaction, progress)
+    const rollsBack = phase !== AUTOCOMMIT && transactionStepOf(step.sql).kind === 'rollback'
+    if (!isMet(step.condition, results, !rollsBack && phase.kind !== 'aborted')) {
+      results.push({ kind: 'skipped' })
+    } else if (rollsBack) {
+      results.push(ROLLED_BACK)
+      this.#phase = AUTOCOMMIT
+    } else if (phase.kind === 'aborted') {
+      results.push(phase.error)
+    } else {
+      this.#phase = AUTOCOMMIT
+      if (failure !== undefined) results.push(failure)
+      else
+        await (results.length === progress.opensAt ? this.#begin(step, progress) : this.#runWhole(progress))
+    }
+  }
+
+  async #runWhole(progress: Progress): Promise<void> {
+    const { results, call, state, opensAt } = progress
+    const at = results.length
+    const steps = remaining(progress, opensAt > at ? opensAt : undefined)
+    const outcome = await this.#backend.run({ steps, state }, call, partId(call, at) ?? this.#backend.newId())
+    record(progress, outcome)
+    if (outcome.openAt !== undefined) progress.opensAt = at + outcome.openAt
+  }
+
+  async #begin(step: BatchStep, progress: Progress): Promise<void> {
+    const transaction = new Transaction(this.#backend, step)
+    this.#phase = { kind: 'beginning', transaction }
+    try {
+      await transaction.open(progress.state, progress.call, this.#slots)
+      await this.#runOnDraft(transaction, progress)
+    } catch (error) {
+      transaction.close()
+      throw error
+    }
+  }
+
+  async #runOnDraft(transaction: Transaction, progress: Progress): Promise<void> {
+    const { steps, results, call } = progress
+    const outcome = await transaction.run(remaining(progress), call)
+    const phase = this.#phase
+    // It was aborted meanwhile, so none of these steps count.
+    if (!('transaction' in phase)) throw rolledBack()
+    record(progress, outcome)
+    if (outcome.isOpen) {
+      this.#phase = { kind: 'open', transaction }
+      if (results.length < steps.length) await transaction.prepareWrite(call)
+      return
+    }
+    const at = results.length - 1
+    const [step, result] = [steps[at], results[at]]
+    if (outcome.commit !== undefined && step !== undefined) {
+      // From here on, it cannot be aborted.
+      this.#phase = { kind: 'commit-failed' }
+      results[at] = await transaction
+        .commit(outcome, step, call, partId(call, `${at} commit`))
+        .catch((error: unknown) => {
+          if (error instanceof DebrosError && error.outcome === 'not-applied') return stepErrorOf(error)
+          throw error
+        })
+        .finally(() => transaction.close())
+      if (results[at].kind === 'done') this.#phase = AUTOCOMMIT
+      return
+    }
+    const hadBegun = phase.kind === 'open' || outcome.results.length > 1
+    if (result?.kind === 'error' && hadBegun) this.#enter({ kind: 'aborted', error: abortedBy(result) })
+    else this.#enter(AUTOCOMMIT)
+  }
+}
+
+function record(progress: Progress, { results, state }: BatchOutcome): void {
+  for (const result of results) progress.results.push(result)
+  progress.state = state
+}
+
+/** The same for every retry of a named request, so that each of its entries is applied once. */
+function partId({ requestId, namespace }: RunningCall, part: number | string): string | undefined {
+  return requestId && namedRequestId(String(part), namespace, Buffer.from(requestId, 'latin1'))
+}
+
+/** The first BEGIN or SAVEPOINT after which no step ends a transaction, or -1. */
+function openingStep(steps: readonly BatchStep[]): number {
+  let opensAt = -1
+  for (let at = steps.length - 1; at >= 0; at--) {
+    const { kind } = transactionStepOf(steps[at]?.sql ?? '')
+    if (kind === 'begin' || kind === 'savepoint') opensAt = at
+    else if (kind !== 'none') break
+  }
+  return opensAt
+}
+
+/** The steps that have not run yet, as a batch of their own. */
+function remaining({ steps, results }: Progress, end?: number): BatchStep[] {
+  const rebased = (condition: StepCondition): StepCondition => {
+    switch (condition.type) {
+      case 'is_autocommit':
+        return condition
+      case 'not':
+        return { type: 'not', cond: rebased(condition.cond) }
+      case 'and':
+      case 'or':
+        return { type: condition.type, conds: condition.conds.map(rebased) }
+      default:
+        if (condition.step >= results.length) return { ...condition, step: condition.step - results.length }
+        // An empty `and` is true, and an empty `or` is false.
+        return { type: isMet(condition, results, false) ? 'and' : 'or', conds: [] }
+    }
+  }
+  return steps
+    .slice(results.length, end)
+    .map((step) => (step.condition ? { ...step, condition: rebased(step.condition) } : step))
+}
+
+function stepErrorOf({ code, message }: Pick<StepError, 'code' | 'message'>): StepError {
+  return { kind: 'error', code, message }
+}
+
+function abortedBy({ message }: StepError): StepError {
+  const text = `an earlier error has rolled back the transaction, so send ROLLBACK: ${message}`
+  return { kind: 'error', code: 'SQLITE_ABORT', message: text }
+}

@@ -1,0 +1,244 @@
+/**
+ * The transactions that this node has open, by handle. A handle names the node, the connection and the number of the next
+ * request. The last response of a connection is retained, so a retry gets it again and never runs twice.
+ */
+import { hash } from 'node:crypto'
+import { ownerName } from '../../api/access/index.ts'
+import {
+  type BatchResponse,
+  encodeBatchCall,
+  type InTransaction,
+  type TransactionHandle,
+} from '../../api/index.ts'
+import { DebrosError, FairSlots } from '../../base/index.ts'
+import { type CallLimits, callTimeout } from '../../cluster/index.ts'
+import type { SqlBatch, StatementDescription, StepError } from '../../sql/portable/index.ts'
+import type { BatchBackend, BatchCaller, RunningCall } from './backend.ts'
+import { Connection } from './connection.ts'
+import { rolledBack } from './transaction.ts'
+
+/** A transaction ends after being `idle`, or at the `age`, because it pins a version. It is then `retained` for retries. */
+export const TRANSACTION_MS = Object.freeze({ idle: 30_000, age: 600_000, retained: 60_000 })
+/** For the node. A namespace gets half of them, and a credential a quarter. */
+const TRANSACTIONS_MAX = 256
+/** The size of a retained response, and of all those of ended transactions. */
+const RETAINED_BYTES_MAX = { each: 1024 * 1024, all: 32 * 1024 * 1024 }
+/** Estimates of the memory that a connection, a result and a value take. */
+const OVERHEAD_BYTES = { connection: 1024, result: 128, value: 16 }
+
+interface Entry {
+  readonly id: string
+  readonly owner: string
+  readonly connection: Connection
+  readonly beganMs: number
+  /** The number of the next request. */
+  position: number
+  /** The request before it, which may still be running. */
+  last?: { readonly digest: string; readonly response?: Promise<BatchResponse>; readonly bytes?: number }
+  isBusy: boolean
+  describing?: Promise<unknown>
+  timer?: { cancel(): void }
+}
+
+export class Coordinator {
+  readonly #backend: BatchBackend
+  readonly #node: string
+  readonly #slots = new FairSlots(TRANSACTIONS_MAX)
+  readonly #entries = new Map<string, Entry>()
+  /** The sizes of the entries without an open transaction, oldest first. */
+  readonly #ended = new Map<Entry, number>()
+  #endedBytes = 0
+  #isStopped = false
+
+  constructor(backend: BatchBackend, selfId: string) {
+    this.#backend = backend
+    this.#node = Buffer.from(selfId).toString('base64url')
+  }
+
+  /** The batch must be valid, and a handle must be one of this node. */
+  async run(
+    batch: SqlBatch & InTransaction,
+    caller: BatchCaller,
+    limits: CallLimits,
+  ): Promise<BatchResponse> {
+    if (batch.transaction === undefined) return await this.#runFirst(batch, caller, limits)
+    // Interactive tools keep a transaction alive by describing a statement in the background.
+    await this.#find(batch.transaction, caller).entry?.describing?.catch(() => {})
+    const { entry, position } = this.#find(batch.transaction, caller)
+    if (entry === undefined) throw expired()
+    const digest = hash('sha256', encodeBatchCall(batch))
+    if (position === entry.position - 1 && entry.last?.digest === digest)
+      return await (entry.last.response ?? Promise.reject(responseLost()))
+    this.#occupy(entry, position)
+    entry.position++
+    // Without the signal, because a retry may wait for the same response.
+    const response = entry.connection
+      .run(batch, this.#callOf(caller, { timeoutMs: limits.timeoutMs }))
+      .then((outcome) => ({ ...outcome, transaction: this.#handleOf(entry) }))
+    entry.last = { digest, response }
+    try {
+      const bytes = sizeOf(await response)
+      entry.last = bytes <= RETAINED_BYTES_MAX.each ? { digest, response, bytes } : { digest }
+      return await response
+    } finally {
+      this.#rest(entry)
+    }
+  }
+
+  /** Undefined if the transaction has ended, so that the statement is compiled outside of it. */
+  async describe(
+    sql: string,
+    handle: TransactionHandle,
+    caller: BatchCaller,
+  ): Promise<StatementDescription | StepError | undefined> {
+    const { entry, position } = this.#find(handle, caller)
+    if (entry === undefined) throw expired()
+    this.#occupy(entry, position)
+    const describing = entry.connection.describe(sql).finally(() => this.#rest(entry))
+    entry.describing = describing
+    return await describing
+  }
+
+  /** Takes any handle of the transaction, because the caller may have missed the last response. */
+  abandon(handle: TransactionHandle, caller: Pick<BatchCaller, 'namespace' | 'principal'>): void {
+    const { entry } = this.#find(handle, caller)
+    if (entry === undefined || entry.connection.phase === 'autocommit') return
+    if (entry.isBusy) entry.connection.abort(rolledBack())
+    else this.#remove(entry)
+  }
+
+  /** Rolls back all transactions. Commits in progress continue. */
+  stop(): void {
+    this.#isStopped = true
+    for (const entry of this.#entries.values()) this.#remove(entry)
+  }
+
+  async #runFirst(batch: SqlBatch, caller: BatchCaller, limits: CallLimits): Promise<BatchResponse> {
+    const connection = new Connection(this.#backend, this.#slots)
+    const outcome = await connection.run(batch, this.#callOf(caller, limits))
+    if (connection.phase === 'autocommit') return outcome
+    const id = Buffer.from(this.#backend.newId(), 'latin1').toString('base64url')
+    const beganMs = this.#backend.clock.now()
+    const entry = { id, owner: ownerOf(caller), connection, beganMs, position: 0, isBusy: false }
+    this.#entries.set(id, entry)
+    // Nobody will get the handle, so others need not wait until the lease is idle.
+    if (limits.signal?.aborted === true) connection.abort(rolledBack())
+    this.#rest(entry)
+    return { ...outcome, transaction: this.#handleOf(entry) }
+  }
+
+  #callOf(caller: BatchCaller, { timeoutMs, signal }: CallLimits): RunningCall {
+    const { clock } = this.#backend
+    const deadlineMs = clock.now() + timeoutMs
+    const left = (): CallLimits => {
+      const leftMs = Math.ceil(deadlineMs - clock.now())
+      if (leftMs <= 0) throw callTimeout(timeoutMs, 'not-applied')
+      return { timeoutMs: leftMs, signal }
+    }
+    return { ...caller, left }
+  }
+
+  #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {
+    return connection.phase === 'autocommit' ? undefined : `${this.#node}.${id}.${position}`
+  }
+
+  #find(handle: TransactionHandle, caller: Pick<BatchCaller, 'namespace' | 'principal'>) {
+    const [, id = '', position] = handle.split('.', 3)
+    const entry = this.#entries.get(id)
+    return { entry: entry?.owner === ownerOf(caller) ? entry : undefined, position: Number(position) }
+  }
+
+  #occupy(entry: Entry, position: number): void {
+    if (entry.isBusy || position !== entry.position) {
+      const message =
+        "a transaction takes one request at a time, with the handle from the previous one's response"
+      throw new DebrosError('REQUEST_INVALID', message)
+    }
+    if (entry.connection.phase === 'autocommit') throw expired()
+    entry.isBusy = true
+    this.#unschedule(entry)
+  }
+
+  /** Schedules the end of an entry that no request uses. */
+  #rest(entry: Entry): void {
+    const { clock } = this.#backend
+    entry.isBusy = false
+    if (this.#isStopped) {
+      this.#remove(entry)
+      return
+    }
+    if (entry.connection.phase === 'open') {
+      const leftMs = Math.min(TRANSACTION_MS.idle, entry.beganMs + TRANSACTION_MS.age - clock.now())
+      const timeOut = (): void => {
+        entry.connection.abort(TIMED_OUT)
+        this.#rest(entry)
+      }
+      if (leftMs > 0) entry.timer = clock.after(leftMs, timeOut)
+      else timeOut()
+      return
+    }
+    entry.timer = clock.after(TRANSACTION_MS.retained, () => this.#remove(entry))
+    const bytes = OVERHEAD_BYTES.connection + (entry.last?.bytes ?? 0)
+    this.#ended.set(entry, bytes)
+    this.#endedBytes += bytes
+    for (const oldest of this.#ended.keys()) {
+      if (this.#endedBytes <= RETAINED_BYTES_MAX.all) break
+      this.#remove(oldest)
+    }
+  }
+
+  #unschedule(entry: Entry): void {
+    entry.timer?.cancel()
+    this.#endedBytes -= this.#ended.get(entry) ?? 0
+    this.#ended.delete(entry)
+  }
+
+  #remove(entry: Entry): void {
+    this.#unschedule(entry)
+    entry.connection.abort(rolledBack())
+    this.#entries.delete(entry.id)
+  }
+}
+
+/** The id of the node that has the transaction. */
+export function nodeOf(handle: TransactionHandle): string {
+  if (typeof handle !== 'string')
+    throw new DebrosError('REQUEST_INVALID', "a transaction's handle is a string")
+  return Buffer.from(handle.split('.', 1)[0] ?? '', 'base64url').toString()
+}
+
+export function expired(cause?: unknown): DebrosError {
+  const message = 'the transaction has expired, or its node is unreachable; this request was not applied'
+  return new DebrosError('TRANSACTION_EXPIRED', message, { cause })
+}
+
+const TIMED_OUT = {
+  code: 'TRANSACTION_TIMEOUT',
+  message:
+    `the transaction was rolled back, because it was idle for ${TRANSACTION_MS.idle / 1000} s ` +
+    `or open for ${TRANSACTION_MS.age / 1000} s; send ROLLBACK, and begin again`,
+}
+
+function responseLost(): DebrosError {
+  const message = 'an earlier attempt has run the batch, but its response was too large to retain'
+  return new DebrosError('REQUEST_ANSWER_LOST', message, { outcome: 'unknown' })
+}
+
+/** The same for all tokens of one user, which may be renewed during a transaction. */
+function ownerOf({ namespace, principal }: Pick<BatchCaller, 'namespace' | 'principal'>): string {
+  return `${namespace} ${ownerName(principal) ?? principal.kind}`
+}
+
+function sizeOf({ results }: BatchResponse): number {
+  let bytes = OVERHEAD_BYTES.result * results.length
+  for (const result of results) {
+    if (result.kind === 'error') bytes += result.message.length
+    if (result.kind !== 'done') continue
+    for (const row of [result.columns.map(({ name }) => name), ...result.values]) {
+      for (const value of row)
+        bytes +=
+          OVERHEAD_BYTES.value + (typeof value === 'string' || value instanceof Uint8Array ? value.length : 0)
+    }
+  }
+  return bytes
+}

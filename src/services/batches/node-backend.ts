@@ -1,0 +1,86 @@
+/** Connects the coordinator of batches to this node's SQL service, leases and drafts. */
+import { ownerName } from '../../api/access/index.ts'
+import type { SqlRequest } from '../../api/index.ts'
+import type { Identity, Quotas } from '../../auth/index.ts'
+import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
+import { type FeatureLevel, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
+import {
+  type AppliedBatch,
+  batchOutcomeOf,
+  batchRequest,
+  onlyReads,
+  type SqlMachine,
+  type SqlResult,
+} from '../../sql/index.ts'
+import type { SqlBatch } from '../../sql/portable/index.ts'
+import type { SqlService } from '../sql/database-service.ts'
+import type { TimeLimits } from '../sql/time-limits.ts'
+import type { BatchBackend, BatchCaller } from './backend.ts'
+
+export interface BackendComponents {
+  readonly database: Pick<SqlService, 'authorizeBatch' | 'runBatch' | 'readIndex'>
+  readonly identity: Pick<Identity, 'logins' | 'tenants'>
+  readonly featureLevel: FeatureLevel
+  readonly writeLeases: WriteLeases
+  readonly sql: SqlMachine
+  readonly quotas: Quotas
+  readonly timeLimits: TimeLimits
+}
+
+export function nodeBackend(components: BackendComponents): BatchBackend {
+  const { database, identity, featureLevel, writeLeases, sql, quotas, timeLimits } = components
+  return {
+    clock: systemClock,
+    newId: freshRequestId,
+    acquire: (...lease) => writeLeases.acquire(...lease),
+    readIndex: (...read) => database.readIndex(...read),
+    async run(batch, call, requestId) {
+      const mode = call.mayWrite && !onlyReads(batch.steps) ? 'request' : 'query'
+      const request = requestOf(call, mode, batchRequest(batch))
+      return outcomeOf(
+        await database.runBatch({ request, principal: call.principal, requestId }, call.left()),
+        batch,
+      )
+    },
+    async admit({ principal, namespace, restricted, left }) {
+      if ((restricted ?? identity.logins.publicCaller(principal, namespace)) !== undefined) {
+        const message =
+          'restricted callers and end users without a grant cannot leave a transaction open, because it blocks ' +
+          'other writers; send BEGIN, the statements and COMMIT or ROLLBACK in one batch'
+        throw new DebrosError('SQL_REFUSED', message)
+      }
+      if (featureLevel.inForce < BATCH_LEVEL) await featureLevel.require(BATCH_LEVEL, left())
+      const caller = `${namespace} ${ownerName(principal) ?? ''}`
+      return { ...identity.tenants.holderOf(principal, namespace), caller }
+    },
+    async draft({ namespace }, state) {
+      const databaseBytesMax = await quotas.databaseBytesMax(namespace)
+      const limits = { ...timeLimits.ofWrite({ namespace, mode: 'request' }), databaseBytesMax }
+      throw new DebrosError('SQL_REFUSED', 'this node has no drafts', { cause: [sql, state, limits] })
+    },
+    async commit(entry, batch, call, requestId) {
+      const write = { request: requestOf(call, 'request', entry), principal: call.principal, requestId }
+      return outcomeOf(await database.runBatch(write, call.left(), { isCommit: true }), batch)
+    },
+  }
+}
+
+export function requestOf(
+  { namespace, restricted }: BatchCaller,
+  mode: SqlRequest['mode'],
+  content: Pick<SqlRequest, 'statements' | 'batch'>,
+): SqlRequest {
+  return { ...content, namespace, mode, transaction: false, caller: restricted }
+}
+
+/** The SQL service has added to the copy of the last error which limit was exceeded. */
+function outcomeOf(results: readonly SqlResult[], batch: SqlBatch): AppliedBatch {
+  const outcome = batchOutcomeOf(results, batch)
+  const [, last] = results
+  if (last?.kind !== 'error') return outcome
+  const { message } = last
+  const explained = outcome.results.map((result) =>
+    result.kind === 'error' && message.startsWith(`${result.message}: `) ? { ...result, message } : result,
+  )
+  return { ...outcome, results: explained }
+}

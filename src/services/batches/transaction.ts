@@ -1,0 +1,135 @@
+/**
+ * An open transaction: its draft, and the namespace's write lease. The lease only prevents conflicts, so the transaction
+ * continues after losing it. Before its next write, it acquires the lease again and rebases the draft.
+ */
+import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
+import { beginsReadOnly, type Draft, type DraftOutcome } from '../../sql/index.ts'
+import type { BatchStep, SessionState, StepResult } from '../../sql/portable/index.ts'
+import type { BatchBackend, Lease, RunningCall } from './backend.ts'
+
+/** The part of a call's time that may be spent waiting for the lease. The caller must still get the `SQLITE_BUSY`. */
+const LEASE_WAIT_SHARE = 0.9
+
+/** One call at a time. Close it after any rejection. */
+export class Transaction {
+  readonly #backend: BatchBackend
+  readonly #commitId: string
+  /** It began with READONLY, so SQLite rejects its writes. */
+  readonly #isReadOnly: boolean
+  /** For its slot and its draft. */
+  readonly #releases: (() => void)[] = []
+  #lease: Lease | undefined
+  #draft: Draft | undefined
+  /** The next steps run even if the lease is lost again, or a slow rebase would be repeated forever. */
+  #isFresh = true
+  #isClosed = false
+
+  constructor(backend: BatchBackend, { sql }: BatchStep) {
+    this.#backend = backend
+    this.#commitId = backend.newId()
+    this.#isReadOnly = beginsReadOnly(sql)
+  }
+
+  /** Opens the draft. Transactions that wait for the lease take no slot, because the lease's queue bounds them. */
+  async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
+    const holder = await this.#backend.admit(call)
+    if (call.mayWrite && !this.#isReadOnly) await this.#acquire(call)
+    const release = slots.take(holder)
+    if (release === undefined) {
+      holder.count?.('rejections', 1)
+      const message = 'too many transactions are open on this node; end one, or try again shortly'
+      throw new DebrosError('TRANSACTION_BUSY', message, { retryable: true })
+    }
+    this.#own(release)
+    await this.#busy(async () => {
+      // A transaction without writes is never checked again, so it must not begin on a stale version.
+      await this.#backend.readIndex(call.namespace, call.left())
+      const draft = await this.#backend.draft(call, state)
+      this.#own(() => draft.close())
+      this.#draft = draft
+    })
+  }
+
+  /** May stop early: after the step that ends the transaction, or before a write that needs {@link prepareWrite}. */
+  run(steps: readonly BatchStep[], { mayWrite }: RunningCall): Promise<DraftOutcome> {
+    const hasLease = this.#isFresh || this.#lease?.isHeld === true
+    const stopsAtWrite = !this.#isReadOnly && !(mayWrite && hasLease)
+    this.#isFresh = false
+    return this.#busy(() => this.draft.run(steps, { stopsAtWrite }))
+  }
+
+  async prepareWrite(call: RunningCall): Promise<void> {
+    checkMayWrite(call)
+    await this.#acquire(call)
+    await this.#busy(() => this.#backend.readIndex(call.namespace, call.left()))
+    if (!(await this.#busy(() => this.draft.rebase())))
+      throw locked('another write has changed what the transaction has read')
+    this.#isFresh = true
+  }
+
+  /** Returns the result of `step`, which has committed on the draft. `requestId` replaces the lease's. */
+  async commit(
+    { commit, state }: DraftOutcome,
+    step: BatchStep,
+    call: RunningCall,
+    requestId = this.#commitId,
+  ): Promise<StepResult> {
+    assert(commit !== undefined, 'only a transaction that has written is proposed')
+    checkMayWrite(call)
+    // Under another id, the commit would wait for its own lease.
+    if (requestId !== this.#commitId) this.#lease?.release()
+    const batch = { steps: [step], state }
+    const { results } = await this.#busy(() => this.#backend.commit(commit, batch, call, requestId))
+    this.#lease?.release(true)
+    assert(results[0] !== undefined, 'a commit has a result')
+    return results[0]
+  }
+
+  get draft(): Draft {
+    assert(this.#draft !== undefined, 'the transaction is open')
+    return this.#draft
+  }
+
+  /** Idempotent. A call in progress then rejects, unless it is the commit. */
+  close(): void {
+    this.#isClosed = true
+    this.#lease?.release()
+    for (const release of this.#releases.splice(0)) release()
+  }
+
+  async #acquire({ namespace, left }: RunningCall): Promise<void> {
+    const { timeoutMs, signal } = left()
+    const limits = { timeoutMs: Math.ceil(timeoutMs * LEASE_WAIT_SHARE), signal }
+    this.#lease = await this.#backend.acquire(namespace, this.#commitId, limits).catch((error: unknown) => {
+      const isContended = hasErrorCode(error, 'CALL_TIMEOUT') || hasErrorCode(error, 'RAFT_BUSY')
+      throw isContended ? locked('other transactions are writing to the namespace') : error
+    })
+    if (this.#isClosed) throw rolledBack()
+  }
+
+  /** The transaction may have been closed while it waited for a resource. */
+  #own(release: () => void): void {
+    this.#releases.push(release)
+    if (!this.#isClosed) return
+    this.close()
+    throw rolledBack()
+  }
+
+  #busy<T>(work: () => Promise<T>): Promise<T> {
+    return this.#lease?.during(work) ?? work()
+  }
+}
+
+export function rolledBack(): DebrosError {
+  return new DebrosError('CALL_ABORTED', 'the transaction was abandoned, or its node is stopping')
+}
+
+function locked(reason: string): DebrosError {
+  const message = `database is locked: ${reason}; retry the transaction`
+  return new DebrosError('SQLITE_BUSY', message, { retryable: true })
+}
+
+function checkMayWrite({ mayWrite }: RunningCall): void {
+  if (!mayWrite)
+    throw new DebrosError('NOT_AUTHORIZED', 'the caller may read the database, but not write to it')
+}
