@@ -16,6 +16,7 @@ const YOUNG_MB = 48
 const NAMES = {
   engine: 'sql',
   reader: 'sql-read',
+  draft: 'sql-draft',
   scratch: 'sql-scratch',
   'known-blocks': 'sql-blocks',
 } as const
@@ -48,7 +49,7 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
 /** The engine applies old entries, too. Whatever they wrote, the newest build can read. */
 function buildsFor(init: WorkerInit): readonly BuildName[] {
   if (init.role === 'known-blocks') return []
-  if (init.role === 'scratch') return [buildFor(init.featureLevel)]
+  if (init.role === 'scratch' || init.role === 'draft') return [buildFor(init.featureLevel)]
   return init.role === 'engine' ? BUILD_NAMES : [NEWEST_BUILD]
 }
 

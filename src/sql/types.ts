@@ -9,6 +9,7 @@ import type {
   RowHistoryPage,
   RowHistoryReadLimits,
 } from './changes/types.ts'
+import type { Draft, DraftInit } from './drafts/types.ts'
 import type { ScrubStep } from './pages/scrub.ts'
 import type { RowCaller } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
@@ -384,6 +385,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * `FEED_FILTER_INVALID` if a table cannot be copied.
    */
   copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
+  /** Pins the state after the last answered `apply`, for an interactive transaction. Needs BATCH_LEVEL. Rejects like a draft. */
+  draft(namespace: string, init: DraftInit): Promise<Draft>
   /** The size of a database without its free pages, after the last answered call. */
   usedBytes(namespace: string): number
   /** Whether there are threads for reads. The first read starts one. */

@@ -2,7 +2,14 @@
  * A draft runs an interactive transaction before it is in the log: on a pinned version of a namespace's database, with
  * its own written pages on top. Nobody else sees it. Its commit is a command that runs the same statements again.
  */
-import type { BatchOutcome, BatchStep, SessionState, StatementDescription, StepError } from '../portable/index.ts'
+import type { BatchRequest } from '../batches/plan.ts'
+import type {
+  BatchOutcome,
+  BatchStep,
+  SessionState,
+  StatementDescription,
+  StepError,
+} from '../portable/index.ts'
 import type { SqlCommand } from '../types.ts'
 
 export interface DraftInit {
@@ -16,24 +23,22 @@ export interface DraftOutcome extends BatchOutcome {
   /** False if the transaction has ended, with the last of `results`. The draft is then closed. */
   readonly isOpen: boolean
   /** The fields of the command to propose. Undefined unless the transaction has committed, and has written. */
-  readonly commit?: Pick<SqlCommand, 'statements'> | undefined
-}
-
-export interface DraftRunOptions {
-  /** Stop before the first step that may write. @default false */
-  readonly stopsAtWrite?: boolean | undefined
+  readonly commit?: BatchRequest | undefined
 }
 
 /**
  * One call at a time. After a rejection, the draft is closed and nothing was applied:
  * - `SQLITE_BUSY`: the database was replaced or deleted, or the feature level has changed;
- * - `SQL_TOO_LARGE`, `SQL_TIMEOUT`, `LIMIT_EXCEEDED`: the transaction has exceeded a limit;
+ * - `SQL_TOO_LARGE`, `SQL_READ_TIMEOUT`, `LIMIT_EXCEEDED`: the transaction has exceeded a limit;
  * - `SQL_BUSY`, `CALL_TIMEOUT`: its namespace has used up its fair share;
  * - `SQL_READ_FAILED`, `SQL_NOT_RUNNING`, `SQL_ENGINE_FAILED`, `CALL_ABORTED`: its thread has ended, or it was closed.
  */
 export interface Draft {
-  /** Runs steps until none is left, or no transaction is open after one. So a draft's first step is BEGIN or SAVEPOINT. */
-  run(steps: readonly BatchStep[], options?: DraftRunOptions): Promise<DraftOutcome>
+  /**
+   * Runs steps until none is left, or no transaction is open after one. So a draft's first step is BEGIN or SAVEPOINT.
+   * `stopsAtWrite`: also stop before the first step that may write.
+   */
+  run(steps: readonly BatchStep[], options?: { readonly stopsAtWrite?: boolean }): Promise<DraftOutcome>
   describe(sql: string): Promise<StatementDescription | StepError>
   /** Repeats the transaction on the newest version. If a result differs, closes the draft and resolves with false. */
   rebase(): Promise<boolean>

@@ -7,7 +7,7 @@ import type { SqliteCode } from '../shipped-sqlite.ts'
 import type { SqlOperations, SqlResult } from '../types.ts'
 import type { ReaderWorkerInit } from './reader-protocol.ts'
 
-/** The role of a worker. `scratch.ts` describes the third one, and `known-blocks.ts` the last. */
+/** The role of a worker. `scratch.ts` and `known-blocks.ts` describe the last two. */
 export type WorkerInit =
   | {
       readonly role: 'engine'
@@ -19,6 +19,7 @@ export type WorkerInit =
       readonly progress: Float64Array
     }
   | ReaderWorkerInit
+  | (Pick<ReaderWorkerInit, 'pageFile'> & { role: 'draft'; featureLevel: number; foreignKeys: boolean })
   | { readonly role: 'scratch'; readonly featureLevel: number; readonly directory: string | undefined }
   /** `path`: of the page file. */
   | { readonly role: 'known-blocks'; readonly path: string }

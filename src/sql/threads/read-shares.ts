@@ -14,7 +14,7 @@ import type { Read, ReaderThread } from './reader-thread.ts'
 export const LONG_MS = 50
 const CORES = availableParallelism() / 8
 const WAITING_MAX = 16_384
-const WAIT_MS = 60_000
+export const WAIT_MS = 60_000
 
 export function isUntrusted(holder: Holder | undefined): holder is Holder & { readonly caller: string } {
   return holder?.caller !== undefined

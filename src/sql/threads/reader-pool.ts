@@ -65,9 +65,11 @@ interface ReaderPoolInit {
 /** How often busy threads are checked. */
 const CHECK_MS = 25
 /** How long a read may continue after it should have ended, before its thread is ended. */
-const GRACE_MS = 2_000
+export const GRACE_MS = 2_000
 /** An additional thread ends after it was idle for this long. */
-const IDLE_MS = 30_000
+export const IDLE_MS = 30_000
+
+type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'>
 
 interface Asking<K extends ReadRequest['kind']> {
   readonly holder: Holder | undefined
@@ -80,18 +82,18 @@ interface Asking<K extends ReadRequest['kind']> {
 
 export class ReaderPool implements SqlActivity {
   readonly slow: SlowStatements
+  readonly shares: ReadShares
   readonly #logger: Logger
   readonly #spawnWorker: SpawnReader
   readonly #init: ReaderPoolInit
   readonly #flags = new ReadFlags()
   readonly #state: PublishedState
   /** Other threads that read the newest version themselves. */
-  readonly #feeds = new Set<VersionFeed>()
+  readonly #feeds = new Set<VersionUser>()
   readonly #pointReads: PointReads | undefined
   readonly #threads = new Set<ReaderThread>()
   /** Large results that are being read. */
   readonly #streams: SharedLimit
-  readonly #shares: ReadShares
   readonly #holderOf: SqlMachine['holderOf']
   /**
    * Reads that were overdue at the last check. They may be finished, and only their responses may not have
@@ -121,7 +123,7 @@ export class ReaderPool implements SqlActivity {
     this.#spawnWorker = spawn
     this.#holderOf = holderOf
     this.#streams = new SharedLimit(init.streamsMax, () => tooManyStreams(init.streamsMax))
-    this.#shares = new ReadShares(this.#threads, init.readersMax)
+    this.shares = new ReadShares(this.#threads, init.readersMax)
     this.#init = init
     this.slow = init.slow ?? new SlowStatements()
   }
@@ -153,7 +155,7 @@ export class ReaderPool implements SqlActivity {
     return { newest: this.#state.version, inUse: [...inUse] }
   }
 
-  get published(): Pick<PublishedState, 'sizes' | 'file'> {
+  get published(): Omit<PublishedState, 'apply'> {
     return this.#state
   }
 
@@ -177,6 +179,11 @@ export class ReaderPool implements SqlActivity {
     const feed = new VersionFeed(this.#state, finished, () => this.#feeds.delete(feed))
     this.#feeds.add(feed)
     return feed
+  }
+
+  /** Tells `user` about each new version, and keeps the versions that it reports. */
+  attach(user: VersionUser): void {
+    this.#feeds.add(user)
   }
 
   #updateIdle(thread: ReaderThread): void {
@@ -346,7 +353,7 @@ export class ReaderPool implements SqlActivity {
       enqueue()
       return
     }
-    this.#shares.takeTurn(holder, signal).then(
+    this.shares.takeTurn(holder, signal).then(
       (end) => {
         turn = { end, beganMs: performance.now() }
         postpone(read)
@@ -393,7 +400,7 @@ export class ReaderPool implements SqlActivity {
       if (this.#queue.length === 0) return
       const { room } = thread
       if (room === 0 || thread.isStreaming || thread.ranForMs(now) >= LONG_MS) continue
-      const admits = this.#shares.admission(thread, now)
+      const admits = this.shares.admission(thread, now)
       const reads: Read[] = []
       const left: Read[] = []
       for (const read of this.#queue)
@@ -453,7 +460,7 @@ export class ReaderPool implements SqlActivity {
     const now = performance.now()
     for (const thread of [...this.#threads]) {
       const isLong = thread.ranForMs(now) >= LONG_MS
-      if (isLong || this.#shares.delaysOthers(thread, now)) this.#queue.unshift(...thread.withdraw())
+      if (isLong || this.shares.delaysOthers(thread, now)) this.#queue.unshift(...thread.withdraw())
       if (isLong) this.#endIfOverdue(thread, now)
     }
     const threads = [...this.#threads]
@@ -462,8 +469,8 @@ export class ReaderPool implements SqlActivity {
     const areAllAtLongReads = working.every((thread) => thread.ranForMs(now) >= LONG_MS)
     if (areAllAtLongReads && working.length < this.#init.readersMax) this.#add()
     this.#dispatch()
-    if (this.#shares.needsThread(this.#queue, now)) this.#add()
-    this.#shares.throttle(now)
+    if (this.shares.needsThread(this.#queue, now)) this.#add()
+    this.shares.throttle(now)
     if (threads.some(({ isBusy }) => isBusy)) this.#checking ??= setTimeout(() => this.#checkBusy(), CHECK_MS)
   }
 

@@ -13,6 +13,7 @@ import {
 } from '../../base/index.ts'
 import { Outbox } from '../../base/system/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
+import { draftConflict } from '../drafts/draft-session.ts'
 import { packItems, unpackOutcomes } from '../engine/apply-batch.ts'
 import { engineFailed, notRunning } from '../errors.ts'
 import {
@@ -44,6 +45,7 @@ import type {
 } from '../types.ts'
 import { ApplyProgress } from './apply-progress.ts'
 import { type EngineResponse, packRequests, unpackResponses } from './brief-messages.ts'
+import { DraftPool } from './draft-pool.ts'
 import type { WorkerPointReadsInit } from './point-reads.ts'
 import { OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
 import { ReaderPool, type SpawnReader } from './reader-pool.ts'
@@ -114,6 +116,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #stopping: Promise<void> | undefined
   #worker: Worker | undefined
   #readers: ReaderPool | undefined
+  #drafts: DraftPool | undefined
   #pageFile: OpenPageFile | undefined
   #failure: Error | undefined
   /** Calls the current worker. Closed while there is none, or after its failure. */
@@ -127,6 +130,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #batch: Parameters<SqlMachine['apply']>[0] = []
   #build: SqlBuild = { sqliteVersion: '', compileOptions: [] }
   #featureLevel = FIRST_LEVEL
+  #foreignKeys = false
   /** The restore that later calls must wait for. */
   #restoring: Promise<unknown> | undefined
 
@@ -157,6 +161,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const worker = this.#spawn()
     this.#connect(worker)
     this.#readers = this.#makeReaders()
+    this.#drafts = this.#makeDrafts(this.#readers)
     try {
       const { sharesTransactions, build } = await this.#engine.call('start', undefined)
       this.#build = build
@@ -212,6 +217,17 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     )
   }
 
+  #makeDrafts(readers: ReaderPool): DraftPool {
+    const spawn = (): Worker => {
+      const settings = { featureLevel: this.#featureLevel, foreignKeys: this.#foreignKeys }
+      return spawnWorker({ role: 'draft', pageFile: this.#pageFile?.shared, ...settings }, this.#init.worker)
+    }
+    return new DraftPool(readers, spawn, {
+      ...withDefaults(DEFAULT_SQL_READS, this.#init.reads),
+      ...this.#limits,
+    })
+  }
+
   stop(): Promise<void> {
     this.#stops++
     this.#starting = undefined
@@ -228,7 +244,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#readers = undefined
     this.#restoring = undefined
     this.#client.close(notRunning())
-    await Promise.all([worker?.terminate(), readers?.stop()])
+    await Promise.all([worker?.terminate(), readers?.stop(), this.#drafts?.reset(notRunning())])
     this.#closePageFile()
   }
 
@@ -295,6 +311,12 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const sql = `copies ${read.tables.map(({ name }) => name).join(', ')} to a device`
     const statements = [{ sql, positional: [], named: {} }]
     yield* (await this.#reading()).copy({ kind: 'copy', namespace, statements, read }, signal)
+  }
+
+  readonly draft: SqlMachine['draft'] = async (namespace, init) => {
+    const readers = await this.#reading()
+    if (readers !== this.#readers || this.#drafts === undefined) throw notRunning()
+    return this.#drafts.begin(namespace, init, this.holderOf?.(namespace, undefined))
   }
 
   usedBytes(namespace: string): number {
@@ -400,6 +422,10 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
 
   async useFeatureLevel(featureLevel: number, foreignKeys = this.#init.foreignKeys ?? false): Promise<void> {
     this.#featureLevel = featureLevel
+    this.#foreignKeys = foreignKeys
+    void this.#drafts?.reset(
+      draftConflict('the feature level or the enforcement of foreign keys has changed'),
+    )
     this.#build = await this.#call('useFeatureLevel', { featureLevel, foreignKeys })
   }
 
@@ -488,6 +514,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#logger.error({ error: failure.message }, 'SQL worker failed')
     this.#client.close(failure)
     void this.#readers?.stop(failure)
+    void this.#drafts?.reset(failure)
     this.onFailed?.(failure)
   }
 }

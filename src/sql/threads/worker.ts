@@ -5,11 +5,12 @@ import { assert, type CallAnswer, CallServer } from '../../base/index.ts'
 import { Scratch } from '../dump/scratch.ts'
 import { SqlEngine } from '../engine/engine.ts'
 import { CheckpointBlocks, type WantedBlock } from '../engine/known-blocks.ts'
-import { engineFailed } from '../errors.ts'
+import { engineFailed, readFailed } from '../errors.ts'
 import { PageFile } from '../pages/page-disk.ts'
 import { compileByLevel, compileSqlite } from '../sqlite/sqlite-binary.ts'
 import { ApplyProgress } from './apply-progress.ts'
 import { packResponses, unpackRequests } from './brief-messages.ts'
+import { draftCalls } from './draft-thread.ts'
 import { transferable, type WorkerData } from './protocol.ts'
 import { ReadEngine, ReaderHost } from './reader-host.ts'
 import { WorkerHost } from './worker-host.ts'
@@ -29,6 +30,7 @@ else if (data.role === 'known-blocks') serve(knownBlocksCalls(data.path))
 else {
   const newest = compileSqlite(data.sqlite.at(-1))
   if (data.role === 'scratch') serve(scratchCalls(new Scratch(newest, data.directory)))
+  else if (data.role === 'draft') serve(draftCalls(newest, data), readFailed)
   else {
     const host = new ReaderHost(new ReadEngine(newest, data), port.postMessage.bind(port), data)
     port.on('message', (batch) => host.handle(batch))
@@ -57,9 +59,9 @@ function serveEngine(init: Extract<WorkerData, { role: 'engine' }>): void {
 }
 
 /** The other end of `callWorker`. */
-function serve(calls: object): void {
+function serve(calls: object, unexpected = engineFailed): void {
   const post = (response: CallAnswer): void => port.postMessage(response, transferable([response]))
-  const server = new CallServer(calls, post, engineFailed)
+  const server = new CallServer(calls, post, unexpected)
   port.on('message', (message) => server.receive(message))
 }
 

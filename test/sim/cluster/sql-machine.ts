@@ -136,6 +136,7 @@ export function createSimSqlMachine(
       yield* pieces
     },
     share: notSimulated,
+    draft: notSimulated,
     hasReaders: true,
     usedBytes: () => 0,
     activity: IDLE,
@@ -227,6 +228,7 @@ export function createNoSqlMachine(): SimSqlMachine {
     stream: none,
     copy: none,
     share: none,
+    draft: none,
     hasReaders: true,
     usedBytes: () => 0,
     activity: IDLE,

@@ -1,0 +1,155 @@
+/**
+ * The connection of a draft, without any threads. It can be rebuilt from the recorded steps: on the same version to
+ * continue in another thread, or on a newer one to rebase.
+ */
+import { DebrosError } from '../../base/index.ts'
+import { commitRequest, type RecordedStep, type Replay } from '../batches/plan.ts'
+import { Recording } from '../batches/recording.ts'
+import { onlyReads } from '../batches/step-text.ts'
+import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
+import type { SqlLimits } from '../limits.ts'
+import { usedBytes } from '../pages/free-pages.ts'
+import { type BatchStep, isMet, type StepResult } from '../portable/index.ts'
+import type { SessionFactory, SqliteSession } from '../session/session.ts'
+import type { AnalysisCache } from '../text/analysis-cache.ts'
+import type { SqlStatement } from '../types.ts'
+import { type BaseFile, OverlayFile } from './overlay-file.ts'
+import type { DraftInit, DraftOutcome } from './types.ts'
+
+/** The most bytes of pages that a transaction may write. */
+export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
+/** A draft's part of the budget. Its commit may need more, for example to load what `describe` had loaded on the draft. */
+const BUDGET_SHARE = 0.9
+/** The encoded size of a parameter that is neither a string nor a blob. */
+const NUMBER_BYTES = 8
+
+export interface DraftComponents {
+  /** With the build and the settings of the thread that applies entries. */
+  readonly sessions: SessionFactory
+  readonly analyses: AnalysisCache
+  /** Milliseconds since the epoch. */
+  readonly now: () => number
+}
+
+export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
+  /** The transaction so far. */
+  readonly replay: Replay
+  /** For all recorded statements together. Here, parameters count as text. */
+  readonly sizes: SqlLimits
+  /** @default DRAFT_WRITTEN_BYTES_MAX */
+  readonly writtenBytesMax?: number | undefined
+}
+
+export function draftConflict(reason: string): DebrosError {
+  const message = `database is locked: ${reason}. Nothing was applied; retry the transaction`
+  return new DebrosError('SQLITE_BUSY', message, { retryable: true })
+}
+
+function tooLarge(limit: string): DebrosError {
+  const message = `the transaction exceeds the limit of ${limit}, and was rolled back; split it into smaller ones`
+  return new DebrosError('SQL_TOO_LARGE', message)
+}
+
+/**
+ * Do not use it after it has thrown, or its transaction has ended. An unfinished one is left to the garbage collector,
+ * because rolling back could read a version that is no longer pinned.
+ */
+export class DraftSession {
+  readonly #components: DraftComponents
+  readonly #init: DraftSessionInit
+  readonly #file: OverlayFile
+  readonly #session: SqliteSession
+  readonly #recording: Recording
+  readonly #databaseBytesMax: number
+  readonly #memoryAtStart: number
+  #recordedCount = 0
+  #recordedBytes = 0
+
+  /** Throws `SQLITE_BUSY` if a recorded step has another result on `base`. */
+  constructor(components: DraftComponents, base: BaseFile, init: DraftSessionInit) {
+    const { limits, replay, writtenBytesMax = DRAFT_WRITTEN_BYTES_MAX } = init
+    const { stepsMax = 0, countsWork, valueBytesMax, databaseBytesMax = Infinity } = limits
+    this.#components = components
+    this.#init = init
+    this.#databaseBytesMax = Math.max(databaseBytesMax, usedBytes(base))
+    this.#file = new OverlayFile(base, (bytes) => {
+      if (bytes > writtenBytesMax) throw tooLarge(`${writtenBytesMax} bytes of written pages`)
+    })
+    this.#session = components.sessions.open(this.#file, replay.state)
+    this.#memoryAtStart = this.#session.memoryBytes
+    this.#session.vfs.begin(components.now(), 'write')
+    const guard = stepsMax > 0 ? this.#session.guard : undefined
+    guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
+    this.#recording = new Recording(this.#session, { ...replay, analyses: components.analyses, guard })
+    if (!this.#limited(() => this.#recording.repeat(replay.steps)))
+      throw draftConflict('another transaction has changed what this one has read')
+  }
+
+  get recorded(): readonly RecordedStep[] {
+    return this.#recording.replay.steps
+  }
+
+  /** The memory and disk space that it holds beyond those of a new draft. Two threads have the records. */
+  get heldBytes(): number {
+    const { memoryBytes, vfs } = this.#session
+    const files = this.#file.writtenBytes + vfs.temporaryBytes
+    return memoryBytes - this.#memoryAtStart + files + 2 * this.#recordedBytes
+  }
+
+  /** See `Draft.run`. */
+  run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
+    const recording = this.#recording
+    const results: StepResult[] = []
+    for (const step of steps) {
+      const isRun = isMet(step.condition, results, !recording.isInTransaction)
+      if (isRun && stopsAtWrite && !onlyReads([step])) break
+      results.push(
+        isRun ? this.#limited(() => recording.run(step, this.#components.now())) : { kind: 'skipped' },
+      )
+      if (!recording.isInTransaction) return this.#end(results)
+    }
+    return { results, state: recording.state, isOpen: true }
+  }
+
+  describe(sql: string): ReturnType<Recording['describe']> {
+    return this.#limited(() => this.#recording.describe(sql))
+  }
+
+  #end(results: readonly StepResult[]): DraftOutcome {
+    const { replay, state } = this.#recording
+    const [last] = this.#components.analyses.get(replay.steps.at(-1)?.sql ?? '').segments
+    const hasCommitted = results.at(-1)?.kind === 'done' && last?.verb !== 'rollback'
+    const commit = hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay) : undefined
+    this.#components.sessions.release(this.#session)
+    if (commit && usedBytes(this.#file) > this.#databaseBytesMax)
+      throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
+    return { results, state, isOpen: false, commit }
+  }
+
+  /** A limit ends the whole transaction: its commit would not fail at the same point, so the digests would differ. */
+  #limited<T>(run: () => T): T {
+    const { guard, vfs } = this.#session
+    const { limits, sizes } = this.#init
+    let result: T
+    try {
+      result = run()
+    } catch (error) {
+      throw vfs.failure ?? (error instanceof OutOfMemory ? tooLarge("SQLite's memory") : error)
+    }
+    if (limits.stepsMax && guard.isSpent) throw tooLarge('its time (database.write_timeout, or writeTimeMs)')
+    for (const step of this.recorded.slice(this.#recordedCount)) this.#recordedBytes += bytesOf(step)
+    this.#recordedCount = this.recorded.length
+    if (this.#recordedCount > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
+    if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)
+    return result
+  }
+}
+
+function bytesOf({ sql, positional, named }: SqlStatement): number {
+  let bytes = 0
+  for (const value of [sql, ...positional, ...Object.entries(named).flat()]) {
+    bytes +=
+      typeof value === 'string' || value instanceof Uint8Array ? Buffer.byteLength(value) : NUMBER_BYTES
+  }
+  return bytes
+}

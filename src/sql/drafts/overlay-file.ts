@@ -1,0 +1,80 @@
+/** A writable file on top of one that never changes. Written pages are in a temporary file, in the order of their first write. */
+import { BlockFile } from '../pages/block-file.ts'
+import { SLOT_BYTES } from '../pages/pages.ts'
+import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
+
+export type BaseFile = Pick<DatabaseFile, 'size' | 'read' | 'newTemporary'>
+
+export class OverlayFile implements DatabaseFile {
+  size: number
+  readonly #base: BaseFile
+  readonly #written: BlockFile
+  readonly #onGrowth: (writtenBytes: number) => void
+  /** The offset in `#written` of each written page. */
+  readonly #offsets = new Map<number, number>()
+
+  /** `onGrowth` is called before another page is added, and may throw. */
+  constructor(base: BaseFile, onGrowth: (writtenBytes: number) => void) {
+    this.size = base.size
+    this.#base = base
+    this.#written = this.newTemporary()
+    this.#onGrowth = onGrowth
+  }
+
+  get writtenBytes(): number {
+    return this.#written.size
+  }
+
+  newTemporary(): BlockFile {
+    return this.#base.newTemporary?.() ?? new BlockFile()
+  }
+
+  read(target: Uint8Array, offset: number): number {
+    const count = Math.max(0, Math.min(target.length, this.size - offset))
+    byPage(target.subarray(0, count), offset, (part, page, within) => {
+      const at = this.#offsets.get(page)
+      if (at === undefined) part.fill(0, this.#base.read(part, page * SLOT_BYTES + within))
+      else this.#written.read(part, at + within)
+    })
+    return count
+  }
+
+  write(source: Uint8Array, offset: number): void {
+    byPage(source, offset, (part, page, within) => {
+      const at = this.#offsets.get(page) ?? this.#add(page, part.length === SLOT_BYTES)
+      this.#written.write(part, at + within)
+    })
+    this.size = Math.max(this.size, offset + source.length)
+  }
+
+  /** SQLite only truncates when a transaction ends, so the file never grows again over the old bytes. */
+  truncate(size: number): void {
+    this.size = Math.min(this.size, size)
+  }
+
+  #add(page: number, isOverwritten: boolean): number {
+    const at = this.#written.size
+    this.#onGrowth(at + SLOT_BYTES)
+    if (!isOverwritten) {
+      const bytes = new Uint8Array(SLOT_BYTES)
+      this.read(bytes, page * SLOT_BYTES)
+      this.#written.write(bytes, at)
+    }
+    this.#offsets.set(page, at)
+    return at
+  }
+}
+
+/** Splits `bytes`, which belong at `offset` of the file, at the page boundaries. */
+function byPage(
+  bytes: Uint8Array,
+  offset: number,
+  visit: (part: Uint8Array, page: number, within: number) => void,
+): void {
+  for (let done = 0; done < bytes.length; ) {
+    const within = (offset + done) % SLOT_BYTES
+    const part = bytes.subarray(done, done + SLOT_BYTES - within)
+    visit(part, Math.floor((offset + done) / SLOT_BYTES), within)
+    done += part.length
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * Runs drafts on a few shared threads, apart from those that read and apply. A draft is its pinned version and its
+ * recorded steps, which are kept here; a thread only caches its connection. So if a slow statement blocks that thread,
+ * or the thread ends, the other drafts continue elsewhere by repeating their steps.
+ */
+import { randomBytes, randomInt } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
+import type { Worker } from 'node:worker_threads'
+import { DebrosError, FairScheduler, FairSlots, type Holder } from '../../base/index.ts'
+import type { RecordedStep } from '../batches/plan.ts'
+import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts'
+import type { Draft, DraftInit } from '../drafts/types.ts'
+import type { Publication } from '../engine/publication.ts'
+import type { SqlLimits, SqlReadLimits } from '../limits.ts'
+import { type DraftConnection, DraftThread } from './draft-thread.ts'
+import { isUntrusted, WAIT_MS } from './read-shares.ts'
+import type { ReaderPool } from './reader-pool.ts'
+
+/** Open drafts share this much memory and disk space, in units of what a new draft may take. */
+const UNIT_BYTES = 4 * 1024 * 1024
+const UNITS = 512
+/** How long a statement may keep a thread before other drafts go to another. */
+const PATIENCE_MS = 20
+/** Shared by all drafts, because a stack trace for each would be slow. */
+const CLOSED = new DebrosError('CALL_ABORTED', 'the transaction has ended')
+
+interface OpenDraft {
+  readonly namespace: string
+  readonly holder: Holder
+  readonly init: DraftSessionInit
+  /** Aborted with the reason why the draft has ended. */
+  readonly closed: AbortController
+  /** One for each of its units. */
+  readonly releases: (() => void)[]
+  pin: ReturnType<typeof pinOf>
+  /** `workedMs`: about how long it would take to rebuild the connection. */
+  home?: { readonly thread: DraftThread; readonly connection: DraftConnection; workedMs: number } | undefined
+}
+
+function pinOf({ published }: ReaderPool, namespace: string) {
+  const view = published.file(namespace)
+  return { version: published.version, view, changeCounter: view?.changeCounter, file: view?.whole() }
+}
+
+function tooManyDrafts(): DebrosError {
+  const message = 'too many or too large transactions are open on this node; retry, or use another node'
+  return new DebrosError('SQL_BUSY', message, { retryable: true })
+}
+
+export class DraftPool {
+  readonly #readers: ReaderPool
+  readonly #spawn: () => Worker
+  readonly #limits: SqlLimits & SqlReadLimits
+  readonly #drafts = new Set<OpenDraft>()
+  /** A thread stays here until it has ended, because it may read pinned versions until then. */
+  readonly #threads = new Set<DraftThread>()
+  readonly #units = new FairSlots(UNITS)
+  /** A turn takes one thread, so this also limits the threads. Its callers are namespaces. */
+  readonly #turns: FairScheduler
+
+  constructor(readers: ReaderPool, spawn: () => Worker, limits: SqlLimits & SqlReadLimits) {
+    this.#readers = readers
+    this.#spawn = spawn
+    this.#limits = limits
+    this.#turns = new FairScheduler({
+      capacity: 3 * limits.readersMax,
+      shareCapacity: limits.readersMax,
+      callerCapacity: Math.ceil(limits.readersMax / 2),
+      waitingMax: 4 * UNITS,
+      busy: tooManyDrafts,
+    })
+    readers.attach(this)
+  }
+
+  begin(namespace: string, { state, limits }: DraftInit, holder: Holder = { share: '' }): Draft {
+    const steps: RecordedStep[] = []
+    const replay = { state, seed: randomInt(2 ** 32), salt: randomBytes(16).toString('latin1'), steps }
+    const init = { limits, replay, sizes: this.#limits }
+    const pin = pinOf(this.#readers, namespace)
+    const draft: OpenDraft = { namespace, holder, init, closed: new AbortController(), releases: [], pin }
+    this.#reserve(draft, 0)
+    this.#drafts.add(draft)
+    return {
+      run: async (...args) => {
+        const outcome = await this.#call(draft, async (connection) => {
+          const { outcome, recorded, heldBytes } = await connection.call('run', args)
+          for (const step of recorded) steps.push(step)
+          if (outcome.isOpen && this.#drafts.has(draft)) this.#reserve(draft, heldBytes)
+          return outcome
+        })
+        if (!outcome.isOpen) this.#close(draft, CLOSED)
+        return outcome
+      },
+      describe: (sql) => this.#call(draft, (connection) => connection.call('describe', sql)),
+      rebase: () => this.#rebase(draft),
+      close: () => this.#close(draft, CLOSED),
+    }
+  }
+
+  /** Ends all drafts and threads. Later drafts get new threads. */
+  async reset(reason: Error): Promise<void> {
+    for (const thread of this.#threads) thread.end(reason)
+    for (const draft of this.#drafts) this.#close(draft, reason)
+    await Promise.all([...this.#threads].map(({ ended }) => ended))
+  }
+
+  publish(publication: Publication, freesMemory: boolean): void {
+    for (const thread of this.#threads) thread.publish(publication, freesMemory)
+    if (!publication.isReset && !publication.databases.some(({ change }) => change?.isWhole)) return
+    for (const draft of this.#drafts) {
+      // The first write of a namespace also makes a new file.
+      if (!draft.pin.file?.size || draft.pin.view === this.#readers.published.file(draft.namespace)) continue
+      this.#close(draft, draftConflict('the database was loaded, restored or deleted'))
+    }
+  }
+
+  addVersions(versions: Set<number>): void {
+    for (const { pin } of this.#drafts) versions.add(pin.version)
+    for (const { busy } of this.#threads) for (const version of busy?.versions ?? []) versions.add(version)
+  }
+
+  async #rebase(draft: OpenDraft): Promise<boolean> {
+    draft.closed.signal.throwIfAborted()
+    const view = this.#readers.published.file(draft.namespace)
+    if (view === draft.pin.view && view?.changeCounter === draft.pin.changeCounter) return true
+    this.#disconnect(draft)
+    draft.pin = pinOf(this.#readers, draft.namespace)
+    return this.#call(draft, async () => true).catch((error) => {
+      if (error instanceof DebrosError && error.code === 'SQLITE_BUSY') return false
+      throw error
+    })
+  }
+
+  /** Waits for the draft's turn and a thread, and opens its connection there if necessary. Any error closes the draft. */
+  async #call<T>(draft: OpenDraft, work: (connection: DraftConnection) => Promise<T>): Promise<T> {
+    const { holder, namespace, init, pin } = draft
+    const { signal } = draft.closed
+    let endTurn: ((usedMs: number) => void) | undefined
+    let usedMs = 0
+    try {
+      // Untrusted callers have one share of the CPU for reads and drafts together.
+      endTurn = await (isUntrusted(holder)
+        ? this.#readers.shares.takeTurn(holder, signal)
+        : this.#turns.take({ share: holder.share, caller: namespace }, { timeoutMs: WAIT_MS, signal }))
+      let thread = this.#choose(draft)
+      for (; thread.busy !== undefined; thread = this.#choose(draft))
+        await Promise.race([thread.busy.done, setTimeout(PATIENCE_MS / 2)])
+      const result = await thread.occupy(pin.version, this.#limits.readTimeoutMs, signal, async () => {
+        try {
+          if (draft.home?.thread === thread) return await work(draft.home.connection)
+          this.#disconnect(draft)
+          const connection = await thread.remote.open('open', { ...init, file: pin.file })
+          draft.home = { thread, connection, workedMs: 0 }
+          return await work(connection)
+        } finally {
+          usedMs = Math.max(0, thread.busyForMs)
+        }
+      })
+      signal.throwIfAborted()
+      return result
+    } catch (error) {
+      this.#close(draft, error)
+      throw signal.reason
+    } finally {
+      if (draft.home !== undefined) draft.home.workedMs += usedMs
+      holder.count?.('readTimeMs', usedMs)
+      endTurn?.(usedMs)
+    }
+  }
+
+  /** Returns a busy thread only if waiting for it is likely to be faster than moving. Throws if the draft is closed. */
+  #choose({ home, closed }: OpenDraft): DraftThread {
+    closed.signal.throwIfAborted()
+    if (home?.thread.isAlive && home.thread.busyForMs < PATIENCE_MS + home.workedMs) return home.thread
+    const alive = [...this.#threads].filter(({ isAlive }) => isAlive)
+    const found = alive.find(({ busy }) => !busy) ?? alive.find(({ busyForMs }) => busyForMs < PATIENCE_MS)
+    if (found !== undefined) return found
+    const thread = new DraftThread(this.#spawn(), this.#readers.published, alive.length > 0)
+    this.#threads.add(thread)
+    void thread.ended.then(() => this.#threads.delete(thread))
+    return thread
+  }
+
+  #disconnect(draft: OpenDraft): void {
+    draft.home?.connection.close()
+    draft.home = undefined
+  }
+
+  /** Throws if the draft's share has no room for that much. */
+  #reserve({ holder, releases }: OpenDraft, heldBytes: number): void {
+    while (releases.length * UNIT_BYTES <= heldBytes) {
+      const release = this.#units.take(holder)
+      if (release === undefined) holder.count?.('rejections', 1)
+      if (release === undefined) throw tooManyDrafts()
+      releases.push(release)
+    }
+  }
+
+  /** The first reason counts. A call that was still running repeats this, in case it has opened a connection. */
+  #close(draft: OpenDraft, reason: unknown): void {
+    this.#drafts.delete(draft)
+    draft.closed.abort(reason)
+    this.#disconnect(draft)
+    for (const release of draft.releases.splice(0)) release()
+  }
+}

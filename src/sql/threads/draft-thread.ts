@@ -1,0 +1,118 @@
+/** A thread for drafts: its program, and how the pool sees it. It holds the connections of many, and runs one at a time. */
+import type { Worker } from 'node:worker_threads'
+import type { Remote } from '../../base/index.ts'
+import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
+import type { Publication } from '../engine/publication.ts'
+import { notRunning, readAbandoned, readFailed, readTooLong } from '../errors.ts'
+import type { FileChange } from '../pages/block-file.ts'
+import { FileView } from '../pages/file-view.ts'
+import { PageFile } from '../pages/page-disk.ts'
+import { Pages, type PagesChange } from '../pages/pages.ts'
+import { SessionFactory } from '../session/session.ts'
+import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
+import { AnalysisCache } from '../text/analysis-cache.ts'
+import { callWorker, type WorkerInit } from './protocol.ts'
+import { GRACE_MS, IDLE_MS, type ReaderPool } from './reader-pool.ts'
+import { Backlog } from './version-feed.ts'
+
+type DraftCalls = ReturnType<typeof draftCalls>
+export type DraftConnection = Remote<ReturnType<DraftCalls['open']>>
+
+/** Each draft has the slot table of its own version. Where the slots are is the same for all, and follows the newest. */
+export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { role: 'draft' }>) {
+  const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
+  const analyses = Object.assign(new AnalysisCache(), { featureLevel: init.featureLevel })
+  const components = { sessions: new SessionFactory(binary, init.foreignKeys), analyses, now: Date.now }
+  return {
+    follow(changes: readonly PagesChange[]): void {
+      for (const change of changes) pages.apply(change)
+    },
+    /** `file`: undefined if the namespace has no database. */
+    open({ file, ...opening }: DraftSessionInit & { readonly file: FileChange | undefined }) {
+      const view = new FileView(pages)
+      if (file !== undefined) view.apply(file)
+      const draft = new DraftSession(components, view, opening)
+      return {
+        describe: (sql: string) => draft.describe(sql),
+        run(args: Parameters<DraftSession['run']>) {
+          const known = draft.recorded.length
+          const outcome = draft.run(...args)
+          return { outcome, recorded: draft.recorded.slice(known), heldBytes: draft.heldBytes }
+        },
+      }
+    },
+  }
+}
+
+export class DraftThread {
+  readonly remote: Remote<DraftCalls>
+  readonly ended: Promise<unknown>
+  /** The current work. Its versions stay pinned until the thread has responded or ended, even if its draft is closed. */
+  busy: { readonly sinceMs: number; readonly versions: number[]; readonly done: Promise<void> } | undefined
+  readonly #worker: Worker
+  readonly #state: ReaderPool['published']
+  readonly #backlog = new Backlog()
+  readonly #idleTimer: NodeJS.Timeout | undefined
+  #startedMs = Number.POSITIVE_INFINITY
+  #failure: Error | undefined
+
+  /** An additional thread ends when it has not been used for a while. */
+  constructor(worker: Worker, state: ReaderPool['published'], isAdditional: boolean) {
+    this.#worker = worker
+    this.#state = state
+    this.remote = callWorker(worker, (cause) => (this.#failure ??= readFailed(cause)))
+    this.ended = new Promise((resolve) => worker.once('exit', resolve))
+    const started = (): number => (this.#startedMs = performance.now())
+    this.remote.call('follow', []).then(started, started)
+    if (isAdditional) this.#idleTimer = setTimeout(() => this.busy ?? this.end(notRunning()), IDLE_MS).unref()
+  }
+
+  get isAlive(): boolean {
+    return this.#failure === undefined
+  }
+
+  /** Its start does not count, or every burst of drafts would start more threads. */
+  get busyForMs(): number {
+    return this.busy === undefined ? 0 : performance.now() - Math.max(this.#startedMs, this.busy.sinceMs)
+  }
+
+  /** Ends the thread if the work exceeds its time, or goes on after the signal: a budget of instructions knows no clock. */
+  async occupy<T>(
+    version: number,
+    budgetMs: number,
+    signal: AbortSignal,
+    work: () => Promise<T>,
+  ): Promise<T> {
+    const { promise: done, resolve } = Promise.withResolvers<void>()
+    const timers = budgetMs > 0 ? [setTimeout(() => this.end(readTooLong(budgetMs)), budgetMs)] : []
+    const abandon = (): number => timers.push(setTimeout(() => this.end(readAbandoned()), GRACE_MS))
+    signal.addEventListener('abort', abandon)
+    this.#follow()
+    this.busy = { sinceMs: performance.now(), versions: [version, this.#state.version], done }
+    try {
+      return await work()
+    } finally {
+      signal.removeEventListener('abort', abandon)
+      for (const timer of timers) clearTimeout(timer)
+      this.#idleTimer?.refresh()
+      this.busy = undefined
+      resolve()
+    }
+  }
+
+  publish(publication: Publication, freesMemory: boolean): void {
+    if (publication.pages !== undefined) this.#backlog.add({ ...publication, databases: [] }, freesMemory)
+    if (this.#backlog.keepsMemory && this.busy === undefined) this.#follow()
+  }
+
+  /** Pending calls reject with `reason` once the thread has ended. */
+  end(reason: Error): void {
+    this.#failure ??= reason
+    void this.#worker.terminate()
+  }
+
+  #follow(): void {
+    const changes = this.#backlog.take(() => this.#state.whole()).flatMap(({ pages }) => pages ?? [])
+    if (changes.length > 0) this.remote.tell('follow', changes)
+  }
+}
