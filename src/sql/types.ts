@@ -11,31 +11,11 @@ import type {
 } from './changes/types.ts'
 import type { Draft, DraftInit } from './drafts/types.ts'
 import type { ScrubStep } from './pages/scrub.ts'
-import type { RowCaller } from './portable/index.ts'
+import type { RowCaller, SqlStatement, SqlValue } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
-/**
- * A value as SQLite stores it. INTEGER is a `number` when it is a safe integer and a `bigint`
- * beyond that; REAL is a `number`; BLOB is a `Uint8Array`.
- */
-export type SqlValue = null | number | bigint | string | Uint8Array
-
-/** A REAL whose value is a whole number, which a bare `number` would bind as INTEGER. */
-interface SqlReal {
-  readonly real: number
-}
-
-/** `true` and `false` bind as 1 and 0. Safe integers bind as INTEGER, other numbers as REAL. */
-export type SqlParameter = SqlValue | boolean | SqlReal
-
-export interface SqlStatement {
-  readonly sql: string
-  /** Bound in order to `?` placeholders. */
-  readonly positional: readonly SqlParameter[]
-  /** Bound by name, without prefix: `n` matches `:n`, `@n` and `$n`. */
-  readonly named: Readonly<Record<string, SqlParameter>>
-}
+export type { SqlParameter, SqlStatement, SqlValue } from './portable/index.ts'
 
 export type SqlResult =
   /** `lastInsertId` and `rowsAffected` are SQLite's, sticky across statements of one database. */

@@ -188,7 +188,7 @@ export const MACHINES: readonly Bug[] = [
       {
         what: 'SQL uses the clock of its machine',
         edits: [
-          edit('src/sql/sqlite/memory-vfs.ts', 'BigInt(Math.trunc(this.#timeMs))', 'BigInt(Date.now())'),
+          edit('src/sql/sqlite/memory-vfs.ts', 'BigInt(Math.trunc(this.timeMs))', 'BigInt(Date.now())'),
         ],
         caughtBy: [unit(SQL_DETERMINISM, 'a write sees the time of its command, wherever it asks')],
       },
@@ -241,7 +241,9 @@ export const MACHINES: readonly Bug[] = [
       },
       {
         what: 'commands share a transaction even if a commit checks foreign keys',
-        edits: [edit('src/sql/engine/shared-transaction.ts', 'return !foreignKeys && ', 'return ')],
+        edits: [
+          edit('src/sql/engine/shared-transaction.ts', 'return !connection.checksAtCommit && ', 'return '),
+        ],
         caughtBy: [unit(SHARING_RULES, 'checks foreign keys when each is done')],
       },
       {
@@ -264,6 +266,11 @@ export const MACHINES: readonly Bug[] = [
             'sql batches - splitting a log, or losing a connection, leaves no trace in the file',
           ),
         ],
+      },
+      {
+        what: 'the commit of an interactive transaction does not compare digests',
+        edits: [edit('src/sql/batches/recording.ts', 'step.digest !== digestOf(this.lastResult)', 'false')],
+        caughtBy: [unit('unit/sql/batches/recording', 'a commit is rolled back if a result differs')],
       },
     ],
   },

@@ -6,16 +6,16 @@ import { DebrosError } from '../../base/index.ts'
 import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
-/** The PRAGMAs that outlast a batch, each with a query for its value. All are 0 or 1. */
-export const SETTINGS: ReadonlyMap<string, string> = new Map([
-  ['automatic_index', 'PRAGMA automatic_index'],
-  ['case_sensitive_like', "SELECT 'a' NOT LIKE 'A'"],
-  ['defer_foreign_keys', 'PRAGMA defer_foreign_keys'],
-  ['foreign_keys', 'PRAGMA foreign_keys'],
-  ['ignore_check_constraints', 'PRAGMA ignore_check_constraints'],
-  ['legacy_alter_table', 'PRAGMA legacy_alter_table'],
-  ['recursive_triggers', 'PRAGMA recursive_triggers'],
-  ['reverse_unordered_selects', 'PRAGMA reverse_unordered_selects'],
+/** The PRAGMAs that outlast a batch, with their defaults. All are 0 or 1. */
+export const SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
+  ['automatic_index', 1],
+  ['case_sensitive_like', 0],
+  ['defer_foreign_keys', 0],
+  ['foreign_keys', undefined], // configured
+  ['ignore_check_constraints', 0],
+  ['legacy_alter_table', 0],
+  ['recursive_triggers', 0],
+  ['reverse_unordered_selects', 0],
 ])
 
 /** Conditions are evaluated recursively, on every replica. */

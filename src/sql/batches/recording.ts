@@ -3,7 +3,7 @@
  * first. Its commit repeats the steps on every replica: if all digests are equal, the caller has seen exactly what it would
  * have seen at that point of the log.
  */
-import type { BatchStep, SessionState, StepResult } from '../portable/index.ts'
+import type { BatchStep, StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
@@ -19,8 +19,7 @@ type RecordingInit = Omit<Replay, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
   Partial<Omit<StepRunnerInit, 'seed'>>
 
-export class Recording {
-  readonly runner: StepRunner
+export class Recording extends StepRunner {
   /** Of the last step that {@link repeat} ran. */
   lastResult: StepResult | undefined
   readonly #session: SqliteSession
@@ -31,10 +30,7 @@ export class Recording {
   /** Throws `REQUEST_INVALID` for an invalid state. */
   constructor(session: SqliteSession, { state, seed, salt, ...init }: RecordingInit) {
     checkState(state)
-    this.#session = session
-    this.#analyses = init.analyses
-    this.#start = { state, seed, salt }
-    this.runner = new StepRunner(session, state, {
+    super(session, state, {
       keepStatements: false,
       budget: new ResultBudget(),
       ...init,
@@ -43,26 +39,13 @@ export class Recording {
       seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
       elapsedMs: () => 0,
     })
-  }
-
-  get state(): SessionState {
-    return this.runner.state
-  }
-
-  get hasWritten(): boolean {
-    return this.runner.hasWritten
-  }
-
-  get isInTransaction(): boolean {
-    return this.runner.isInTransaction
+    this.#session = session
+    this.#analyses = init.analyses
+    this.#start = { state, seed, salt }
   }
 
   get replay(): Replay {
     return { ...this.#start, steps: this.#steps }
-  }
-
-  describe(sql: string): ReturnType<StepRunner['describe']> {
-    return this.runner.describe(sql)
   }
 
   /** Ignores the step's condition. */
@@ -91,6 +74,6 @@ export class Recording {
 
   #run(step: Omit<RecordedStep, 'digest'>): StepResult {
     this.#session.vfs.timeMs = step.timeMs
-    return this.runner.run(step, this.#steps.length)
+    return this.runAt(step, this.#steps.length)
   }
 }

@@ -52,7 +52,7 @@ function runSteps(
     if (isAutocommit && init.analyses.get(statement.sql).usesSession)
       before = { openAt: at, state: runner.state }
     const runs = isMet(steps?.[at]?.condition, results, isAutocommit)
-    results.push(runs ? runner.run(statement, at, steps?.[at]?.wantsRows) : { kind: 'skipped' })
+    results.push(runs ? runner.runAt(statement, at, steps?.[at]?.wantsRows) : { kind: 'skipped' })
     if (session.connection.ranOutOfMemory) return { results, state, failure: 'out of memory' } // all is undone
   }
   if (!runner.isInTransaction) return { results, state: runner.state, failure: runner.failure }
@@ -66,13 +66,13 @@ function replay(
   { steps, ...start }: NonNullable<BatchPlan['replay']> & { readonly state: SessionState },
   init: StepRunnerInit,
 ): Ran {
-  const recording = new Recording(session, { ...init, ...start })
+  const runner = new Recording(session, { ...init, ...start })
   const recorded = statements.map(({ sql, positional, named }, at) => {
     const [timeMs, digest] = steps[at] as [number, string] // one for each
     return { sql, positional, named, timeMs, digest }
   })
-  const isSame = recording.repeat(recorded)
-  const { runner, lastResult = CONFLICT } = recording
+  const isSame = runner.repeat(recorded)
+  const { lastResult = CONFLICT } = runner
   if (isSame && !runner.isInTransaction)
     return { results: [lastResult], state: runner.state, failure: runner.failure }
   if (runner.isInTransaction) runner.rollBack()

@@ -48,7 +48,7 @@ const ROW_VERBS = new Set(['insert', 'replace', 'update', 'delete', 'with'])
 export class StepRunner {
   /** Whether a step may have changed the database. */
   hasWritten = false
-  /** The message of the last error. */
+  /** The message of the last error, or of a timeout, which decides about trials. */
   failure: string | undefined
   readonly #connection: Connection
   readonly #init: StepRunnerInit
@@ -56,6 +56,7 @@ export class StepRunner {
   /** The same for a transaction that began with READONLY. */
   #reader: StatementRunner | undefined
   #isReadOnly = false
+  #isSpent = false
   readonly #settings: Record<string, number>
   /** Of the current step. */
   #wantsRows = true
@@ -81,17 +82,15 @@ export class StepRunner {
   }
 
   get state(): SessionState {
-    const settings = { ...this.#settings }
-    // The end of a transaction resets it.
-    if (settings.defer_foreign_keys === 1) settings.defer_foreign_keys = this.#setting('defer_foreign_keys')
-    return { ...this.#connection.sticky, settings }
+    if ('defer_foreign_keys' in this.#settings) this.#readSetting('defer_foreign_keys') // commits reset it
+    return { ...this.#connection.sticky, settings: { ...this.#settings } }
   }
 
   /** `at` selects its random numbers. Throws only errors that are not the statement's fault. */
-  run(step: SqlStatement, at: number, wantsRows: BatchStep['wantsRows'] = true): StepResult {
+  runAt(step: SqlStatement, at: number, wantsRows: BatchStep['wantsRows'] = true): StepResult {
     const text = this.#textOf(step.sql)
     const result = problemOf(text) ?? this.#run(step, at, text, wantsRows)
-    if (result.kind === 'error') this.failure = result.message
+    if (result.kind === 'error' && !this.#isSpent) this.failure = result.message
     this.#isReadOnly &&= this.isInTransaction
     return result
   }
@@ -141,10 +140,7 @@ export class StepRunner {
     this.#wantsRows = wantsRows
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
     if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write sets them
-    if (segment.session === 'setting') {
-      const name = pragmaOf(segment.sql)
-      if (SETTINGS.has(name)) this.#settings[name] = this.#setting(name)
-    }
+    if (segment.session === 'setting') this.#readSetting(pragmaOf(segment.sql))
     this.#isReadOnly ||= error === undefined && beginning === 'read-only'
     return error ?? this.#done ?? NOTHING
   }
@@ -158,6 +154,8 @@ export class StepRunner {
     if (this.#error !== undefined) return errorOf(this.#error)
     // The budget is spent, so no later step could end the transaction.
     if (this.isInTransaction) this.rollBack()
+    this.#isSpent = true
+    this.failure = result.message
     return { kind: 'error', code: 'SQL_TIMEOUT', message: result.message }
   }
 
@@ -184,8 +182,13 @@ export class StepRunner {
     return setsKeys ? text : restricted.get(sql)
   }
 
-  #setting(name: string): number {
-    return Number(this.#connection.column(SETTINGS.get(name) as string)[0]) // the name is known
+  /** Defaults are left out, because other settings cost every later batch a new connection. */
+  #readSetting(name: string): void {
+    if (!SETTINGS.has(name)) return
+    const query = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : `PRAGMA ${name}`
+    const value = Number(this.#connection.column(query)[0])
+    if (value === SETTINGS.get(name)) delete this.#settings[name]
+    else this.#settings[name] = value
   }
 
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {

@@ -2,7 +2,7 @@
  * A batch is a list of single statements with conditions, which runs as on a SQLite connection of its own. The caller
  * keeps that connection's state between batches. Interactive transactions and libSQL's protocol consist of batches.
  */
-import type { SqlParameter, SqlStatement } from '../types.ts'
+import type { SqlParameter, SqlStatement } from './sql-parameters.ts'
 
 /** As in Hrana. `step` is the position of an earlier step. If that was skipped, both `ok` and `error` are false. */
 export type StepCondition =

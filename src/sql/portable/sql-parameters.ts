@@ -1,8 +1,30 @@
 /**
- * Validates the parameters of statements. Callers may not use TypeScript, and the log cannot represent other values:
- * they would change, or become unreadable.
+ * Statements, and the validation of their parameters. Callers may not use TypeScript, and the log cannot represent other
+ * values: they would change, or become unreadable.
  */
 import { DebrosError } from '../../base/index.ts'
+
+/**
+ * A value as SQLite stores it. INTEGER is a `number` when it is a safe integer and a `bigint`
+ * beyond that; REAL is a `number`; BLOB is a `Uint8Array`.
+ */
+export type SqlValue = null | number | bigint | string | Uint8Array
+
+/** A REAL whose value is a whole number, which a bare `number` would bind as INTEGER. */
+interface SqlReal {
+  readonly real: number
+}
+
+/** `true` and `false` bind as 1 and 0. Safe integers bind as INTEGER, other numbers as REAL. */
+export type SqlParameter = SqlValue | boolean | SqlReal
+
+export interface SqlStatement {
+  readonly sql: string
+  /** Bound in order to `?` placeholders. */
+  readonly positional: readonly SqlParameter[]
+  /** Bound by name, without prefix: `n` matches `:n`, `@n` and `$n`. */
+  readonly named: Readonly<Record<string, SqlParameter>>
+}
 
 const ALLOWED = 'null, a boolean, a number, a bigint of 64 bits, a string, a Uint8Array, or { real: number }'
 
