@@ -56,7 +56,7 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     async draft({ namespace }, state) {
       const databaseBytesMax = await quotas.databaseBytesMax(namespace)
       const limits = { ...timeLimits.ofWrite({ namespace, mode: 'request' }), databaseBytesMax }
-      throw new DebrosError('SQL_REFUSED', 'this node has no drafts', { cause: [sql, state, limits] })
+      return await sql.draft(namespace, { state, limits })
     },
     async commit(entry, batch, call, requestId) {
       const write = { request: requestOf(call, 'request', entry), principal: call.principal, requestId }

@@ -1,10 +1,10 @@
 /** The coordinator of batches on a scripted backend: timing, limits and failures that real nodes rarely show. */
 import { describe, expect, test, vi } from 'vitest'
-import { NODE } from '../../../src/api/access/index.ts'
-import { DebrosError } from '../../../src/base/index.ts'
-import { Coordinator, TRANSACTION_MS } from '../../../src/services/batches/coordinator.ts'
-import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
-import { ManualClock } from '../manual-clock.ts'
+import { NODE } from '../../../../src/api/access/index.ts'
+import { DebrosError } from '../../../../src/base/index.ts'
+import { Coordinator, TRANSACTION_MS } from '../../../../src/services/batches/coordinator.ts'
+import { NEW_SESSION } from '../../../../src/sql/portable/index.ts'
+import { ManualClock } from '../../manual-clock.ts'
 
 const done = (...values) => ({ kind: 'done', columns: [], values: [values], rowsAffected: 0 })
 const brief = ({ results }) => results.map((result) => result.code ?? result.kind)
@@ -72,12 +72,12 @@ describe('time', () => {
   test('an idle transaction is rolled back, and rejects every step until ROLLBACK', async () => {
     const { clock, node, backend, run, begin } = setUp()
     const handle = await begin()
-    clock.advance(TRANSACTION_MS.idle)
+    await clock.advance(TRANSACTION_MS.idle)
     expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
     const response = await run(['INSERT', 'COMMIT', 'ROLLBACK TO a', 'ROLLBACK', 'INSERT'], handle)
     expect(brief(response)).toEqual([...Array(3).fill('TRANSACTION_TIMEOUT'), 'done', 'done'])
     expect([response.transaction, backend.run.mock.calls.length]).toEqual([undefined, 1])
-    clock.advance(TRANSACTION_MS.retained)
+    await clock.advance(TRANSACTION_MS.retained)
     await expect(run(['INSERT'], handle)).rejects.toMatchObject({ code: 'TRANSACTION_EXPIRED' })
   })
 
@@ -86,9 +86,9 @@ describe('time', () => {
     let handle = await begin()
     for (let age = 0; age < TRANSACTION_MS.age; age += 2 * 20_000) {
       expect(node.drafts.size).toBe(1)
-      clock.advance(20_000)
+      await clock.advance(20_000)
       await coordinator.describe('SELECT', handle, caller)
-      clock.advance(20_000)
+      await clock.advance(20_000)
       handle = (await Promise.all([coordinator.describe('SELECT', handle, caller), run(['SELECT'], handle)]))[1].transaction
     }
     expect(node.drafts.size).toBe(0)
