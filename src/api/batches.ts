@@ -9,6 +9,13 @@ import type { CallOptions, RequestOptions } from './options.ts'
  */
 export type TransactionHandle = string
 
+/** Ends the handle after a failed COMMIT. No transaction is open then, but one ROLLBACK still succeeds. */
+export const OVER_SUFFIX = '.over'
+
+export function isTransactionOver(handle: TransactionHandle): boolean {
+  return handle.endsWith(OVER_SUFFIX)
+}
+
 export interface InTransaction {
   /** @default none is open */
   readonly transaction?: TransactionHandle | undefined
@@ -20,7 +27,8 @@ export interface BatchResponse extends BatchOutcome, InTransaction {}
 export interface BatchService {
   /**
    * Runs the steps, linearizably. If they leave a transaction open, the response has its handle. A transaction that
-   * has expired, or whose node is gone, rejects with `TRANSACTION_EXPIRED`.
+   * has expired, or whose node is gone, rejects with `TRANSACTION_EXPIRED`. A retry with the same handle gets the first
+   * response. Once an error has rolled the transaction back, every step fails until ROLLBACK.
    */
   run(batch: SqlBatch & InTransaction, options?: CallOptions & RequestOptions): Promise<BatchResponse>
   /** Compiles one statement without running it. The handle stays valid. */

@@ -5,7 +5,7 @@
 export * from './api-key.ts'
 export type * from './backups.ts'
 export * from './batch-codec.ts'
-export type * from './batches.ts'
+export * from './batches.ts'
 export type * from './cluster.ts'
 export * from './copies.ts'
 export type * from './database.ts'

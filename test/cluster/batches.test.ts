@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { isTransactionOver } from '../../src/api/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -25,8 +26,8 @@ const ok = (step: number) => ({ type: 'ok', step })
 const failed = (step: number) => ({ type: 'error', step })
 const stepsOf = (steps) =>
   steps.map((step) => {
-    const [sql, condition] = typeof step === 'string' ? [step] : step
-    return { sql, condition, positional: [], named: {} }
+    const [sql, condition, ...positional] = typeof step === 'string' ? [step] : step
+    return { sql, condition, positional, named: {} }
   })
 /** For each step: its rows, its error's code, or `skipped`. */
 const brief = ({ results }) => results.map((result) => result.values?.flat() ?? result.code ?? result.kind)
@@ -54,7 +55,7 @@ async function database() {
   await nodeAt(0).database.transaction(setup, { namespace })
   const rows = async () => (await connect({ namespace }).run('SELECT n FROM t ORDER BY id'))[0]
   const keyWith = async (rights) => {
-    const { text } = await nodeAt(0).identity.issue({ namespace, rights })
+    const { text } = await nodeAt(0).identity.issue({ rights }, { namespace })
     const [principal] = await Promise.all(
       [0, 1, 2].map((at) => nodeAt(at).identity.authenticate({ kind: 'key', text }, '127.0.0.1')),
     )
@@ -108,9 +109,13 @@ describe('batches', () => {
 
   test('a batch that is larger than an entry is applied, also as a transaction', async () => {
     const { namespace, rows } = await database()
-    const large = `INSERT INTO t (n) VALUES (length('${'x'.repeat(9_000_000)}'))`
+    const large = [
+      'INSERT INTO t (n) VALUES (length(?))',
+      { type: 'and', conds: [] },
+      new Uint8Array(9_000_000),
+    ]
     const one = connect({ namespace })
-    expect(await one.run([large, { type: 'is_autocommit' }], 'BEGIN', large)).toEqual([[], [], []])
+    expect(await one.run(large, 'BEGIN', large)).toEqual([[], [], []])
     expect(await one.run('COMMIT')).toEqual([[]])
     expect(await rows()).toEqual([0, 9_000_000, 9_000_000])
   })
@@ -129,7 +134,12 @@ describe('callers', () => {
     const rules = "INSERT INTO debros_rules VALUES ('t', 'read', 'n > 0'), ('t', 'insert', 'n > 0')"
     await nodeAt(0).database.query(rules, [], { namespace })
     const one = connect({ namespace, principal: await keyWith(['rows']) })
-    expect(await one.run('BEGIN', 'INSERT INTO t (n) VALUES (5)', 'SELECT n FROM t', 'COMMIT')).toEqual([[], [], [5], []])
+    expect(await one.run('BEGIN', 'INSERT INTO t (n) VALUES (5)', 'SELECT n FROM t', 'COMMIT')).toEqual([
+      [],
+      [],
+      [5],
+      [],
+    ])
     expect(await one.run('INSERT INTO t (n) VALUES (6)', 'BEGIN', 'INSERT INTO t (n) VALUES (7)')).toEqual([
       [],
       'SQL_REFUSED',
@@ -144,7 +154,11 @@ describe('callers', () => {
     expect(await one.run('DELETE FROM t')).toEqual(['SQLITE_READONLY'])
     await one.run('BEGIN IMMEDIATE')
     await connect({ namespace }).run('UPDATE t SET n = 1')
-    expect(await one.at(1, 'SELECT n FROM t', 'DELETE FROM t', 'COMMIT')).toEqual([[0], 'NOT_AUTHORIZED', 'NOT_AUTHORIZED'])
+    expect(await one.at(1, 'SELECT n FROM t', 'DELETE FROM t', 'COMMIT')).toEqual([
+      [0],
+      'NOT_AUTHORIZED',
+      'NOT_AUTHORIZED',
+    ])
     expect(await rows()).toEqual([1])
   })
 
@@ -169,7 +183,8 @@ describe('callers', () => {
     }
     expect(await one.at(1, 'SELECT count(*) FROM t')).toEqual([[0]])
     await nodeAt(0).identity.revoke(principal.id)
-    for (const at of [0, 1]) await expect(one.at(at, 'COMMIT')).rejects.toMatchObject({ outcome: 'not-applied' })
+    for (const at of [0, 1])
+      await expect(one.at(at, 'COMMIT')).rejects.toMatchObject({ outcome: 'not-applied' })
     expect(await rows()).toEqual([0])
   })
 })
@@ -196,11 +211,16 @@ describe('transactions', () => {
     await second.run('BEGIN', 'SELECT count(*) FROM t')
     await third.run('BEGIN', 'UPDATE t SET n = 1', 'SELECT n FROM t')
     await connect({ namespace }).run('UPDATE t SET n = 7')
-    expect(await first.run('SELECT n FROM t', 'DELETE FROM t', 'SELECT 1')).toEqual([[0], 'SQLITE_BUSY', 'SQLITE_BUSY'])
+    expect(await first.run('SELECT n FROM t', 'DELETE FROM t', 'SELECT 1')).toEqual([
+      [0],
+      'SQLITE_BUSY',
+      'SQLITE_BUSY',
+    ])
     expect(await first.run('DELETE FROM t', 'ROLLBACK', 'SELECT n FROM t')).toEqual(['SQLITE_BUSY', [], [7]])
     expect(await second.run('UPDATE t SET n = n + 1 RETURNING n', 'COMMIT')).toEqual([[8], []])
     await connect({ namespace }).run('INSERT INTO t VALUES (2, 2)')
     expect(await third.run('COMMIT')).toEqual(['SQLITE_BUSY'])
+    expect(isTransactionOver(third.transaction)).toBe(true)
     expect(await third.run('ROLLBACK', 'ROLLBACK')).toEqual([[], 'SQLITE_ERROR'])
     expect(await rows()).toEqual([8, 2])
   })
@@ -208,7 +228,10 @@ describe('transactions', () => {
   test('after an error has rolled a transaction back, its statements are not applied one by one', async () => {
     const { namespace, rows } = await database()
     const one = connect({ namespace })
-    expect(await one.run('BEGIN', 'INSERT OR ROLLBACK INTO t VALUES (1, 1)')).toEqual([[], 'SQLITE_CONSTRAINT'])
+    expect(await one.run('BEGIN', 'INSERT OR ROLLBACK INTO t VALUES (1, 1)')).toEqual([
+      [],
+      'SQLITE_CONSTRAINT',
+    ])
     expect(await one.run('DELETE FROM t', 'COMMIT', 'ROLLBACK')).toEqual(['SQLITE_ABORT', 'SQLITE_ABORT', []])
     expect([one.transaction, await rows()]).toEqual([undefined, [0]])
   })
@@ -240,18 +263,28 @@ describe('transactions', () => {
     await dropped.run('BEGIN', 'DELETE FROM t')
     await nodeAt(2).batches.abandon(dropped.transaction, { namespace })
     await expect(dropped.run('COMMIT')).rejects.toMatchObject({ code: 'TRANSACTION_EXPIRED' })
-    for (const sql of ['BEGIN', 'INSERT INTO t VALUES (2, random())', 'UPDATE t SET n = 5 WHERE id = 1', 'COMMIT'])
+    for (const sql of [
+      'BEGIN',
+      'INSERT INTO t VALUES (2, random())',
+      'UPDATE t SET n = 5 WHERE id = 1',
+      'COMMIT',
+    ])
       await one.run(sql)
     let events = []
     while (events.length === 0) events = (await feed.read()).filter(({ type }) => type === 'changes')
     expect(events).toMatchObject([{ changes: [{ kind: 'insert' }, { kind: 'update' }] }])
 
-    const cli = (args: string) => debros([...args.split(' '), '--namespace', namespace, '--api', nodeAt(0).apiUrl])
+    const cli = (args: string) =>
+      debros([...args.split(' '), '--namespace', namespace, '--api', nodeAt(0).apiUrl])
     const [last] = JSON.parse((await cli('history t --json -n 1')).out)
-    expect(last).toMatchObject({ rows: 2, statements: [expect.stringMatching(/^INSERT/), expect.stringMatching(/^UPDATE/)] })
+    expect(last).toMatchObject({
+      rows: 2,
+      statements: [expect.stringMatching(/^INSERT/), expect.stringMatching(/^UPDATE/)],
+    })
     expect(await cli(`restore --before ${last.before} --as earlier`)).toMatchObject({ code: 0 })
     expect(await cli(`restore --at ${last.before} --as later`)).toMatchObject({ code: 0 })
-    const rowsIn = async (name: string) => (await connect({ namespace: name }).run('SELECT n FROM t ORDER BY id'))[0]
+    const rowsIn = async (name: string) =>
+      (await connect({ namespace: name }).run('SELECT n FROM t ORDER BY id'))[0]
     expect([await rowsIn('earlier'), await rowsIn('later')]).toEqual([[0], await rowsIn(namespace)])
   })
 
@@ -264,7 +297,11 @@ describe('transactions', () => {
     await cluster.kill(leader)
     // Without a leader, a call gives up after some election timeouts.
     await cluster.leader()
-    expect(await one.at(leader + 2, 'UPDATE t SET n = n + 1', 'COMMIT', 'SELECT n FROM t')).toEqual([[], [], [2]])
+    expect(await one.at(leader + 2, 'UPDATE t SET n = n + 1', 'COMMIT', 'SELECT n FROM t')).toEqual([
+      [],
+      [],
+      [2],
+    ])
     await expect(lost.at(leader + 1, 'SELECT 1')).rejects.toMatchObject({ code: 'TRANSACTION_EXPIRED' })
   })
 })

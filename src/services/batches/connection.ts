@@ -124,7 +124,7 @@ export class Connection {
     const phase = this.#phase
     if (phase.kind === 'open') return await this.#runOnDraft(phase.transaction, progress)
     const rollsBack = phase !== AUTOCOMMIT && transactionStepOf(step.sql).kind === 'rollback'
-    if (!isMet(step.condition, results, !rollsBack && phase.kind !== 'aborted')) {
+    if (!isMet(step.condition, results, phase.kind !== 'aborted')) {
       results.push({ kind: 'skipped' })
     } else if (rollsBack) {
       results.push(ROLLED_BACK)

@@ -8,6 +8,7 @@ import {
   type BatchResponse,
   encodeBatchCall,
   type InTransaction,
+  OVER_SUFFIX,
   type TransactionHandle,
 } from '../../api/index.ts'
 import { DebrosError, FairSlots } from '../../base/index.ts'
@@ -139,7 +140,8 @@ export class Coordinator {
   }
 
   #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {
-    return connection.phase === 'autocommit' ? undefined : `${this.#node}.${id}.${position}`
+    if (connection.phase === 'autocommit') return undefined
+    return `${this.#node}.${id}.${position}${connection.phase === 'commit-failed' ? OVER_SUFFIX : ''}`
   }
 
   #find(handle: TransactionHandle, caller: Pick<BatchCaller, 'namespace' | 'principal'>) {
@@ -208,7 +210,8 @@ export function nodeOf(handle: TransactionHandle): string {
 }
 
 export function expired(cause?: unknown): DebrosError {
-  const message = 'the transaction has expired, or its node is unreachable; this request was not applied'
+  const message =
+    'the transaction has expired, or its node is unreachable; unless you sent COMMIT before, nothing was applied'
   return new DebrosError('TRANSACTION_EXPIRED', message, { cause })
 }
 
