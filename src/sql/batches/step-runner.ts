@@ -4,6 +4,7 @@
  */
 
 import { alterColumnOf } from '../alter-column/alter-column.ts'
+import { PackedStatement } from '../bytes/packed-statement.ts'
 import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
 import type {
   BatchStep,
@@ -259,7 +260,8 @@ function bind(compiled: Statement, statement: SqlStatement): void {
     if (name !== undefined) throw invalidArguments(`the statement has no parameter named ${name}`)
     bound = { ...statement, named: {}, positional: [...positional, ...rest] }
   }
-  const [wanted, given] = [compiled.parameterCount, bound.positional.length]
+  const wanted = compiled.parameterCount
+  const given = bound instanceof PackedStatement ? bound.count : bound.positional.length
   if (given !== wanted) throw invalidArguments(`the statement takes ${wanted} arguments, but got ${given}`)
   compiled.bind(bound, 0)
 }

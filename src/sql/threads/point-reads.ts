@@ -127,12 +127,13 @@ export class PointReads {
     const [statement] = statements as readonly [SqlStatement]
     const view = this.#components.state.file(namespace)
     const schema = view?.schema
-    const { segments } = analyzeSql(statement.sql)
+    // EXPLAIN covers only the first statement, and a batch may have skipped the text instead of running it.
+    if (analyzeSql(statement.sql).segments.length !== 1) return
     const [program, length] = await this.#components.ask(namespace, [
       { ...statement, sql: `EXPLAIN ${statement.sql}` },
       { sql: SCHEMA_LENGTH, positional: [], named: {} },
     ])
-    if (segments.length !== 1 || !isPointRead(program)) return
+    if (!isPointRead(program)) return
     if (length?.kind !== 'rows' || Number(length.values[0]?.[0]) > SCHEMA_LENGTH_MAX) return
     this.#engine ??= await (this.#components.load ?? loadEngine)()
     if (this.#isStopped) this.#drop()

@@ -1,8 +1,8 @@
 /** Reads that run in the calling thread: which ones qualify, and that their results equal those of reader threads. */
 import { expect, it } from 'vitest'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
-import { type SqlApplyItem, SqlEngine, type SqlResult } from '../../../src/sql/index.ts'
-import { readCostOf } from '../../../src/sql/portable/index.ts'
+import { batchRequest, type SqlApplyItem, SqlEngine, type SqlResult } from '../../../src/sql/index.ts'
+import { NEW_SESSION, readCostOf } from '../../../src/sql/portable/index.ts'
 import { PointReadEngine } from '../../../src/sql/threads/point-read-engine.ts'
 import { isPointRead, PointReads } from '../../../src/sql/threads/point-reads.ts'
 import { binary, NAMESPACE, resultsOf, type Statement, statementsOf, stmt, timeless } from './support.ts'
@@ -17,13 +17,18 @@ class TestReads {
   /** The duration of reads in reader threads, in seconds. */
   seconds = 0.000_1
   loaded = 0
+  asked = 0
+  options: { batch?: string } = {}
   readonly quick = new PointReads({
     state: this.#state,
     load: async () => {
       this.loaded++
       return new PointReadEngine(binary)
     },
-    ask: async (namespace, statements) => this.engine.query(namespace, statements),
+    ask: async (namespace, statements) => {
+      this.asked++
+      return this.engine.query(namespace, statements)
+    },
   })
   #index = 0
 
@@ -47,8 +52,8 @@ class TestReads {
 
   /** Runs in its own turn of the event loop. Returns undefined if a reader thread had to answer. */
   async read(statement: Statement): Promise<SqlResult | undefined> {
-    const read = { namespace: NAMESPACE, statements: statementsOf([statement]), options: {} }
-    const expected = this.engine.query(NAMESPACE, read.statements)
+    const read = { namespace: NAMESPACE, statements: statementsOf([statement]), options: this.options }
+    const expected = this.engine.query(NAMESPACE, read.statements, this.options)
     const found = this.quick.answer(read)
     if (found !== undefined) expect(found.map(timeless)).toEqual(expected.map(timeless))
     else
@@ -79,6 +84,17 @@ it('quick reads - a lookup by key that was quick runs here, and sees every chang
     })
     expect(await reads.read(stmt(BY_ID, [999]))).toMatchObject({ values: [] })
   }
+})
+
+it('quick reads - a batch with one lookup runs here, and a skipped script is never run', async () => {
+  const reads = new TestReads()
+  const state = { ...NEW_SESSION, lastInsertId: 5n, settings: { foreign_keys: 1 } }
+  const skipped = { ...stmt('SELECT 1; SELECT 2'), condition: { type: 'or', conds: [] } as const }
+  reads.options = { batch: batchRequest({ steps: [skipped], state }).batch }
+  expect(await reads.isQuick(skipped.sql)).toBe(false)
+  expect(reads.asked).toBe(0)
+  reads.options = { batch: batchRequest({ steps: [stmt(BY_ID)], state }).batch }
+  expect(await reads.isQuick(stmt(BY_ID, [1]))).toBe(true)
 })
 
 it('quick reads - slow reads, and those of several rows, stay with the reader threads', async () => {
