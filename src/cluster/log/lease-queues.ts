@@ -116,10 +116,8 @@ export class LeaseQueues {
       this.#queues.delete(namespace)
       for (const write of queue.writes) write.wake()
     } else if (!this.#inFlight.has(namespace)) {
-      const { id } = next
-      this.#setTurn(queue, { id, sinceMs: performance.now() }, LEASE_MS.idle, () =>
-        this.release(namespace, id),
-      )
+      queue.turn = { id: next.id, sinceMs: performance.now() }
+      this.renew(namespace, next.id)
       next.wake()
     }
   }

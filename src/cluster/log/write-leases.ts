@@ -7,7 +7,7 @@
  * node renews it in the background, so statements cost no round trip.
  */
 import { type CallLimits, checkNamespace, TIMER_MS_MAX } from '../../base/index.ts'
-import type { Rpc } from '../../p2p/index.ts'
+import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { REQUEST_ID_BYTES } from '../../raft/dedup/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { LEASE_MS } from '../defaults.ts'
@@ -36,9 +36,8 @@ export class WriteLeases {
         const namespace = checkNamespace(text.slice(REQUEST_ID_BYTES))
         // The member cancels the call when its own time is up.
         const limits = { timeoutMs: TIMER_MS_MAX, signal }
-        return Uint8Array.of(
-          Number(await this.#lead(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)),
-        )
+        const isHeld = await this.#lead(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)
+        return Uint8Array.of(Number(isHeld))
       })
     }
   }
@@ -63,16 +62,17 @@ export class WriteLeases {
 
   #ask(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
     const { router, rpc } = this.#components
-    return router.route(
-      {
-        kind: 'read', // it can be retried like a read
-        local: (attempt) => this.#lead(action, namespace, id, attempt),
-        remote: async (leader, attempt) =>
-          (await rpc.call(leader, `lease/${action}`, Buffer.from(id + namespace, 'latin1'), attempt))[0] ===
-          1,
-      },
-      limits,
-    )
+    const local = (attempt: CallLimits) => this.#lead(action, namespace, id, attempt)
+    const remote = async (leader: PeerAddress, attempt: CallLimits) => {
+      const [isHeld] = await rpc.call(
+        leader,
+        `lease/${action}`,
+        Buffer.from(id + namespace, 'latin1'),
+        attempt,
+      )
+      return isHeld === 1
+    }
+    return router.route({ kind: 'read', local, remote }, limits) // it can be retried like a read
   }
 
   async #lead(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
