@@ -22,13 +22,33 @@ export const SHARES: readonly Bug[] = [
           edit(
             'src/cluster/log/admission.ts',
             'const settled = ended.catch(() => {})',
-            "const settled = ended.catch(() => {})\nsignal?.addEventListener('abort', () => end(0))",
+            "const settled = ended.catch(() => {})\nlimits.signal?.addEventListener('abort', () => end(0))",
           ),
         ],
         caughtBy: [
           unit(
             'unit/cluster/log/admission',
             'admission - a caller who gives up does not free the turn of an entry that is still in the log',
+          ),
+        ],
+      },
+      {
+        what: 'a write keeps its turn while it waits for a write lease',
+        edits: [edit('src/cluster/log/admission.ts', 'end(0)', 'void waiting.then(() => end(0))')],
+        caughtBy: [
+          unit(
+            'unit/cluster/log/write-leases',
+            'write leases - a waiting write holds no turn of its fair share',
+          ),
+        ],
+      },
+      {
+        what: 'a transaction gets the write lease while earlier writes are in flight',
+        edits: [edit('src/cluster/log/lease-queues.ts', '!this.#inFlight.has(namespace)', 'true')],
+        caughtBy: [
+          unit(
+            'unit/cluster/log/write-leases',
+            'write leases - the first holder waits for writes in flight, and later writes wait for it',
           ),
         ],
       },
