@@ -5,12 +5,14 @@ import { endProcess, spawnTracked } from '../../test/processes/children.ts'
 import type { ClientsPlan } from './clients-plan.ts'
 import type { FollowPlan } from './follow-plan.ts'
 import type { TopicsPlan } from './topics-plan.ts'
+import type { TransactionsPlan } from './transactions-plan.ts'
 import type { LoadPlan, LoadResult } from './types.ts'
 
 const GENERATOR = fileURLToPath(new URL('./generator.ts', import.meta.url))
 const CLIENTS = fileURLToPath(new URL('./clients.ts', import.meta.url))
 const FOLLOW = fileURLToPath(new URL('./follow.ts', import.meta.url))
 const TOPICS = fileURLToPath(new URL('./topics.ts', import.meta.url))
+const TRANSACTIONS = fileURLToPath(new URL('./transactions.ts', import.meta.url))
 
 /** @param enough Ends the load early. The results so far count. */
 export function runLoad(plan: LoadPlan, signal: AbortSignal, enough?: AbortSignal): Promise<LoadResult> {
@@ -32,9 +34,14 @@ export function runFollowers(plan: FollowPlan, signal: AbortSignal): Promise<Loa
   return run(FOLLOW, plan, signal)
 }
 
+/** The same with interactive transactions. */
+export function runTransactions(plan: TransactionsPlan, signal: AbortSignal): Promise<LoadResult> {
+  return run(TRANSACTIONS, plan, signal)
+}
+
 async function run(
   program: string,
-  plan: LoadPlan | ClientsPlan | FollowPlan | TopicsPlan,
+  plan: LoadPlan | ClientsPlan | FollowPlan | TopicsPlan | TransactionsPlan,
   signal: AbortSignal,
   enough?: AbortSignal,
 ): Promise<LoadResult> {

@@ -33,6 +33,25 @@ export function pointSelect(level: Level, rows: number): RequestTemplate {
   return { ...post(`/db/query?level=${level}`, [statement]), numbers: rows }
 }
 
+export function hranaInsert(): RequestTemplate {
+  return hrana('INSERT INTO load(name, value) VALUES(?, ?)', `name-${DIGITS}`, VALUE)
+}
+
+export function hranaSelect(rows: number): RequestTemplate {
+  return { ...hrana('SELECT * FROM load WHERE id = 1 + ?', DIGITS), numbers: rows }
+}
+
+/** One statement, as `@libsql/client` sends it. */
+function hrana(sql: string, ...values: readonly string[]): RequestTemplate {
+  const stmt = {
+    sql,
+    args: values.map((value) => ({ type: 'text', value })),
+    named_args: [],
+    want_rows: true,
+  }
+  return post('/v2/pipeline', { requests: [{ type: 'execute', stmt }, { type: 'close' }] })
+}
+
 export function etcdPut(): RequestTemplate {
   return postBase64('/v3/kv/put', (key) => ({ key, value: base64(VALUE) }))
 }

@@ -12,6 +12,7 @@ import { gateway } from './gateway.ts'
 import { growth } from './growth.ts'
 import { inside } from './inside.ts'
 import { large } from './large.ts'
+import { hrana, transactions } from './libsql.ts'
 import { memory } from './memory.ts'
 import { mixed } from './mixed.ts'
 import { namespaces } from './namespaces.ts'
@@ -37,6 +38,8 @@ export const SCENARIOS: readonly Scenario[] = [
   pubsub,
   follow,
   gateway,
+  hrana,
+  transactions,
   rules,
   teamRules,
   archive,

@@ -12,7 +12,7 @@ import type { Cluster, ClusterInit } from './types.ts'
 export async function startNodes(
   system: SystemName,
   root: string,
-  { nodes: count = 3, settings = [], gateway = false }: ClusterInit,
+  { nodes: count = 3, settings = [], gateway = false, profileTo }: ClusterInit,
 ): Promise<Cluster> {
   const directory = await temporaryDirectory(`bench-${system}`)
   const secretFile = join(directory, 'cluster.secret')
@@ -40,8 +40,13 @@ export async function startNodes(
       address,
       raftAddress,
       dataDir,
-      command: join(root, 'bin/debros'),
-      args,
+      ...(profileTo === undefined
+        ? { command: join(root, 'bin/debros'), args }
+        : {
+            command: process.execPath,
+            args: ['--cpu-prof', `--cpu-prof-dir=${profileTo}`, join(root, 'dist/cli/main.js'), ...args],
+            endedBy: 'SIGTERM', // a profile is only written when the process ends by itself
+          }),
     })
     return Object.assign(node, { clientAddress }, gateway && { gatewayAddress })
   })
