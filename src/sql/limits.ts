@@ -58,6 +58,9 @@ export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, '
   return STATEMENT_STEPS * texts.length + CHARACTER_STEPS * characters
 }
 
+/** The most bytes of pages that an interactive transaction may write. */
+export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
+
 /** How many writes of a device can be in one log entry. */
 export const DEVICE_BATCH_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */

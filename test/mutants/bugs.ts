@@ -9,6 +9,7 @@ import { COPIES } from './copies.ts'
 import { DATA } from './data.ts'
 import { DELETION } from './deletion.ts'
 import { DEVICES } from './devices.ts'
+import { DRAFTS } from './drafts.ts'
 import { ELECTIONS } from './elections.ts'
 import { FOLLOWING } from './following.ts'
 import { LOCK_BUGS } from './locks.ts'
@@ -62,6 +63,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...COPIES,
   ...CHECKPOINTS,
   ...DELETION,
+  ...DRAFTS,
 ]
 
 function numberOf(id: BugId): number {

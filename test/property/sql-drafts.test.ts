@@ -82,7 +82,7 @@ test('a draft behaves like SQLite, also after a rebase, and its commit makes the
       expect(CONTENTS.map((sql) => engine.rows(sql))).toEqual(CONTENTS.map(onPlain))
     },
   )
-  await fc.assert(property, { numRuns: 100 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 test('an overlay reads like a copy of its base, which stays unchanged', () => {

@@ -7,17 +7,15 @@ import { commitRequest, type RecordedStep, type Replay } from '../batches/plan.t
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
-import type { SqlLimits } from '../limits.ts'
+import { DRAFT_WRITTEN_BYTES_MAX, type SqlLimits } from '../limits.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { type BatchStep, isMet, type StepResult } from '../portable/index.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
-import { type BaseFile, OverlayFile } from './overlay-file.ts'
+import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 import type { DraftInit, DraftOutcome } from './types.ts'
 
-/** The most bytes of pages that a transaction may write. */
-export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
 /** A draft's part of the budget. Its commit may need more, for example to load what `describe` had loaded on the draft. */
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
@@ -50,10 +48,7 @@ function tooLarge(limit: string): DebrosError {
   return new DebrosError('SQL_TOO_LARGE', message)
 }
 
-/**
- * Do not use it after it has thrown, or its transaction has ended. An unfinished one is left to the garbage collector,
- * because rolling back could read a version that is no longer pinned.
- */
+/** After it has thrown, or its transaction has ended, it can only be closed. */
 export class DraftSession {
   readonly #components: DraftComponents
   readonly #init: DraftSessionInit
@@ -64,9 +59,10 @@ export class DraftSession {
   readonly #memoryAtStart: number
   #recordedCount = 0
   #recordedBytes = 0
+  #isReusable = true
 
   /** Throws `SQLITE_BUSY` if a recorded step has another result on `base`. */
-  constructor(components: DraftComponents, base: BaseFile, init: DraftSessionInit) {
+  constructor(components: DraftComponents, base: OverlayBase, init: DraftSessionInit) {
     const { limits, replay, writtenBytesMax = DRAFT_WRITTEN_BYTES_MAX } = init
     const { stepsMax = 0, countsWork, valueBytesMax, databaseBytesMax = Infinity } = limits
     this.#components = components
@@ -81,8 +77,9 @@ export class DraftSession {
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
     this.#recording = new Recording(this.#session, { ...replay, analyses: components.analyses, guard })
-    if (!this.#limited(() => this.#recording.repeat(replay.steps)))
-      throw draftConflict('another transaction has changed what this one has read')
+    if (this.#limited(() => this.#recording.repeat(replay.steps))) return
+    this.close()
+    throw draftConflict('another transaction has changed what this one has read')
   }
 
   get recorded(): readonly RecordedStep[] {
@@ -115,12 +112,19 @@ export class DraftSession {
     return this.#limited(() => this.#recording.describe(sql))
   }
 
+  /** Passes its instance of SQLite on to the next draft, unless that has failed or would have much to roll back. */
+  close(): void {
+    if (!this.#isReusable || (this.#recording.isInTransaction && this.#file.writtenBytes > 0)) return
+    this.#isReusable = false
+    this.#file.detach() // its version is no longer pinned
+    this.#components.sessions.release(this.#session)
+  }
+
   #end(results: readonly StepResult[]): DraftOutcome {
     const { replay, state } = this.#recording
     const [last] = this.#components.analyses.get(replay.steps.at(-1)?.sql ?? '').segments
     const hasCommitted = results.at(-1)?.kind === 'done' && last?.verb !== 'rollback'
     const commit = hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay) : undefined
-    this.#components.sessions.release(this.#session)
     if (commit && usedBytes(this.#file) > this.#databaseBytesMax)
       throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
     return { results, state, isOpen: false, commit }
@@ -134,6 +138,7 @@ export class DraftSession {
     try {
       result = run()
     } catch (error) {
+      this.#isReusable = false
       throw vfs.failure ?? (error instanceof OutOfMemory ? tooLarge("SQLite's memory") : error)
     }
     if (limits.stepsMax && guard.isSpent) throw tooLarge('its time (database.write_timeout, or writeTimeMs)')

@@ -3,18 +3,18 @@ import { BlockFile } from '../pages/block-file.ts'
 import { SLOT_BYTES } from '../pages/pages.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 
-export type BaseFile = Pick<DatabaseFile, 'size' | 'read' | 'newTemporary'>
+export type OverlayBase = Pick<DatabaseFile, 'size' | 'read' | 'newTemporary'>
 
 export class OverlayFile implements DatabaseFile {
   size: number
-  readonly #base: BaseFile
+  #base: OverlayBase
   readonly #written: BlockFile
   readonly #onGrowth: (writtenBytes: number) => void
   /** The offset in `#written` of each written page. */
   readonly #offsets = new Map<number, number>()
 
   /** `onGrowth` is called before another page is added, and may throw. */
-  constructor(base: BaseFile, onGrowth: (writtenBytes: number) => void) {
+  constructor(base: OverlayBase, onGrowth: (writtenBytes: number) => void) {
     this.size = base.size
     this.#base = base
     this.#written = this.newTemporary()
@@ -50,6 +50,11 @@ export class OverlayFile implements DatabaseFile {
   /** SQLite only truncates when a transaction ends, so the file never grows again over the old bytes. */
   truncate(size: number): void {
     this.size = Math.min(this.size, size)
+  }
+
+  /** Stops reading the base. Its pages are zeros from now on. */
+  detach(): void {
+    this.#base = new BlockFile()
   }
 
   #add(page: number, isOverwritten: boolean): number {

@@ -2,7 +2,6 @@
  * A draft runs an interactive transaction before it is in the log: on a pinned version of a namespace's database, with
  * its own written pages on top. Nobody else sees it. Its commit is a command that runs the same statements again.
  */
-import type { BatchRequest } from '../batches/plan.ts'
 import type {
   BatchOutcome,
   BatchStep,
@@ -10,20 +9,21 @@ import type {
   StatementDescription,
   StepError,
 } from '../portable/index.ts'
-import type { SqlCommand } from '../types.ts'
 
 export interface DraftInit {
   /** The caller's state before the transaction. */
   readonly state: SessionState
-  /** For the whole transaction. The commit must be proposed with the same ones. */
-  readonly limits: Pick<SqlCommand, 'stepsMax' | 'countsWork' | 'valueBytesMax' | 'databaseBytesMax'>
+  /** As in `SqlCommand`, for the whole transaction. The commit must be proposed with the same ones. */
+  readonly limits: Partial<
+    Record<'stepsMax' | 'valueBytesMax' | 'databaseBytesMax', number> & { countsWork: boolean }
+  >
 }
 
 export interface DraftOutcome extends BatchOutcome {
   /** False if the transaction has ended, with the last of `results`. The draft is then closed. */
   readonly isOpen: boolean
   /** The fields of the command to propose. Undefined unless the transaction has committed, and has written. */
-  readonly commit?: BatchRequest | undefined
+  readonly commit?: { readonly statements: readonly BatchStep[]; readonly batch: string } | undefined
 }
 
 /**

@@ -12,7 +12,7 @@ import { SessionFactory } from '../session/session.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import { callWorker, type WorkerInit } from './protocol.ts'
-import { GRACE_MS, IDLE_MS, type ReaderPool } from './reader-pool.ts'
+import { GRACE_MS, type ReaderPool, THREAD_IDLE_MS } from './reader-pool.ts'
 import { Backlog } from './version-feed.ts'
 
 type DraftCalls = ReturnType<typeof draftCalls>
@@ -33,6 +33,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
       if (file !== undefined) view.apply(file)
       const draft = new DraftSession(components, view, opening)
       return {
+        close: () => draft.close(),
         describe: (sql: string) => draft.describe(sql),
         run(args: Parameters<DraftSession['run']>) {
           const known = draft.recorded.length
@@ -64,7 +65,8 @@ export class DraftThread {
     this.ended = new Promise((resolve) => worker.once('exit', resolve))
     const started = (): number => (this.#startedMs = performance.now())
     this.remote.call('follow', []).then(started, started)
-    if (isAdditional) this.#idleTimer = setTimeout(() => this.busy ?? this.end(notRunning()), IDLE_MS).unref()
+    if (isAdditional)
+      this.#idleTimer = setTimeout(() => this.busy ?? this.end(notRunning()), THREAD_IDLE_MS).unref()
   }
 
   get isAlive(): boolean {

@@ -67,7 +67,7 @@ const CHECK_MS = 25
 /** How long a read may continue after it should have ended, before its thread is ended. */
 export const GRACE_MS = 2_000
 /** An additional thread ends after it was idle for this long. */
-export const IDLE_MS = 30_000
+export const THREAD_IDLE_MS = 30_000
 
 type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'>
 
@@ -428,7 +428,7 @@ export class ReaderPool implements SqlActivity {
     this.#queue.unshift(...left)
     if (!this.#wasReady) for (const read of this.#queue) postpone(read)
     this.#wasReady = true
-    if (this.#threads.size > 1) this.#trimming ??= setTimeout(() => this.#trim(), IDLE_MS).unref()
+    if (this.#threads.size > 1) this.#trimming ??= setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
     this.#dispatch()
     this.#updateIdle(thread)
   }
@@ -506,13 +506,13 @@ export class ReaderPool implements SqlActivity {
   /** Ends additional threads, as long as one is left. */
   #trim(): void {
     this.#trimming = undefined
-    const before = performance.now() - IDLE_MS
+    const before = performance.now() - THREAD_IDLE_MS
     for (const thread of [...this.#threads].reverse()) {
       if (this.#threads.size === 1 || thread.isBusy || !thread.isStarted || thread.idleSinceMs > before)
         continue
       this.#remove(thread, notRunning())
     }
-    if (this.#threads.size > 1) this.#trimming = setTimeout(() => this.#trim(), IDLE_MS).unref()
+    if (this.#threads.size > 1) this.#trimming = setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
   }
 }
 

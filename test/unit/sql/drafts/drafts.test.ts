@@ -92,7 +92,7 @@ describe('a transaction', () => {
     [false, 'BEGIN', fill(1200), 'ROLLBACK'], // more than SQLite's cache holds
     [false, 'BEGIN', fill(1200), 'INSERT OR ROLLBACK INTO t VALUES (1, 1)'],
     [false, 'BEGIN nonsense'],
-  ])('has a commit to propose: %s after %s; %s', async (proposes, ...sql) => {
+  ])('has a commit to propose: %s (case %#)', async (proposes, ...sql) => {
     const draft = await (await database()).draft()
     const { results, isOpen, commit } = await run(draft, ...sql, 'SELECT 1')
     expect([results.length, isOpen, commit !== undefined]).toEqual([sql.length, false, proposes])
@@ -189,6 +189,23 @@ describe('limits', () => {
     await expect(endless).rejects.toMatchObject({ code: 'CALL_ABORTED' })
     expect(rowsOf(await run(draft, 'SELECT x FROM t'))).toEqual(before)
     draft.close()
+  })
+
+  it('keeps nothing of an abandoned draft for the next one in its instance of SQLite', async () => {
+    const db = await database(fill(50))
+    ;(await db.begin('DELETE FROM t', 'CREATE TEMP TABLE t (x)', 'PRAGMA recursive_triggers = 1')).close()
+    const draft = await db.begin()
+    expect(rowsOf(await run(draft, 'SELECT count(*), total_changes() FROM t'))).toEqual([[50, 0]])
+    expect(rowsOf(await run(draft, 'PRAGMA recursive_triggers'))).toEqual([[0]])
+    draft.close()
+  })
+
+  it('counts what a draft has written against its share', async () => {
+    const db = await database()
+    const draft = await db.begin()
+    const opened = await Promise.allSettled(Array.from({ length: 300 }, () => db.draft()))
+    await expect(run(draft, fill(3000))).rejects.toMatchObject({ code: 'SQL_BUSY' })
+    for (const one of opened) if (one.status === 'fulfilled') one.value.close()
   })
 
   it('leaves room for other shares when one opens too many drafts', async () => {

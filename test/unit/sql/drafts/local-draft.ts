@@ -32,12 +32,16 @@ export function localDraft(
     return new DraftSession({ sessions, analyses, now }, file, { limits, replay, sizes, writtenBytesMax })
   }
   let session: DraftSession | undefined = open([])
+  const close = (): void => {
+    session?.close()
+    session = undefined
+  }
   const use = async <T>(work: (current: DraftSession) => T): Promise<T> => {
     try {
       if (session === undefined) throw new DebrosError('CALL_ABORTED', 'the transaction has ended')
       return work(session)
     } catch (error) {
-      session = undefined
+      close()
       throw error
     }
   }
@@ -45,17 +49,16 @@ export function localDraft(
     run: (steps, options) =>
       use((current) => {
         const outcome = current.run(steps, options)
-        if (!outcome.isOpen) session = undefined
+        if (!outcome.isOpen) close()
         return outcome
       }),
     describe: (sql) => use((current) => current.describe(sql)),
     rebase: () =>
       use((current) => {
+        close()
         session = open(current.recorded)
         return true
       }).catch((error) => (error.code === 'SQLITE_BUSY' ? false : Promise.reject(error))),
-    close: () => {
-      session = undefined
-    },
+    close,
   }
 }

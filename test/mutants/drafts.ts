@@ -1,0 +1,25 @@
+import { type Bug, edit, unit } from './mutant.ts'
+
+const POOL = 'src/sql/threads/draft-pool.ts'
+const TESTS = 'unit/sql/drafts/drafts'
+
+export const DRAFTS: readonly Bug[] = [
+  {
+    id: 'R55',
+    title: 'an interactive transaction does not see one version of its database',
+    mutants: [
+      {
+        what: "a draft's version is only pinned while a statement runs",
+        edits: [edit(POOL, 'for (const { pin } of this.#drafts) versions.add(pin.version)', '')],
+        caughtBy: [
+          unit(TESTS, 'stays intact while its pages are replaced and evicted, and is released at the end'),
+        ],
+      },
+      {
+        what: 'a draft that moves to another thread opens the newest version there',
+        edits: [edit(POOL, '...init, file: pin.file', '...init, file: pinOf(this.#readers, namespace).file')],
+        caughtBy: [unit(TESTS, 'lets drafts continue in another thread while a statement blocks theirs')],
+      },
+    ],
+  },
+]
