@@ -182,11 +182,13 @@ describe('limits', () => {
     )
     const before = rowsOf(await run(draft, 'SELECT x FROM t'))
     await db.write('CREATE TABLE later (x)')
+    const idle = await db.begin(fill(1)) // still in the thread when that is ended
     const endless = run(slow, ENDLESS)
     expect(rowsOf(await run(draft, 'SELECT x FROM u'))).toEqual(before)
     expect(rowsOf(await run(draft, 'SELECT * FROM later'))).toMatchObject({ kind: 'error' })
     slow.close()
     await expect(endless).rejects.toMatchObject({ code: 'CALL_ABORTED' })
+    expect(await db.propose(await run(idle, 'COMMIT'))).toBe('done')
     expect(rowsOf(await run(draft, 'SELECT x FROM t'))).toEqual(before)
     draft.close()
   })
