@@ -16,10 +16,11 @@ everything that clients saw at the end. One seed decides everything that happens
   --nodes A-B       cluster sizes, drawn by seed (default 3-5)
   --faults LIST     all (default), none, or names separated by commas:
 ${wrapped(FAULT_NAMES)}
-  --machines KIND   what the nodes replicate: drawn (default), fingerprint, kv, sql, or tenants. Drawn by
-                    seed, 19 of 40 worlds keep a fingerprint of the log alone, 18 the key-value machine, 2
-                    that and SQL, and 1 both with several namespaces and slow applies: an instance of SQLite
-                    for every start of a node costs ten times the rest. The fingerprint is checked in all
+  --machines KIND   what the nodes replicate: drawn (default), fingerprint, kv, sql, tenants, or
+                    transactions. Drawn by seed, 18 of 40 worlds keep a fingerprint of the log alone, 18 the
+                    key-value machine, 2 that and SQL, 1 both with several namespaces and slow applies, and
+                    1 both with interactive transactions: an instance of SQLite for every start of a node
+                    costs ten times the rest. The fingerprint is checked in all
   --duration MS     virtual milliseconds of faults per seed (default 15000)
   --clients N       clients per world (default 4)
   --operations N    operations that the clients of a world begin at most (default: no limit)
@@ -54,7 +55,7 @@ export interface SimOptions {
 /** Invalid options. The message says why. */
 export class OptionError extends Error {}
 
-const MACHINES: readonly MachineKind[] = ['fingerprint', 'kv', 'sql', 'tenants']
+const MACHINES: readonly MachineKind[] = ['fingerprint', 'kv', 'sql', 'tenants', 'transactions']
 
 export function parseOptions(args: readonly string[]): SimOptions {
   const { values } = parseArgs({

@@ -2,15 +2,32 @@
  * Clients that do one operation at a time, through random nodes, which forward writes to the leader they
  * know. They retry failed operations elsewhere, writes under the same id, until they give up.
  */
-import { createPrng, DebrosError, NEWEST_LEVEL, type Prng } from '../../../src/base/index.ts'
+import { NODE } from '../../../src/api/access/index.ts'
+import type { BatchService } from '../../../src/api/index.ts'
+import {
+  createPrng,
+  DEFAULT_NAMESPACE,
+  DebrosError,
+  hasErrorCode,
+  NEWEST_LEVEL,
+  type Prng,
+} from '../../../src/base/index.ts'
 import type { Applied } from '../../../src/raft/index.ts'
+import { type Coordinator, nodeOf } from '../../../src/services/batches/coordinator.ts'
+import { Coordinators } from './batches.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { Network } from './network.ts'
 import type { SimNode } from './node.ts'
 import type { SimProcess } from './process.ts'
 import { drawRequest, encodeRequest, type Request, readResult, type WriteResult } from './requests.ts'
 import { Violation } from './violation.ts'
-import type { ClientOperation, ReadOperation, Workload, WriteOperation } from './workload.ts'
+import type {
+  BatchesOperation,
+  ClientOperation,
+  ReadOperation,
+  Workload,
+  WriteOperation,
+} from './workload.ts'
 
 export interface ClientsComponents {
   readonly events: EventQueue
@@ -37,6 +54,10 @@ const ATTEMPT_US = 2_000_000
 /** When a client gives up on an operation. */
 export const PATIENCE_US = 6_000_000
 
+const CALLER = { namespace: DEFAULT_NAMESPACE, principal: NODE, mayWrite: true }
+/** The node gives up before the client does. */
+const BATCH_LIMITS = { timeoutMs: (0.9 * ATTEMPT_US) / 1000 }
+
 type Outcome<T> =
   | { readonly kind: 'ok'; readonly value: T }
   | { readonly kind: 'not-applied' }
@@ -47,12 +68,15 @@ type Answer<T> = (outcome: Outcome<T>) => void
 export class Clients {
   readonly #components: ClientsComponents
   readonly #init: ClientsInit
+  readonly #coordinators: Coordinators
   #active = true
   #begun = 0
+  #openTransactions = 0
 
   constructor(components: ClientsComponents, init: ClientsInit) {
     this.#components = components
     this.#init = init
+    this.#coordinators = new Coordinators(components, createPrng(~init.seed >>> 0))
   }
 
   start(count: number): void {
@@ -102,6 +126,11 @@ export class Clients {
 
   /** Reads all data, and repeats that until everything has been answered. */
   readAll(prng: Prng, done: () => void): void {
+    // The bank's checker needs a read after the last transfer.
+    if (this.#openTransactions > 0) {
+      this.#components.events.schedule(ATTEMPT_US / 20, () => this.readAll(prng, done))
+      return
+    }
     const reads = this.#init.workloads.flatMap((workload) => workload.drawLast('last'))
     const next = (): void => {
       const operation = reads.shift()
@@ -113,7 +142,55 @@ export class Clients {
 
   #perform(operation: ClientOperation, prng: Prng, done: () => void): void {
     if (operation.type === 'write') this.#write(operation, prng, done)
-    else this.#read(operation, prng, done)
+    else if (operation.type === 'read') this.#read(operation, prng, done)
+    else this.#batches(operation, prng, done)
+  }
+
+  #batches(operation: BatchesOperation, prng: Prng, done: () => void): void {
+    const { events, network } = this.#components
+    const sleep = (ms: number): Promise<void> =>
+      new Promise((resolve) => events.schedule(ms * 1000, () => resolve(events.stir())))
+    const nodeFor = (handle: string | undefined): SimNode =>
+      (handle === undefined ? undefined : network.node(nodeOf(handle))) ?? this.#pickNode(prng)
+    const run: BatchService['run'] = async (batch) => {
+      const ask = () =>
+        this.#askCoordinator(nodeFor(batch.transaction), (at) => at.run(batch, CALLER, BATCH_LIMITS))
+      // Within a transaction, a retry gets the response that was lost.
+      return await ask().catch((error: unknown) => {
+        if (batch.transaction === undefined || !hasErrorCode(error, 'PEER_CALL_LOST')) throw error
+        return ask().catch(() => Promise.reject(error))
+      })
+    }
+    const abandon: BatchService['abandon'] = (handle) =>
+      this.#askCoordinator(nodeFor(handle), async (at) => at.abandon(handle, CALLER))
+    this.#openTransactions++
+    const ended = operation.run({ run, abandon }, sleep).finally(() => this.#openTransactions--)
+    events.watch(ended.then(done))
+  }
+
+  #askCoordinator<T>(node: SimNode, call: (coordinator: Coordinator) => Promise<T>): Promise<T> {
+    const { events } = this.#components
+    const serve = (process: SimProcess, reply: Answer<() => Promise<T>>): void => {
+      // A node serves no requests while it starts.
+      if (!process.driver.started) {
+        reply({ kind: 'not-applied' })
+        return
+      }
+      const result = call(this.#coordinators.of(process))
+      const respond = (): void => reply({ kind: 'ok', value: () => result })
+      events.watch(result.then(respond, respond))
+    }
+    return new Promise((resolve, reject) =>
+      this.#attempt<() => Promise<T>>(
+        (answer) => this.#call(node, serve, answer),
+        (outcome) => {
+          events.stir()
+          if (outcome.kind === 'ok') return resolve(outcome.value())
+          const code = outcome.kind === 'unknown' ? 'PEER_CALL_LOST' : 'PEER_UNREACHABLE'
+          reject(new DebrosError(code, 'no response', { outcome: outcome.kind }))
+        },
+      ),
+    )
   }
 
   #write(operation: WriteOperation, prng: Prng, done: () => void): void {

@@ -40,7 +40,7 @@ export interface PlanInit {
  */
 const KV_WORLDS = 9
 const SQL_WORLDS = 1
-/** Every other seed that draws this number has tenants. */
+/** Every other seed that draws this number has tenants, and the rest have interactive transactions. */
 const TENANT_WORLD = 19
 
 export function drawPlan(init: PlanInit): WorldPlan {
@@ -54,7 +54,7 @@ export function drawPlan(init: PlanInit): WorldPlan {
     foundTogether: prng.chance(0.5),
     spares: prng.chance(0.4) ? prng.between(1, 3) : 0,
     snapshotChunkBytes:
-      machines === 'sql' || machines === 'tenants' ? prng.between(512, 8_192) : prng.between(64, 1_024),
+      machines === 'fingerprint' || machines === 'kv' ? prng.between(64, 1_024) : prng.between(512, 8_192),
     faults: drawFaults(prng.fork(), init),
   }
 }
@@ -84,7 +84,7 @@ function drawSettings(prng: Prng): RaftSettings {
 }
 
 function drawMachines(number: number, seed: number): MachineKind {
-  if (number === TENANT_WORLD && seed % 2 === 1) return 'tenants'
+  if (number === TENANT_WORLD) return seed % 2 === 1 ? 'tenants' : 'transactions'
   if (number < SQL_WORLDS) return 'sql'
   return number < SQL_WORLDS + KV_WORLDS ? 'kv' : 'fingerprint'
 }

@@ -28,7 +28,7 @@ import { SimSnapshots } from './snapshot-store.ts'
 import { createNoSqlMachine, createSimSqlMachine, type SimSqlMachine } from './sql-machine.ts'
 
 /** The real machines besides the fingerprint: none, the key-value machine, or that and SQL, which is slow with `tenants`. */
-export type MachineKind = 'fingerprint' | 'kv' | 'sql' | 'tenants'
+export type MachineKind = 'fingerprint' | 'kv' | 'sql' | 'tenants' | 'transactions'
 
 export interface ProcessInit {
   readonly settings: RaftSettings
@@ -86,6 +86,7 @@ export class SimProcess {
   #sql: SimSqlMachine | undefined
   /** Peer ids by node id. Undefined while it knows no members yet and accepts messages from all. */
   #members: ReadonlyMap<NodeId, string> | undefined
+  readonly clock: Clock
   pausedUntil = 0
   /** The last term it led. */
   ledTerm = 0
@@ -126,9 +127,10 @@ export class SimProcess {
       real: this.real,
       forgets: init.forgets,
     })
+    this.clock = this.#clock()
     this.driver = new RaftDriver(
       {
-        clock: this.#clock(),
+        clock: this.clock,
         logStore: this.#observed(this.#log(diskTime)),
         snapshots: this.#snapshotStore(),
         transport: this.#transport(),

@@ -14,6 +14,7 @@ import {
 } from '../../../src/sql/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import type { SqlCheckpoint } from '../../../src/sql/types.ts'
+import { localDraft } from '../../unit/sql/drafts/local-draft.ts'
 import { decodedItem } from './decoded-item.ts'
 
 import { SimPageDisk, type SimPageDiskComponents, SimPageFiles } from './page-files.ts'
@@ -136,7 +137,8 @@ export function createSimSqlMachine(
       yield* pieces
     },
     share: notSimulated,
-    draft: notSimulated,
+    draft: async (namespace, init) =>
+      localDraft(running(), namespace, init, { now, seed: pages.prng.nextUint32() }),
     hasReaders: true,
     usedBytes: () => 0,
     activity: IDLE,

@@ -1,4 +1,5 @@
 /** What clients do: choose operations, and check everything they observed. */
+import type { BatchService } from '../../../src/api/index.ts'
 import type { Prng } from '../../../src/base/index.ts'
 import type { ReadScope } from '../../../src/raft/index.ts'
 import { type CheckResult, describeResult } from '../../../src/testing/checkers/history.ts'
@@ -26,7 +27,13 @@ export interface ReadOperation<T = unknown> {
   fail(): void
 }
 
-export type ClientOperation = WriteOperation | ReadOperation
+/** Any number of requests of the batch service. It records its own outcome. */
+export interface BatchesOperation {
+  readonly type: 'batches'
+  run(batches: Pick<BatchService, 'run' | 'abandon'>, sleep: (ms: number) => Promise<void>): Promise<void>
+}
+
+export type ClientOperation = WriteOperation | ReadOperation | BatchesOperation
 
 export interface Workload {
   /** A write that must come first, and is repeated until it is acknowledged. */

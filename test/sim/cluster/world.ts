@@ -35,6 +35,7 @@ import { LeaseWorkload } from './workload-lease.ts'
 import { LogWorkload } from './workload-log.ts'
 import { SqlWorkload } from './workload-sql.ts'
 import { TenantWorkload } from './workload-tenants.ts'
+import { TransactionWorkload } from './workload-transactions.ts'
 
 export interface WorldInit {
   readonly seed: number
@@ -497,5 +498,7 @@ function workloadsFor(
       return [new KvWorkload(now), new SqlWorkload(now)]
     case 'tenants':
       return [new TenantWorkload(now, happened)]
+    case 'transactions':
+      return [new TransactionWorkload(now, happened)]
   }
 }

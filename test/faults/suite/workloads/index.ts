@@ -13,10 +13,12 @@ import { registers } from './registers.ts'
 import { revokedKeys } from './revoked-keys.ts'
 import { rows } from './rows.ts'
 import { schema } from './schema.ts'
+import { interactiveBank, interactiveLists } from './transactions.ts'
 import type { WorkloadKind } from './workload.ts'
 
 export const WORKLOADS: readonly WorkloadKind[] = [
   ...[listAppend, registers, bank, counter, schema, queued, levels],
   ...[gatewaySet, keysAndValues, leases, feeds, rows, revokedKeys, pages],
+  ...[interactiveLists, interactiveBank],
 ]
 export { type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'

@@ -6,17 +6,17 @@ import type { HostNode } from '../node.ts'
 const CALL_MS = 10_000
 const NAMESPACE = 'faults'
 
-const keys = new WeakMap<FaultCluster, string>()
+const keys = new WeakMap<FaultCluster, Map<string, string>>()
 
 /** Callers from other hosts need a key, which a caller on a node's own host can issue. */
-function keyFor(cluster: FaultCluster): string {
-  const known = keys.get(cluster)
+function keyFor(cluster: FaultCluster, namespace: string): string {
+  const known = keys.get(cluster)?.get(namespace)
   if (known !== undefined) return known
   const [node] = cluster.nodes as [HostNode]
   const rights = 'read,write,publish,subscribe,admin'
-  const made = node.command('key', 'issue', '--namespace', NAMESPACE, '--rights', rights, '--json')
+  const made = node.command('key', 'issue', '--namespace', namespace, '--rights', rights, '--json')
   const { key } = JSON.parse(made) as { key: string }
-  keys.set(cluster, key)
+  keys.set(cluster, new Map(keys.get(cluster)).set(namespace, key))
   return key
 }
 
@@ -24,10 +24,15 @@ export class NetworkClients {
   readonly #clients = new Map<string, NetworkClient>()
   #peers: readonly string[] = []
   #key = ''
+  readonly #namespace: string
+
+  constructor(namespace = NAMESPACE) {
+    this.#namespace = namespace
+  }
 
   async setup(cluster: FaultCluster): Promise<void> {
     this.#peers = cluster.nodes.map(({ clientAddress }) => clientAddress)
-    this.#key = keyFor(cluster)
+    this.#key = keyFor(cluster, this.#namespace)
   }
 
   /** Returns the same client for the same name. */
@@ -41,7 +46,7 @@ export class NetworkClients {
 
   /** Returns a new client with this key. The caller disconnects it. */
   with(apiKey: string): NetworkClient {
-    return newClient({ appName: NAMESPACE, apiKey, bootstrapPeers: this.#peers, timeoutMs: CALL_MS })
+    return newClient({ appName: this.#namespace, apiKey, bootstrapPeers: this.#peers, timeoutMs: CALL_MS })
   }
 
   async close(): Promise<void> {
