@@ -61,6 +61,9 @@ export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, '
 /** The most bytes of pages that an interactive transaction may write. */
 export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
 
+/** The conditions of a batch are evaluated recursively, on every replica. */
+export const CONDITION_DEPTH_MAX = 100
+
 /** How many writes of a device can be in one log entry. */
 export const DEVICE_BATCH_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */

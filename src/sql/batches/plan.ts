@@ -3,6 +3,7 @@
  * logged and split into pieces like any other. Only these functions create plans, and replicas trust them.
  */
 import { DebrosError } from '../../base/index.ts'
+import { CONDITION_DEPTH_MAX } from '../limits.ts'
 import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
@@ -17,9 +18,6 @@ export const SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
   ['recursive_triggers', 0],
   ['reverse_unordered_selects', 0],
 ])
-
-/** Conditions are evaluated recursively, on every replica. */
-const CONDITION_DEPTH_MAX = 100
 
 export interface RecordedStep extends SqlStatement {
   readonly timeMs: number
