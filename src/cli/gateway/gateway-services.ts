@@ -39,6 +39,7 @@ export class CallerServices implements GatewayServices {
   readonly #watch = new CredentialWatch()
 
   readonly database = this.#callersOwn('database')
+  readonly batches = this.#callersOwn('batches')
   readonly storage = this.#callersOwn('storage')
   readonly pubsub = this.#callersOwn('pubsub')
   readonly login = this.#callersOwn('login')

@@ -24,6 +24,8 @@ import {
   invalidRequest,
   notConnected,
 } from './errors.ts'
+import { withHranaError } from './hrana/routes.ts'
+import { openHranaSocket } from './hrana/socket.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
 import { allowedMethods, type Call, type GatewayContext, type Route, RouteTable, routeFor } from './route.ts'
@@ -35,6 +37,7 @@ import type { GatewayServices, GatewaySettings } from './types.ts'
 const SOCKET_PATHS: ReadonlyMap<string, OpenSocket> = new Map([
   ['/v1/pubsub/ws', openTopicSocket],
   ['/v1/ws', openSharedSocket],
+  ['/', openHranaSocket],
 ])
 
 type Decider = Pick<IdentityService, 'decide'>
@@ -120,7 +123,7 @@ export class GatewayApplication implements HttpApplication {
   /** Counts and logs the error. Rethrows unexpected ones. */
   #fail(error: unknown, request: RequestLine, noted: Noted): ShortReply {
     this.#context.counters.add('gateway', describeError(error).code)
-    const reply = gatewayErrorReply(error)
+    const reply = withHranaError(request.url, gatewayErrorReply(error))
     this.#log(request, noted, reply)
     return reply
   }
@@ -137,13 +140,19 @@ export class GatewayApplication implements HttpApplication {
     const { nodeWide } = this.#parts
     const counted = [await nodeWide.addSocket(remoteAddress)]
     const release = (): void => {
-      for (const place of counted) place.close()
+      for (const place of counted.splice(0)) place.close()
+    }
+    const countCaller = async (principal: Principal): Promise<void> => {
+      for (const earlier of counted.splice(1)) earlier.close()
+      if (isBound(principal)) counted.push(await nodeWide.addCallerSocket(principal))
+      if (upgrade.socket.destroyed) release()
     }
     try {
-      const call = await this.#socketCall(request, search, noted)
-      const { principal } = call.options
-      if (isBound(principal)) counted.push(await nodeWide.addCallerSocket(principal))
-      this.#sockets.accept(upgrade, await open(call))
+      const call = this.#socketCall(request, search, noted, countCaller)
+      const caller = open === openHranaSocket ? this.#context.authentication.stranger : await call.identify()
+      const { principal, namespace } = caller
+      const options = { principal, namespace, signal: this.#lifetime.signal }
+      this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
     } catch (error) {
       release()
       throw error
@@ -152,17 +161,29 @@ export class GatewayApplication implements HttpApplication {
     else upgrade.socket.once('close', release)
   }
 
-  async #socketCall(request: HttpUpgrade['request'], search: string, noted: Noted): Promise<SocketCall> {
-    const { headers } = request
+  #socketCall(
+    request: HttpUpgrade['request'],
+    search: string,
+    noted: Noted,
+    countCaller: (principal: Principal) => Promise<void>,
+  ): Omit<SocketCall, 'caller' | 'options'> {
     const gateway = this.#context
     const services = connected(gateway.services())
     const query = new URLSearchParams(search)
-    const asked = { headers, query, isLasting: true, address: this.#addressOf(noted, headers) }
-    const caller = await gateway.authentication.identify(services, asked)
-    noted.caller = caller
-    const { principal, namespace } = caller
-    const options = { principal, namespace, signal: this.#lifetime.signal }
-    return { gateway, services, request, query, remoteAddress: noted.remoteAddress, caller, options }
+    const address = this.#addressOf(noted, request.headers)
+    const identify = async (credential?: string): Promise<GatewayCaller> => {
+      const headers = credential === undefined ? request.headers : { authorization: `Bearer ${credential}` }
+      const caller = await gateway.authentication.identify(services, {
+        headers,
+        query,
+        isLasting: true,
+        address,
+      })
+      noted.caller = caller
+      await countCaller(caller.principal)
+      return caller
+    }
+    return { gateway, services, request, query, remoteAddress: noted.remoteAddress, identify }
   }
 
   #locate(peer: string, headers: IncomingHttpHeaders): Noted {

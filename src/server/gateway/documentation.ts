@@ -52,6 +52,7 @@ function eventName(path: string): string {
 /** The group that a path belongs to: `storage` in `/v1/storage/get`. */
 function groupOf({ path }: Route): string {
   const [, first = '', second = ''] = path.split('/')
+  if (first === 'v2' || first === 'v3') return 'libsql'
   if (first !== 'v1') return first === '.well-known' ? 'auth' : 'gateway'
   return ['health', 'status', 'version', 'ws', 'openapi.json', 'docs'].includes(second) ? 'gateway' : second
 }

@@ -3,6 +3,7 @@ export { type CallerOptions, type CallerRights, callerOptionsOf, rightsOf } from
 export { keyTextOf, parseConfiguredKeys } from './configured-keys.ts'
 export { connected, errorBody } from './errors.ts'
 export { FEED_ROUTES } from './feeds.ts'
+export { HRANA_ROUTES } from './hrana/routes.ts'
 export { LOCK_ROUTES } from './locks.ts'
 export type { NodeWide } from './node-wide.ts'
 export { toBase64 } from './parameters.ts'

@@ -23,6 +23,27 @@ export const SOCKET_PING_MS = 30_000
 /** Subscriptions per WebSocket. */
 export const SOCKET_SUBSCRIPTIONS = 1_000
 
+/** SQL texts that one Hrana stream or WebSocket may store, and their total length. A baton carries all of them. */
+export const HRANA_STORED_TEXTS = 1_000
+export const HRANA_STORED_CHARS = 1024 * 1024
+/** Length of a batch's SQL, including the stored texts that it refers to. */
+export const HRANA_BATCH_CHARS = 64 * 1024 * 1024
+/** Nesting of a step's condition. */
+export const HRANA_CONDITION_DEPTH = 20
+/** Once a pipeline's results are longer, its remaining statements fail without running. */
+export const HRANA_RESPONSE_CHARS = 64 * 1024 * 1024
+export const HRANA_SOCKET_LIMITS = {
+  /** How long a WebSocket may stay open without `hello`. */
+  helloMs: 10_000,
+  /** Open streams, and as many cursors. */
+  streamsMax: 256,
+  /** Unanswered requests, and their bytes. Beyond either, reading from the socket pauses. */
+  pendingRequestsMax: 1_024,
+  pendingBytesMax: 4 * 1024 * 1024,
+  /** Unsent responses and the entries of open cursors. Beyond this, the socket is closed. */
+  unreadBytesMax: 128 * 1024 * 1024,
+}
+
 /** Requests that an address may make in a burst, and regains per second. This machine is not limited. */
 export const RATE_BURST = 2_000
 export const RATE_PER_SECOND = 500

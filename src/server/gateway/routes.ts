@@ -4,6 +4,7 @@ import { APP_ROUTES } from './apps.ts'
 import { documentationRoutes } from './documentation.ts'
 import { FEED_ROUTES } from './feeds.ts'
 import { HEALTH_ROUTES, NETWORK_ROUTES } from './health.ts'
+import { HRANA_ROUTES } from './hrana/routes.ts'
 import { LOCK_ROUTES } from './locks.ts'
 import { IDENTITY_ROUTES } from './login/identity.ts'
 import { PAGE_ROUTES } from './login/page.ts'
@@ -26,6 +27,7 @@ const DESCRIBED: readonly Route[] = [
   ...APP_ROUTES,
   ...NETWORK_ROUTES,
   ...SQL_ROUTES,
+  ...HRANA_ROUTES,
   ...PUBSUB_ROUTES,
   ...PROXY_ROUTES,
 ]

@@ -99,9 +99,9 @@ export function createNodeGateway(
 export function servicesOfNode(node: NodeServices): GatewayServices {
   const made = known.get(node)
   if (made !== undefined) return made
-  const { database, storage, identity, login, apps, pubsub, peers, lookups, encodedWrites } = node
-  const network = networkOf(node)
-  const all = { database, storage, identity, login, apps, pubsub, peers, network, lookups, encodedWrites }
+  const { database, batches, storage, identity, login, apps, pubsub, peers, lookups, encodedWrites } = node
+  const data = { database, batches, storage, pubsub, lookups, encodedWrites }
+  const all = { ...data, identity, login, apps, peers, network: networkOf(node) }
   known.set(node, all)
   return all
 }

@@ -2,6 +2,7 @@
 
 import type {
   AppService,
+  GuardedBatches,
   GuardedDatabase,
   GuardedEncodedWrites,
   GuardedPubSub,
@@ -21,6 +22,7 @@ import type { HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
  */
 export interface GatewayServices {
   readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live'>
+  readonly batches: GuardedBatches
   readonly storage: Pick<
     GuardedStorage,
     'get' | 'exists' | 'list' | 'put' | 'delete' | 'batch' | 'changed' | 'watch'

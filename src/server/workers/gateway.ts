@@ -13,6 +13,7 @@ import {
   GatewayApplication,
   type GatewayServices,
   type GatewaySettings,
+  HRANA_ROUTES,
   LOCK_ROUTES,
   type NodeWide,
   PUBSUB_ROUTES,
@@ -25,7 +26,7 @@ import type { HttpWorkerData } from './http/messages.ts'
 import { type HttpWorkerContext, serveHttp } from './http/serve.ts'
 
 /** They need no services but {@link WorkerServices}. */
-const ROUTES = [...SQL_ROUTES, ...STORAGE_ROUTES, ...FEED_ROUTES, ...LOCK_ROUTES, ...PUBSUB_ROUTES]
+const ROUTES = [SQL_ROUTES, HRANA_ROUTES, STORAGE_ROUTES, FEED_ROUTES, LOCK_ROUTES, PUBSUB_ROUTES].flat()
 
 export function serveGateway(port: MessagePort, data: HttpWorkerData): void {
   serveHttp(port, data, createApplication, errorBody)

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { type WebSocket, WebSocketServer } from 'ws'
+import { hasErrorCode } from '../../../base/index.ts'
 import type { HttpUpgrade } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import {
@@ -11,13 +12,14 @@ import {
   SOCKET_UNSENT_BYTES,
 } from '../limits.ts'
 import type { Call, GatewayContext } from '../route.ts'
-import { PROTOCOLS } from './format.ts'
+import { protocolFor } from './format.ts'
 
 /** A WebSocket that makes its sender wait for a slow reader, and ends when the client has left. */
 export class SocketConnection {
   readonly #socket: WebSocket
   #unsentBytes = 0
-  #onRoom = (): void => {}
+  /** Shared by all who wait in `hasRoom`. */
+  #room: PromiseWithResolvers<void> | undefined
   #isHeard = true
   /** Messages from the client are handled in order, one at a time. */
   #handling: Promise<void> = Promise.resolve()
@@ -36,6 +38,10 @@ export class SocketConnection {
 
   get isOpen(): boolean {
     return this.#socket.readyState === this.#socket.OPEN
+  }
+
+  get unsentBytes(): number {
+    return this.#unsentBytes
   }
 
   onClose(act: () => void): void {
@@ -70,14 +76,14 @@ export class SocketConnection {
   /** Resolves when the client has read enough to receive more, or has left. */
   async hasRoom(): Promise<void> {
     while (this.isOpen && this.#unsentBytes > SOCKET_UNSENT_BYTES) {
-      const { promise, resolve } = Promise.withResolvers<void>()
-      const before = this.#onRoom
-      this.#onRoom = () => {
-        before()
-        resolve()
-      }
-      await promise
+      this.#room ??= Promise.withResolvers()
+      await this.#room.promise
     }
+  }
+
+  #onRoom(): void {
+    this.#room?.resolve()
+    this.#room = undefined
   }
 
   /** Call this at intervals. Ends the connection if the client was silent for two of them. */
@@ -94,6 +100,11 @@ export class SocketConnection {
     this.#socket.close(code, reason)
   }
 
+  /** Call this when the credential has ended, or could not be checked. */
+  closeFor(reason: unknown): void {
+    this.close(hasErrorCode(reason, 'AUTH_INVALID') ? NOT_VALID : FAILED)
+  }
+
   terminate(): void {
     this.#socket.terminate()
   }
@@ -104,6 +115,11 @@ export interface SocketCall
   extends Pick<Call, 'caller' | 'services' | 'query' | 'options' | 'remoteAddress'> {
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
+  /**
+   * For protocols that send the credential in a message, so that `caller` is anonymous. Identifies the caller by it, or
+   * else by the request, and counts the socket against the caller's share.
+   */
+  readonly identify: (credential?: string) => Promise<Call['caller']>
 }
 
 /** A socket that starts when the client knows that it is connected. */
@@ -141,7 +157,7 @@ export class Sockets {
     clientTracking: false,
     perMessageDeflate: false,
     maxPayload: SOCKET_MESSAGE_BYTES,
-    handleProtocols: (offered) => [...offered].find((protocol) => protocol in PROTOCOLS) ?? false,
+    handleProtocols: (offered, { url = '' }) => protocolFor(url, offered) ?? false,
   })
   readonly #connections = new Set<SocketConnection>()
   #timer: NodeJS.Timeout | undefined

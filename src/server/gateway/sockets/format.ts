@@ -8,9 +8,15 @@ import { flagIn, toBase64 } from '../parameters.ts'
 
 export type Format = 'raw' | 'envelope'
 
-export const PROTOCOLS: Readonly<Record<string, Format>> = {
+const PROTOCOLS: Readonly<Record<string, Format>> = {
   'debros.raw.v1': 'raw',
   'debros.envelope.v1': 'envelope',
+}
+
+/** The subprotocol to agree on. At `/`, that is the highest version of Hrana. */
+export function protocolFor(url: string, offered: ReadonlySet<string>): string | undefined {
+  if (/^\/(?:\?|$)/.test(url)) return ['hrana3', 'hrana2', 'hrana1'].find((name) => offered.has(name))
+  return [...offered].find((name) => name in PROTOCOLS)
 }
 
 /** The first indication counts. Only clients that want envelopes put their credential into the query. */

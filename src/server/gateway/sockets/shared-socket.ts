@@ -7,14 +7,14 @@
 import { z } from 'zod'
 import type { Principal } from '../../../api/access/index.ts'
 import type { Cursor, Feed, FeedEvent, ReplayEvent } from '../../../api/index.ts'
-import { assert, DebrosError, hasErrorCode, TIMER_MS_MAX } from '../../../base/index.ts'
+import { assert, DebrosError, TIMER_MS_MAX } from '../../../base/index.ts'
 import type { TopicReader } from '../../renewable-subscription.ts'
 import type { GatewayCaller } from '../authentication.ts'
 import { describeError, GatewayError, invalidRequest, notConnected } from '../errors.ts'
 import { eventText, FEED_KINDS, type FeedKind } from '../feeds.ts'
 import { SOCKET_SUBSCRIPTIONS } from '../limits.ts'
 import { fromBase64 } from '../parameters.ts'
-import { FAILED, NOT_VALID, type OpenedSocket, type SocketCall, type SocketConnection } from './connection.ts'
+import type { OpenedSocket, SocketCall, SocketConnection } from './connection.ts'
 import { envelopeOf } from './format.ts'
 
 const ID = z.string().min(1).max(64)
@@ -119,9 +119,7 @@ class SharedSocket {
   /** Notifies the client before its credential expires, and closes the socket when it has expired or was revoked. */
   #watch(principal: Principal): void {
     this.#unwatch()
-    const stop = this.#call.services.identity.watch(principal, (reason) => {
-      this.#connection.close(hasErrorCode(reason, 'AUTH_INVALID') ? NOT_VALID : FAILED)
-    })
+    const stop = this.#call.services.identity.watch(principal, (reason) => this.#connection.closeFor(reason))
     const { expiresMs } = { expiresMs: undefined, ...principal }
     const delayMs = (expiresMs ?? Infinity) - Date.now() - REMINDER_MS
     const remind = (): void => this.#send({ type: 'expiring', expires_at: expiresMs })

@@ -3,6 +3,7 @@
 import { type Decision, RIGHTS, type Right } from '../../../api/access/index.ts'
 import type {
   Credential,
+  GuardedBatches,
   GuardedDatabase,
   GuardedEncodedWrites,
   GuardedPubSub,
@@ -30,6 +31,7 @@ import {
 /** A server passes those that its threads use. */
 export interface BridgedServices {
   readonly database: Partial<GuardedDatabase>
+  readonly batches?: GuardedBatches
   readonly storage?: Partial<GuardedStorage>
   readonly pubsub?: GuardedPubSub
   readonly identity?: Pick<IdentityService, 'authenticate' | 'decide' | 'watch'> &
@@ -42,7 +44,7 @@ export interface BridgedServices {
 
 /** A method of a service. The options are its last parameter. */
 export interface ServiceCall {
-  readonly service: 'database' | 'storage' | 'pubsub' | 'encodedWrites'
+  readonly service: 'database' | 'batches' | 'storage' | 'pubsub' | 'encodedWrites'
   readonly method: string
   readonly args: readonly unknown[]
   readonly options: SentOptions

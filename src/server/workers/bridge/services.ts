@@ -2,6 +2,7 @@
 
 import type {
   CallOptions,
+  GuardedBatches,
   GuardedDatabase,
   GuardedPubSub,
   GuardedStorage,
@@ -18,6 +19,7 @@ import { BridgedPointReads } from './point-reads.ts'
 export interface WorkerServices {
   readonly database: Pick<GuardedDatabase, 'execute' | 'query' | 'request' | 'changes' | 'live'> &
     Pick<WorkerDatabase, 'write'>
+  readonly batches: GuardedBatches
   readonly lookups: BridgedPointReads | undefined
   readonly storage: Omit<GuardedStorage, 'compareAndSwap'>
   readonly pubsub: Omit<GuardedPubSub, 'subscribe'>
@@ -49,6 +51,11 @@ export function servicesOf(
       write: (mode, statements, options) => sql.write(mode, statements, options),
       changes: (filter, options) => follow('database', 'changes', [filter], options),
       live: (statement, options) => follow('database', 'live', [statement], options),
+    },
+    batches: {
+      run: (batch, options) => use('batches', 'run', [batch], options),
+      describe: (request, options) => use('batches', 'describe', [request], options),
+      abandon: (transaction, options) => use('batches', 'abandon', [transaction], options),
     },
     storage: {
       get: (key, options) => use('storage', 'get', [key], options),

@@ -1,0 +1,98 @@
+/** Results and errors in Hrana's JSON. */
+
+import { DebrosError, errorMessage, exactInteger } from '../../../base/index.ts'
+import type {
+  ResultColumn,
+  StatementDescription,
+  StepResult,
+  TypedValue,
+} from '../../../sql/portable/index.ts'
+import { toBase64 } from '../parameters.ts'
+import type { GatewayContext } from '../route.ts'
+
+export interface HranaError {
+  readonly message: string
+  readonly code: string
+}
+
+type Done = Extract<StepResult, { kind: 'done' }>
+
+const CODES: ReadonlyMap<string, string> = new Map([
+  ['SQLITE_ERROR', 'SQLITE_UNKNOWN'],
+  ['TRANSACTION_EXPIRED', 'STREAM_EXPIRED'],
+])
+
+export function toError({ code, message }: HranaError): DebrosError {
+  return new DebrosError(code, message)
+}
+
+function errorToJson({ code, message }: HranaError): HranaError {
+  return { message, code: CODES.get(code) ?? code }
+}
+
+/**
+ * The error of a whole request. Clients and ORMs retry after certain codes and phrases, so an unknown outcome keeps
+ * neither the code nor the message of its cause.
+ */
+export function failureOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
+  if (error instanceof DebrosError && error.outcome === 'not-applied') {
+    // Callers must not learn the addresses of nodes.
+    const message = error.code === 'PEER_UNREACHABLE' ? 'no node is responding' : error.message
+    return errorToJson({ code: error.code, message })
+  }
+  const level = error instanceof DebrosError ? 'debug' : 'error'
+  logger[level]({ error: errorMessage(error) }, 'a libSQL request has an unknown outcome')
+  const message = 'the request may have been applied; check its effects before you send it again'
+  return { message, code: 'OUTCOME_UNKNOWN' }
+}
+
+function valueToJson(value: TypedValue): object {
+  if (value === null) return { type: 'null' }
+  if (typeof value === 'string') return { type: 'text', value }
+  // The Go client reads a padded blob as NULL.
+  if (value instanceof Uint8Array) return { type: 'blob', base64: toBase64(value).replace(/==?$/, '') }
+  if (typeof value === 'bigint' || Number.isSafeInteger(value))
+    return { type: 'integer', value: String(value) }
+  const real = typeof value === 'number' ? value : value.real
+  // JSON has no infinity, but parsers round a number beyond the largest float to it.
+  const json = Number.isFinite(real) ? real : exactInteger(BigInt(Math.sign(real)) * 10n ** 309n)
+  return { type: 'float', value: json }
+}
+
+function columnsToJson(columns: readonly ResultColumn[]): object {
+  return columns.map(({ name, declaredType }) => ({ name, decltype: declaredType ?? null }))
+}
+
+function countsToJson({ rowsAffected, lastInsertId }: Done): object {
+  return { affected_row_count: rowsAffected, last_insert_rowid: lastInsertId?.toString() ?? null }
+}
+
+function resultToJson(result: Done): object {
+  const rows = result.values.map((row) => row.map(valueToJson))
+  const unmeasured = { rows_read: 0, rows_written: 0, query_duration_ms: 0 }
+  return { cols: columnsToJson(result.columns), rows, ...countsToJson(result), ...unmeasured }
+}
+
+/** Only a batch reports the errors of its steps in a response. The others throw the first. */
+export function responseOf(type: 'execute' | 'batch' | 'sequence', results: readonly StepResult[]): object {
+  const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
+  const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
+  if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
+  for (const error of errors) if (error !== null) throw toError(error)
+  return type === 'execute' ? { type, result: done[0] } : { type }
+}
+
+export function descriptionToJson(of: StatementDescription): object {
+  const params = of.parameters.map((name) => ({ name: name ?? null }))
+  return { params, cols: columnsToJson(of.columns), is_explain: of.isExplain, is_readonly: of.isReadOnly }
+}
+
+export function entriesOf(results: readonly StepResult[]): object[] {
+  return results.flatMap((result, step): object[] => {
+    if (result.kind === 'skipped') return []
+    if (result.kind === 'error') return [{ type: 'step_error', step, error: errorToJson(result) }]
+    const begin = { type: 'step_begin', step, cols: columnsToJson(result.columns) }
+    const rows = result.values.map((row) => ({ type: 'row', row: row.map(valueToJson) }))
+    return [begin, ...rows, { type: 'step_end', ...countsToJson(result) }]
+  })
+}

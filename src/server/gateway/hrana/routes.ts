@@ -1,0 +1,85 @@
+/**
+ * libSQL's protocol, Hrana, over HTTP. Once a request has begun to run, every failure is a result with status 200: any
+ * other status would hide what earlier requests have applied, and proxies retry some of them.
+ */
+
+import { z } from 'zod'
+import { DebrosError } from '../../../base/index.ts'
+import type { HttpReply, ShortReply } from '../../http/index.ts'
+import { invalidRequest } from '../errors.ts'
+import { HRANA_RESPONSE_CHARS } from '../limits.ts'
+import { type Call, get, json, OK, post, type Route } from '../route.ts'
+import { fromBaton, toBaton } from './baton.ts'
+import { CURSOR, PIPELINE } from './requests.ts'
+import { failureOf } from './responses.ts'
+
+export const HRANA_ROUTES: readonly Route[] = [
+  ...['/v2', '/v3'].flatMap((version) => [
+    get(version, {
+      access: 'public',
+      summary: "Check that this version of libSQL's protocol (Hrana) is supported",
+      replies: { 200: OK },
+      handle: () => json({ status: 'ok' }),
+    }),
+    post(`${version}/pipeline`, {
+      summary: 'Run Hrana requests on a stream',
+      note: 'Open a WebSocket at / with the subprotocol hrana1, hrana2 or hrana3',
+      body: { schema: PIPELINE, refusal: 'invalid body: {baton?, requests: [Hrana request]}' },
+      replies: { 200: z.object({ baton: z.string().nullable(), results: z.array(z.looseObject({})) }) },
+      handle: runPipeline,
+    }),
+  ]),
+  post('/v3/cursor', {
+    summary: 'Run a Hrana batch, and get its results as lines of JSON',
+    body: { schema: CURSOR, refusal: 'invalid body: {baton?, batch: {steps: [{stmt, condition?}]}}' },
+    replies: { 200: 'application/x-ndjson' },
+    handle: runCursor,
+  }),
+]
+
+/** The JavaScript client reads `message`, and only with exactly this content type. The Go client reads `error`. */
+export function withHranaError(url: string, reply: ShortReply): ShortReply {
+  if (!/^\/v[23]\//.test(url)) return reply
+  const fields = JSON.parse(String(reply.body))
+  const body = JSON.stringify({ message: fields.error, ...fields })
+  return { ...reply, body, headers: { ...reply.headers, 'content-type': 'application/json' } }
+}
+
+async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpReply> {
+  const { baton, requests } = call.body
+  const { stream, texts } = fromBaton(baton, call.caller)
+  let isClosed = false
+  let results = ''
+  const respond = async (request: (typeof requests)[number], i: number): Promise<object> => {
+    if (request.type === 'close') {
+      isClosed = true
+      await stream.close(call)
+      return request
+    }
+    if (isClosed) throw invalidRequest('the stream is closed')
+    if (request.type === 'store_sql' || request.type === 'close_sql') return texts.handle(request)
+    if (results.length > HRANA_RESPONSE_CHARS)
+      throw new DebrosError('RESPONSE_TOO_LARGE', 'not run, because the results before it are too large')
+    return await stream.handle(texts.resolve(request), call, async () => requests[i + 1]?.type === 'close')
+  }
+  for (const [i, request] of requests.entries()) {
+    const comma = i === 0 ? '' : ','
+    try {
+      results += comma + JSON.stringify({ type: 'ok', response: await respond(request, i) })
+    } catch (error) {
+      results += comma + JSON.stringify({ type: 'error', error: failureOf(error, call.gateway) })
+    }
+  }
+  const next = isClosed ? null : toBaton({ stream, texts }, call.caller)
+  const body = `{"baton":${JSON.stringify(next)},"base_url":null,"results":[${results}]}`
+  return { status: 200, type: 'json', body, heldBytes: body.length, mustBeSent: stream.hasEffects }
+}
+
+/** The baton comes first and contains the state after the batch, so the batch runs before anything is sent. */
+async function runCursor(call: Call<z.output<typeof CURSOR>>): Promise<HttpReply> {
+  const { stream, texts } = fromBaton(call.body.baton, call.caller)
+  const entries = await stream.cursor(texts.stepsOf(call.body.batch), call)
+  const head = { baton: toBaton({ stream, texts }, call.caller), base_url: null }
+  const body = [head, ...entries].map((line) => `${JSON.stringify(line)}\n`).join('')
+  return { status: 200, type: 'ndjson', body, heldBytes: body.length, mustBeSent: stream.hasEffects }
+}

@@ -1,0 +1,207 @@
+/**
+ * Hrana over a WebSocket. Ids and stored texts are resolved when a message arrives. Its request then waits in the queue of
+ * its stream, so streams never wait for each other, unless the whole socket has too many pending requests.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DebrosError } from '../../../base/index.ts'
+import { invalidRequest } from '../errors.ts'
+import { HRANA_SOCKET_LIMITS as LIMITS } from '../limits.ts'
+import type { OpenedSocket, SocketCall, SocketConnection } from '../sockets/connection.ts'
+import { SOCKET_MESSAGE, type SocketRequest } from './requests.ts'
+import { failureOf } from './responses.ts'
+import { StoredTexts } from './stored-texts.ts'
+import { Stream, type StreamCall } from './stream.ts'
+
+const MALFORMED = { code: 1002, reason: 'expected Hrana messages in JSON, beginning with hello' }
+
+/** Clients send `close_stream` without waiting for the response before it, but it may arrive a little later. */
+const CLOSE_DELAY_MS = 100
+
+interface QueuedStream {
+  readonly stream: Stream
+  /** Settles after the last request in the queue. */
+  tail: Promise<unknown>
+}
+
+interface Cursor {
+  readonly owner: QueuedStream
+  /** The entries that were not fetched yet, last first. */
+  entries: object[]
+  bytes: number
+}
+
+export async function openHranaSocket(call: SocketCall): Promise<OpenedSocket> {
+  return { serve: (connection) => new HranaSocket(call, connection).run(), cancel: () => {} }
+}
+
+class HranaSocket {
+  readonly #connection: SocketConnection
+  readonly #texts = new StoredTexts()
+  readonly #streams = new Map<number, QueuedStream>()
+  readonly #cursors = new Map<number, Cursor>()
+  readonly #pending = { requests: 0, bytes: 0, onDone: (): void => {} }
+  #call: SocketCall
+  /** Undefined before the first `hello`. */
+  #namespace: string | undefined
+  #unwatch = (): void => {}
+
+  constructor(call: SocketCall, connection: SocketConnection) {
+    this.#call = call
+    this.#connection = connection
+  }
+
+  run(): void {
+    const timer = setTimeout(() => this.#connection.close(MALFORMED), LIMITS.helloMs).unref()
+    this.#unwatch = () => clearTimeout(timer)
+    this.#connection.onMessage((data) => this.#receive(data))
+    this.#connection.onClose(() => {
+      this.#unwatch()
+      for (const id of [...this.#streams.keys()]) void this.#closeStream(id)
+    })
+  }
+
+  async #receive(data: Buffer): Promise<void> {
+    if (!this.#connection.isOpen) return
+    const message = parseMessage(data)
+    if (message?.type === 'hello') return await this.#hello(message.jwt)
+    if (message === undefined || this.#namespace === undefined) return this.#connection.close(MALFORMED)
+    const pending = this.#pending
+    pending.requests++
+    pending.bytes += data.length
+    void this.#respond(message.request_id, message.request).then(() => {
+      pending.requests--
+      pending.bytes -= data.length
+      pending.onDone()
+    })
+    while (pending.requests >= LIMITS.pendingRequestsMax || pending.bytes > LIMITS.pendingBytesMax) {
+      await new Promise<void>((resolve) => {
+        pending.onDone = resolve
+      })
+    }
+    await this.#connection.hasRoom()
+  }
+
+  async #hello(credential: string | null | undefined): Promise<void> {
+    try {
+      const { principal, namespace } = await this.#call.identify(credential || undefined)
+      this.#namespace ??= namespace
+      if (namespace !== this.#namespace) throw new DebrosError('AUTH_INVALID', 'namespace mismatch')
+      if (!this.#connection.isOpen) return
+      this.#call = { ...this.#call, options: { ...this.#call.options, principal, namespace } }
+      this.#unwatch()
+      this.#unwatch = this.#call.services.identity.watch(principal, (why) => this.#connection.closeFor(why))
+      this.#send({ type: 'hello_ok' })
+      await this.#connection.hasRoom()
+    } catch (error) {
+      this.#send({ type: 'hello_error', error: failureOf(error, this.#call.gateway) })
+      this.#connection.closeFor(error)
+    }
+  }
+
+  /** Never rejects. */
+  async #respond(id: number, request: SocketRequest): Promise<void> {
+    try {
+      this.#send({ type: 'response_ok', request_id: id, response: await this.#handle(request) })
+    } catch (error) {
+      this.#send({ type: 'response_error', request_id: id, error: failureOf(error, this.#call.gateway) })
+    }
+  }
+
+  #send(message: object): void {
+    this.#connection.send(JSON.stringify(message))
+    // Backpressure cannot stop the requests that are already running, nor cursors that are never closed.
+    let unread = this.#connection.unsentBytes
+    for (const { bytes } of this.#cursors.values()) unread += bytes
+    if (unread > LIMITS.unreadBytesMax) this.#connection.terminate()
+  }
+
+  /** Returns the response. Everything that depends on the order of arrival happens synchronously. */
+  async #handle(request: SocketRequest): Promise<object> {
+    const { type } = request
+    switch (type) {
+      case 'store_sql':
+      case 'close_sql':
+        return this.#texts.handle(request)
+      case 'open_stream':
+        add(this.#streams, request.stream_id, { stream: new Stream(), tail: Promise.resolve() }, 'stream')
+        return { type }
+      case 'close_stream':
+        await this.#closeStream(request.stream_id)
+        return { type }
+      case 'open_cursor':
+        return await this.#openCursor(request)
+      case 'fetch_cursor': {
+        const cursor = find(this.#cursors, request.cursor_id, 'cursor')
+        return await this.#enqueue(cursor.owner, async () => {
+          const entries = cursor.entries.splice(Math.max(0, cursor.entries.length - request.max_count))
+          return { type, entries: entries.reverse(), done: cursor.entries.length === 0 }
+        })
+      }
+      case 'close_cursor':
+        this.#cursors.delete(request.cursor_id)
+        return { type }
+      default: {
+        const id = request.stream_id ?? NaN
+        const queue = find(this.#streams, id, 'stream')
+        const resolved = this.#texts.resolve(request)
+        const response = this.#enqueue(queue, (call) => queue.stream.handle(resolved, call, isLast))
+        const { tail } = queue
+        const isLast = (): Promise<boolean> =>
+          sleep(CLOSE_DELAY_MS).then(() => this.#streams.get(id) !== queue && queue.tail === tail)
+        return await response
+      }
+    }
+  }
+
+  #enqueue(queue: QueuedStream, run: (call: StreamCall) => Promise<object>): Promise<object> {
+    const call = this.#call
+    const response = queue.tail.then(async () => {
+      await this.#connection.hasRoom()
+      if (!this.#connection.isOpen) throw invalidRequest('the socket is closed')
+      return await run(call)
+    })
+    queue.tail = response.catch(() => {}).then(() => {}) // must not keep the response in memory
+    return response
+  }
+
+  async #closeStream(id: number): Promise<void> {
+    const queue = this.#streams.get(id)
+    this.#streams.delete(id)
+    for (const [cursorId, { owner }] of this.#cursors) if (owner === queue) this.#cursors.delete(cursorId)
+    await queue?.tail
+    await queue?.stream.close(this.#call)
+  }
+
+  #openCursor(request: Extract<SocketRequest, { type: 'open_cursor' }>): Promise<object> {
+    const cursor: Cursor = { owner: find(this.#streams, request.stream_id, 'stream'), entries: [], bytes: 0 }
+    const steps = this.#texts.stepsOf(request.batch)
+    add(this.#cursors, request.cursor_id, cursor, 'cursor')
+    return this.#enqueue(cursor.owner, async (call) => {
+      cursor.entries = (await cursor.owner.stream.cursor(steps, call)).reverse()
+      for (const entry of cursor.entries) cursor.bytes += JSON.stringify(entry).length
+      return { type: request.type }
+    })
+  }
+}
+
+function parseMessage(data: Buffer): ReturnType<typeof SOCKET_MESSAGE.parse> | undefined {
+  try {
+    return SOCKET_MESSAGE.parse(JSON.parse(data.toString()))
+  } catch {
+    return undefined
+  }
+}
+
+function find<Item>(items: ReadonlyMap<number, Item>, id: number, kind: string): Item {
+  const item = items.get(id)
+  if (item === undefined) throw invalidRequest(`${kind} ${id} is not open`)
+  return item
+}
+
+function add<Item>(items: Map<number, Item>, id: number, item: Item, kind: string): void {
+  if (items.has(id)) throw invalidRequest(`${kind} ${id} is already open`)
+  if (items.size >= LIMITS.streamsMax)
+    throw new DebrosError('GATEWAY_LIMIT_REACHED', `a socket may have at most ${LIMITS.streamsMax} ${kind}s`)
+  items.set(id, item)
+}
