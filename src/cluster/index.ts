@@ -26,15 +26,7 @@ export {
   WRITE_QUEUE_BYTES_MAX,
   WRITE_QUEUE_DRAIN_MS,
 } from './defaults.ts'
-export {
-  Admission,
-  type Cost,
-  countdown,
-  type LogSharer,
-  overShare,
-  type Turn,
-  WORK_MS,
-} from './log/admission.ts'
+export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'
 export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'

@@ -8,10 +8,8 @@ import {
   encodeBatchResponse,
   encodeDescription,
   type GuardedBatches,
-  type TransactionHandle,
-  toStatements,
 } from '../../api/index.ts'
-import { BATCH_LEVEL, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, withinLimits } from '../../base/index.ts'
+import { BATCH_LEVEL, DEFAULT_NAMESPACE, hasErrorCode, withinLimits } from '../../base/index.ts'
 import {
   type CallerChecks,
   type CallLimits,
@@ -19,7 +17,6 @@ import {
   callAborted,
   callTimeout,
   checkClient,
-  countdown,
   freshRequestId,
   limitsOf,
   NEEDED,
@@ -29,17 +26,18 @@ import {
   principalToWire,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
-import { batchRequest, checkSqlSize, describeRequest, descriptionOf } from '../../sql/index.ts'
-import { checkParameters, type StatementDescription, type StepError } from '../../sql/portable/index.ts'
+import { batchRequest, describeRequest, descriptionOf } from '../../sql/index.ts'
 import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
-import { type BackendComponents, nodeBackend, requestOf } from './node-backend.ts'
+import { type BackendComponents, nodeBackend } from './node-backend.ts'
 
 const METHOD = 'db/transaction'
 
 type BatchesComponents = BackendComponents &
   CallerChecks & { readonly consensus: Consensus; readonly rpc: Rpc }
+
+type Call = Pick<TransactionCall, 'transaction' | 'run' | 'describe'>
 
 export class Batches implements GuardedBatches {
   readonly #components: BatchesComponents
@@ -50,59 +48,38 @@ export class Batches implements GuardedBatches {
     this.#components = components
     this.#selfId = selfId
     this.#coordinator = new Coordinator(nodeBackend(components), selfId)
-    components.rpc.handle(METHOD, 'member', (bytes) => this.#serve(TransactionCall.decode(bytes)))
+    components.rpc.handle(METHOD, 'member', (bytes) => this.#receive(TransactionCall.decode(bytes)))
   }
 
   run: GuardedBatches['run'] = async (batch, options) => {
     const { transaction } = batch
-    const caller = this.#components.database.authorizeBatch(toStatements(batch.steps), options)
-    checkSqlSize(batch.steps)
-    checkParameters(batch.steps)
+    const caller = this.#components.database.authorizeBatch(batch.steps, options)
     // Validates the state and all conditions before any part runs.
     batchRequest(batch)
     const limits = limitsOf(options)
-    if (transaction === undefined) {
-      const { requestId: name } = options
-      if (name === undefined) return await this.#coordinator.run(batch, caller, limits)
-      const content = Buffer.concat([
-        encodeBatchCall(batch),
-        Buffer.from(JSON.stringify([caller.restricted, caller.mayWrite])),
-      ])
-      const requestId = namedRequestId(name, caller.namespace, content)
-      return await this.#coordinator.run(batch, { ...caller, requestId }, limits)
-    }
-    if (!this.#isLocal(transaction, caller))
+    if (transaction !== undefined)
       return decodeBatchResponse(
-        await this.#forward({ transaction, run: encodeBatchCall(batch) }, caller, limits),
+        await this.#send({ transaction, run: encodeBatchCall(batch) }, caller, limits),
       )
-    // The batch continues when its caller gives up.
-    const running = this.#coordinator.run(batch, caller, limits)
-    const settled = running.catch(() => {})
-    await withinLimits<void>(limits, 'unknown', (done) => settled.then(() => done(undefined)))
-    return await running
+    if (options.requestId === undefined) return await this.#coordinator.run(batch, caller, limits)
+    const content = Buffer.concat([encodeBatchCall(batch), Buffer.from(JSON.stringify([caller.restricted]))])
+    const requestId = namedRequestId(options.requestId, caller.namespace, content)
+    return await this.#coordinator.run(batch, { ...caller, requestId }, limits)
   }
 
   describe: GuardedBatches['describe'] = async ({ sql, transaction }, options) => {
-    const statements = toStatements([{ sql }])
-    checkSqlSize(statements)
-    const caller = this.#components.database.authorizeBatch(statements, options)
-    const limits = limitsOf(options)
-    if (transaction === undefined || this.#isLocal(transaction, caller))
-      return await this.#describe(sql, transaction, caller, limits)
-    return decodeDescription(await this.#forward({ transaction, describe: sql }, caller, limits))
+    const caller = this.#components.database.authorizeBatch([{ sql }], options)
+    if (transaction === undefined) return await this.#describe(sql, caller, limitsOf(options))
+    return decodeDescription(await this.#send({ transaction, describe: sql }, caller, limitsOf(options)))
   }
 
   /** Needs no rights, so that a caller who has lost them can still release the lease. */
   abandon: GuardedBatches['abandon'] = async (transaction, options) => {
     requirePrincipal(options)
-    const caller = {
-      namespace: options.namespace ?? DEFAULT_NAMESPACE,
-      principal: principalIn(options),
-      mayWrite: false,
-    }
-    if (this.#isLocal(transaction, caller)) return this.#coordinator.abandon(transaction, caller)
+    const { namespace = DEFAULT_NAMESPACE } = options
+    const caller = { namespace, principal: principalIn(options), mayWrite: false }
     // If its node cannot be reached, the transaction times out there.
-    await this.#forward({ transaction }, caller, limitsOf(options)).catch(() => {})
+    await this.#send({ transaction }, caller, limitsOf(options)).catch(() => {})
   }
 
   /** Rolls back the transactions of this node. */
@@ -110,70 +87,59 @@ export class Batches implements GuardedBatches {
     this.#coordinator.stop()
   }
 
-  #isLocal(transaction: TransactionHandle, { restricted }: BatchCaller): boolean {
+  async #describe(sql: string, caller: BatchCaller, limits: CallLimits) {
+    const read = { ...describeRequest(sql), mode: 'query' } as const
+    return descriptionOf(await this.#components.database.runBatch(read, caller, freshRequestId(), limits))
+  }
+
+  /** Sends a call to the node that has the transaction. It continues there if its caller gives up. */
+  async #send(call: Call, caller: BatchCaller, limits: CallLimits): Promise<Uint8Array> {
+    const { consensus, rpc } = this.#components
+    const { namespace, principal, mayWrite, restricted } = caller
+    const { timeoutMs, signal } = limits
     // A draft ignores rules, and the caller may have been restricted since it began.
     if (restricted !== undefined) throw expired()
-    return nodeOf(transaction) === this.#selfId
-  }
-
-  async #describe(
-    sql: string,
-    transaction: TransactionHandle | undefined,
-    caller: BatchCaller,
-    limits: CallLimits,
-  ): Promise<StatementDescription | StepError> {
-    const found =
-      transaction === undefined ? undefined : await this.#coordinator.describe(sql, transaction, caller)
-    if (found !== undefined) return found
-    const read = { request: requestOf(caller, 'query', describeRequest(sql)), principal: caller.principal }
-    return descriptionOf(
-      await this.#components.database.runBatch({ ...read, requestId: freshRequestId() }, limits),
-    )
-  }
-
-  /** Retries once after a broken connection, which is safe because the other node runs a request once. */
-  async #forward(
-    call: Pick<TransactionCall, 'transaction' | 'run' | 'describe'>,
-    { namespace, principal, mayWrite }: BatchCaller,
-    limits: CallLimits,
-  ): Promise<Uint8Array> {
-    const { consensus, rpc } = this.#components
     const node = nodeOf(call.transaction)
+    if (node === this.#selfId) {
+      const running = this.#answer(call, caller, { timeoutMs })
+      const settled = running.catch(() => {})
+      await withinLimits<void>(limits, 'unknown', (done) => settled.then(() => done(undefined)))
+      return await running
+    }
     const member = consensus.config.members.find(({ id }) => id === node)
     if (member === undefined) throw expired()
-    const head = { namespace, mayWrite, ...principalToWire(principal, { inForce: BATCH_LEVEL }) }
-    const left = countdown(limits)
-    const send = () =>
-      rpc.call(member, METHOD, TransactionCall.encode({ ...call, ...head, ...left() }), left())
-    try {
-      return await send()
-    } catch (error) {
-      if (hasErrorCode(error, 'PEER_UNREACHABLE') || hasErrorCode(error, 'RPC_METHOD_UNKNOWN'))
-        throw expired(error)
-      if (hasErrorCode(error, 'PEER_CALL_TIMEOUT')) throw callTimeout(limits.timeoutMs, 'unknown')
-      if (limits.signal?.aborted === true) throw callAborted('unknown', limits.signal.reason)
-      if (!hasErrorCode(error, 'PEER_CALL_LOST')) throw error
-      return await send().catch((cause: unknown) => {
-        const message =
-          "the transaction's node did not respond; if this request commits, it may have been applied"
-        throw new DebrosError('PEER_CALL_LOST', message, { outcome: 'unknown', cause })
+    const head = { namespace, mayWrite, timeoutMs, ...principalToWire(principal, { inForce: BATCH_LEVEL }) }
+    return await rpc
+      .call(member, METHOD, TransactionCall.encode({ ...call, ...head }), limits)
+      .catch((error) => {
+        if (hasErrorCode(error, 'PEER_UNREACHABLE')) throw expired(error)
+        if (hasErrorCode(error, 'PEER_CALL_TIMEOUT')) throw callTimeout(timeoutMs, 'unknown')
+        throw signal?.aborted === true ? callAborted('unknown', signal.reason) : error
       })
-    }
   }
 
   /** The other member has authorized, counted and validated the call. */
-  async #serve(call: TransactionCall): Promise<Uint8Array> {
-    const { transaction, namespace, mayWrite, run, describe } = call
-    const caller = { namespace, principal: principalFromWire(call), mayWrite }
-    if (run === undefined && describe === undefined) {
-      this.#coordinator.abandon(transaction, caller)
+  async #receive(call: TransactionCall): Promise<Uint8Array> {
+    const { namespace, mayWrite, timeoutMs } = call
+    const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']
+    if ((call.run ?? call.describe) !== undefined)
+      await checkClient(this.#components, call, permissions, what)
+    return await this.#answer(
+      call,
+      { namespace, principal: principalFromWire(call), mayWrite },
+      { timeoutMs },
+    )
+  }
+
+  async #answer({ transaction, run, describe: sql }: Call, caller: BatchCaller, limits: CallLimits) {
+    const coordinator = this.#coordinator
+    if (run !== undefined)
+      return encodeBatchResponse(await coordinator.run(decodeBatchCall(run), caller, limits))
+    if (sql === undefined) {
+      coordinator.abandon(transaction, caller)
       return new Uint8Array()
     }
-    const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']
-    await checkClient(this.#components, call, permissions, what)
-    const limits = { timeoutMs: call.timeoutMs }
-    if (run === undefined)
-      return encodeDescription(await this.#describe(describe ?? '', transaction, caller, limits))
-    return encodeBatchResponse(await this.#coordinator.run(decodeBatchCall(run), caller, limits))
+    const found = await coordinator.describe(sql, transaction, caller)
+    return encodeDescription(found ?? (await this.#describe(sql, caller, limits)))
   }
 }

@@ -18,12 +18,11 @@ import {
   transactionStepOf,
 } from '../../sql/portable/index.ts'
 import type { BatchBackend, RunningCall } from './backend.ts'
-import { rolledBack, Transaction } from './transaction.ts'
+import { Transaction } from './transaction.ts'
 
 type Phase =
   | { readonly kind: 'autocommit' }
-  /** `beginning`: its first step has not run yet. */
-  | { readonly kind: 'beginning' | 'open'; readonly transaction: Transaction }
+  | { readonly kind: 'open'; readonly transaction: Transaction }
   /** Rolled back without the caller's request. Its further steps must not be applied one by one. */
   | { readonly kind: 'aborted'; readonly error: StepError }
   /** Drivers send ROLLBACK after a failed COMMIT, and its error would hide the real one. */
@@ -85,9 +84,10 @@ export class Connection {
           this.abort(error)
           continue
         }
-        this.#enter(AUTOCOMMIT)
-        const isWhole = isFirst && progress.opensAt < 0
-        if (isKnown || isWhole || !(error instanceof DebrosError)) throw error
+        if (this.#phase.kind === 'open') this.#phase.transaction.close()
+        this.#phase = AUTOCOMMIT
+        if (isKnown || !(error instanceof DebrosError)) throw error
+        // Even if this part was applied, later ones were not.
         throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
       }
     }
@@ -107,15 +107,16 @@ export class Connection {
     }
   }
 
-  /** Rolls back, unless a commit is in progress. */
+  /** Rolls back. Not during a call. */
   abort(reason: Pick<StepError, 'code' | 'message'>): void {
-    if (this.#phase.kind === 'beginning') this.#enter(AUTOCOMMIT)
-    if (this.#phase.kind === 'open') this.#enter({ kind: 'aborted', error: stepErrorOf(reason) })
+    if (this.#phase.kind !== 'open') return
+    this.#phase.transaction.close()
+    this.#phase = { kind: 'aborted', error: stepErrorOf(reason) }
   }
 
-  #enter(phase: Phase): void {
-    if ('transaction' in this.#phase) this.#phase.transaction.close()
-    this.#phase = phase
+  /** Makes a call in progress fail at the draft. A commit continues. */
+  interrupt(): void {
+    if (this.#phase.kind === 'open') this.#phase.transaction.draft.close()
   }
 
   /** Runs `step`, which is the next one, and the steps that can run with it. */
@@ -150,22 +151,17 @@ export class Connection {
 
   async #begin(step: BatchStep, progress: Progress): Promise<void> {
     const transaction = new Transaction(this.#backend, step)
-    this.#phase = { kind: 'beginning', transaction }
     try {
       await transaction.open(progress.state, progress.call, this.#slots)
       await this.#runOnDraft(transaction, progress)
-    } catch (error) {
-      transaction.close()
-      throw error
+    } finally {
+      if (this.#phase.kind !== 'open') transaction.close()
     }
   }
 
   async #runOnDraft(transaction: Transaction, progress: Progress): Promise<void> {
     const { steps, results, call } = progress
     const outcome = await transaction.run(remaining(progress), call)
-    const phase = this.#phase
-    // It was aborted meanwhile, so none of these steps count.
-    if (!('transaction' in phase)) throw rolledBack()
     record(progress, outcome)
     if (outcome.isOpen) {
       this.#phase = { kind: 'open', transaction }
@@ -173,12 +169,11 @@ export class Connection {
       return
     }
     const at = results.length - 1
-    const [step, result] = [steps[at], results[at]]
-    if (outcome.commit !== undefined && step !== undefined) {
-      // From here on, it cannot be aborted.
+    if (outcome.commit !== undefined) {
+      const batch = { steps: steps.slice(at, at + 1), state: outcome.state }
       this.#phase = { kind: 'commit-failed' }
       results[at] = await transaction
-        .commit(outcome, step, call, partId(call, `${at} commit`))
+        .commit(outcome.commit, batch, call, partId(call, `${at} commit`))
         .catch((error: unknown) => {
           if (error instanceof DebrosError && error.outcome === 'not-applied') return stepErrorOf(error)
           throw error
@@ -187,9 +182,10 @@ export class Connection {
       if (results[at].kind === 'done') this.#phase = AUTOCOMMIT
       return
     }
-    const hadBegun = phase.kind === 'open' || outcome.results.length > 1
-    if (result?.kind === 'error' && hadBegun) this.#enter({ kind: 'aborted', error: abortedBy(result) })
-    else this.#enter(AUTOCOMMIT)
+    transaction.close()
+    const result = results[at]
+    const hadBegun = this.#phase.kind === 'open' || outcome.results.length > 1
+    this.#phase = result?.kind === 'error' && hadBegun ? abortedBy(result) : AUTOCOMMIT
   }
 }
 
@@ -240,7 +236,7 @@ function stepErrorOf({ code, message }: Pick<StepError, 'code' | 'message'>): St
   return { kind: 'error', code, message }
 }
 
-function abortedBy({ message }: StepError): StepError {
+function abortedBy({ message }: StepError): Phase {
   const text = `an earlier error has rolled back the transaction, so send ROLLBACK: ${message}`
-  return { kind: 'error', code: 'SQLITE_ABORT', message: text }
+  return { kind: 'aborted', error: { kind: 'error', code: 'SQLITE_ABORT', message: text } }
 }

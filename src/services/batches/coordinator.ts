@@ -3,6 +3,7 @@
  * request. The last response of a connection is retained, so a retry gets it again and never runs twice.
  */
 import { hash } from 'node:crypto'
+import { serialize } from 'node:v8'
 import { ownerName } from '../../api/access/index.ts'
 import {
   type BatchResponse,
@@ -16,7 +17,6 @@ import { type CallLimits, callTimeout } from '../../cluster/index.ts'
 import type { SqlBatch, StatementDescription, StepError } from '../../sql/portable/index.ts'
 import type { BatchBackend, BatchCaller, RunningCall } from './backend.ts'
 import { Connection } from './connection.ts'
-import { rolledBack } from './transaction.ts'
 
 /** A transaction ends after being `idle`, or at the `age`, because it pins a version. It is then `retained` for retries. */
 export const TRANSACTION_MS = Object.freeze({ idle: 30_000, age: 600_000, retained: 60_000 })
@@ -24,14 +24,15 @@ export const TRANSACTION_MS = Object.freeze({ idle: 30_000, age: 600_000, retain
 const TRANSACTIONS_MAX = 256
 /** The size of a retained response, and of all those of ended transactions. */
 const RETAINED_BYTES_MAX = { each: 1024 * 1024, all: 32 * 1024 * 1024 }
-/** Estimates of the memory that a connection, a result and a value take. */
-const OVERHEAD_BYTES = { connection: 1024, result: 128, value: 16 }
+/** The memory of an entry without its response. */
+const ENTRY_BYTES = 1024
 
 interface Entry {
   readonly id: string
   readonly owner: string
   readonly connection: Connection
-  readonly beganMs: number
+  /** When its transaction ends, however active it is. */
+  endsMs: number
   /** The number of the next request. */
   position: number
   /** The request before it, which may still be running. */
@@ -78,7 +79,7 @@ export class Coordinator {
       .then((outcome) => ({ ...outcome, transaction: this.#handleOf(entry) }))
     entry.last = { digest, response }
     try {
-      const bytes = sizeOf(await response)
+      const bytes = serialize(await response).length
       entry.last = bytes <= RETAINED_BYTES_MAX.each ? { digest, response, bytes } : { digest }
       return await response
     } finally {
@@ -101,10 +102,12 @@ export class Coordinator {
   }
 
   /** Takes any handle of the transaction, because the caller may have missed the last response. */
-  abandon(handle: TransactionHandle, caller: Pick<BatchCaller, 'namespace' | 'principal'>): void {
+  abandon(handle: TransactionHandle, caller: BatchCaller): void {
     const { entry } = this.#find(handle, caller)
     if (entry === undefined || entry.connection.phase === 'autocommit') return
-    if (entry.isBusy) entry.connection.abort(rolledBack())
+    entry.endsMs = 0
+    // The request may be a commit, whose response must be retained.
+    if (entry.isBusy) entry.connection.interrupt()
     else this.#remove(entry)
   }
 
@@ -119,11 +122,9 @@ export class Coordinator {
     const outcome = await connection.run(batch, this.#callOf(caller, limits))
     if (connection.phase === 'autocommit') return outcome
     const id = Buffer.from(this.#backend.newId(), 'latin1').toString('base64url')
-    const beganMs = this.#backend.clock.now()
-    const entry = { id, owner: ownerOf(caller), connection, beganMs, position: 0, isBusy: false }
+    const endsMs = this.#backend.clock.now() + TRANSACTION_MS.age
+    const entry = { id, owner: ownerOf(caller), connection, endsMs, position: 0, isBusy: false }
     this.#entries.set(id, entry)
-    // Nobody will get the handle, so others need not wait until the lease is idle.
-    if (limits.signal?.aborted === true) connection.abort(rolledBack())
     this.#rest(entry)
     return { ...outcome, transaction: this.#handleOf(entry) }
   }
@@ -144,7 +145,7 @@ export class Coordinator {
     return `${this.#node}.${id}.${position}${connection.phase === 'commit-failed' ? OVER_SUFFIX : ''}`
   }
 
-  #find(handle: TransactionHandle, caller: Pick<BatchCaller, 'namespace' | 'principal'>) {
+  #find(handle: TransactionHandle, caller: BatchCaller) {
     const [, id = '', position] = handle.split('.', 3)
     const entry = this.#entries.get(id)
     return { entry: entry?.owner === ownerOf(caller) ? entry : undefined, position: Number(position) }
@@ -162,25 +163,18 @@ export class Coordinator {
   }
 
   /** Schedules the end of an entry that no request uses. */
-  #rest(entry: Entry): void {
+  #rest(entry: Entry, isIdle = false): void {
     const { clock } = this.#backend
     entry.isBusy = false
-    if (this.#isStopped) {
-      this.#remove(entry)
-      return
-    }
+    const leftMs = isIdle ? 0 : Math.min(TRANSACTION_MS.idle, entry.endsMs - clock.now())
+    if (leftMs <= 0 || this.#isStopped) entry.connection.abort(TIMED_OUT)
+    if (this.#isStopped) return
     if (entry.connection.phase === 'open') {
-      const leftMs = Math.min(TRANSACTION_MS.idle, entry.beganMs + TRANSACTION_MS.age - clock.now())
-      const timeOut = (): void => {
-        entry.connection.abort(TIMED_OUT)
-        this.#rest(entry)
-      }
-      if (leftMs > 0) entry.timer = clock.after(leftMs, timeOut)
-      else timeOut()
+      entry.timer = clock.after(leftMs, () => this.#rest(entry, true))
       return
     }
     entry.timer = clock.after(TRANSACTION_MS.retained, () => this.#remove(entry))
-    const bytes = OVERHEAD_BYTES.connection + (entry.last?.bytes ?? 0)
+    const bytes = ENTRY_BYTES + (entry.last?.bytes ?? 0)
     this.#ended.set(entry, bytes)
     this.#endedBytes += bytes
     for (const oldest of this.#ended.keys()) {
@@ -197,16 +191,15 @@ export class Coordinator {
 
   #remove(entry: Entry): void {
     this.#unschedule(entry)
-    entry.connection.abort(rolledBack())
+    if (entry.isBusy) entry.connection.interrupt()
+    else entry.connection.abort(TIMED_OUT)
     this.#entries.delete(entry.id)
   }
 }
 
 /** The id of the node that has the transaction. */
 export function nodeOf(handle: TransactionHandle): string {
-  if (typeof handle !== 'string')
-    throw new DebrosError('REQUEST_INVALID', "a transaction's handle is a string")
-  return Buffer.from(handle.split('.', 1)[0] ?? '', 'base64url').toString()
+  return Buffer.from(String(handle).split('.', 1)[0] ?? '', 'base64url').toString()
 }
 
 export function expired(cause?: unknown): DebrosError {
@@ -228,20 +221,6 @@ function responseLost(): DebrosError {
 }
 
 /** The same for all tokens of one user, which may be renewed during a transaction. */
-function ownerOf({ namespace, principal }: Pick<BatchCaller, 'namespace' | 'principal'>): string {
+function ownerOf({ namespace, principal }: BatchCaller): string {
   return `${namespace} ${ownerName(principal) ?? principal.kind}`
-}
-
-function sizeOf({ results }: BatchResponse): number {
-  let bytes = OVERHEAD_BYTES.result * results.length
-  for (const result of results) {
-    if (result.kind === 'error') bytes += result.message.length
-    if (result.kind !== 'done') continue
-    for (const row of [result.columns.map(({ name }) => name), ...result.values]) {
-      for (const value of row)
-        bytes +=
-          OVERHEAD_BYTES.value + (typeof value === 'string' || value instanceof Uint8Array ? value.length : 0)
-    }
-  }
-  return bytes
 }

@@ -1,6 +1,5 @@
 /** Connects the coordinator of batches to this node's SQL service, leases and drafts. */
 import { ownerName } from '../../api/access/index.ts'
-import type { SqlRequest } from '../../api/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
 import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
 import { type FeatureLevel, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
@@ -15,7 +14,7 @@ import {
 import type { SqlBatch } from '../../sql/portable/index.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
-import type { BatchBackend, BatchCaller } from './backend.ts'
+import type { BatchBackend } from './backend.ts'
 
 export interface BackendComponents {
   readonly database: Pick<SqlService, 'authorizeBatch' | 'runBatch' | 'readIndex'>
@@ -36,11 +35,8 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     readIndex: (...read) => database.readIndex(...read),
     async run(batch, call, requestId) {
       const mode = call.mayWrite && !onlyReads(batch.steps) ? 'request' : 'query'
-      const request = requestOf(call, mode, batchRequest(batch))
-      return outcomeOf(
-        await database.runBatch({ request, principal: call.principal, requestId }, call.left()),
-        batch,
-      )
+      const results = await database.runBatch({ ...batchRequest(batch), mode }, call, requestId, call.left())
+      return outcomeOf(results, batch)
     },
     async admit({ principal, namespace, restricted, left }) {
       if ((restricted ?? identity.logins.publicCaller(principal, namespace)) !== undefined) {
@@ -59,18 +55,10 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
       return await sql.draft(namespace, { state, limits })
     },
     async commit(entry, batch, call, requestId) {
-      const write = { request: requestOf(call, 'request', entry), principal: call.principal, requestId }
-      return outcomeOf(await database.runBatch(write, call.left(), { isCommit: true }), batch)
+      const commit = { ...entry, mode: 'request', isCommit: true } as const
+      return outcomeOf(await database.runBatch(commit, call, requestId, call.left()), batch)
     },
   }
-}
-
-export function requestOf(
-  { namespace, restricted }: BatchCaller,
-  mode: SqlRequest['mode'],
-  content: Pick<SqlRequest, 'statements' | 'batch'>,
-): SqlRequest {
-  return { ...content, namespace, mode, transaction: false, caller: restricted }
 }
 
 /** The SQL service has added to the copy of the last error which limit was exceeded. */

@@ -4,7 +4,7 @@
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
 import { beginsReadOnly, type Draft, type DraftOutcome } from '../../sql/index.ts'
-import type { BatchStep, SessionState, StepResult } from '../../sql/portable/index.ts'
+import type { BatchStep, SessionState, SqlBatch, StepResult } from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
 /** The part of a call's time that may be spent waiting for the lease. The caller must still get the `SQLITE_BUSY`. */
@@ -16,13 +16,11 @@ export class Transaction {
   readonly #commitId: string
   /** It began with READONLY, so SQLite rejects its writes. */
   readonly #isReadOnly: boolean
-  /** For its slot and its draft. */
-  readonly #releases: (() => void)[] = []
+  #releaseSlot: (() => void) | undefined
   #lease: Lease | undefined
   #draft: Draft | undefined
   /** The next steps run even if the lease is lost again, or a slow rebase would be repeated forever. */
   #isFresh = true
-  #isClosed = false
 
   constructor(backend: BatchBackend, { sql }: BatchStep) {
     this.#backend = backend
@@ -34,19 +32,16 @@ export class Transaction {
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
     if (call.mayWrite && !this.#isReadOnly) await this.#acquire(call)
-    const release = slots.take(holder)
-    if (release === undefined) {
+    this.#releaseSlot = slots.take(holder)
+    if (this.#releaseSlot === undefined) {
       holder.count?.('rejections', 1)
       const message = 'too many transactions are open on this node; end one, or try again shortly'
       throw new DebrosError('TRANSACTION_BUSY', message, { retryable: true })
     }
-    this.#own(release)
     await this.#busy(async () => {
       // A transaction without writes is never checked again, so it must not begin on a stale version.
       await this.#backend.readIndex(call.namespace, call.left())
-      const draft = await this.#backend.draft(call, state)
-      this.#own(() => draft.close())
-      this.#draft = draft
+      this.#draft = await this.#backend.draft(call, state)
     })
   }
 
@@ -67,19 +62,17 @@ export class Transaction {
     this.#isFresh = true
   }
 
-  /** Returns the result of `step`, which has committed on the draft. `requestId` replaces the lease's. */
+  /** Returns the result of the batch's step, which has committed on the draft. `requestId` replaces the lease's. */
   async commit(
-    { commit, state }: DraftOutcome,
-    step: BatchStep,
+    entry: NonNullable<DraftOutcome['commit']>,
+    batch: SqlBatch,
     call: RunningCall,
     requestId = this.#commitId,
   ): Promise<StepResult> {
-    assert(commit !== undefined, 'only a transaction that has written is proposed')
     checkMayWrite(call)
     // Under another id, the commit would wait for its own lease.
     if (requestId !== this.#commitId) this.#lease?.release()
-    const batch = { steps: [step], state }
-    const { results } = await this.#busy(() => this.#backend.commit(commit, batch, call, requestId))
+    const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
     this.#lease?.release(true)
     assert(results[0] !== undefined, 'a commit has a result')
     return results[0]
@@ -90,11 +83,11 @@ export class Transaction {
     return this.#draft
   }
 
-  /** Idempotent. A call in progress then rejects, unless it is the commit. */
+  /** Idempotent. */
   close(): void {
-    this.#isClosed = true
     this.#lease?.release()
-    for (const release of this.#releases.splice(0)) release()
+    this.#releaseSlot?.()
+    this.#draft?.close()
   }
 
   async #acquire({ namespace, left }: RunningCall): Promise<void> {
@@ -104,24 +97,11 @@ export class Transaction {
       const isContended = hasErrorCode(error, 'CALL_TIMEOUT') || hasErrorCode(error, 'RAFT_BUSY')
       throw isContended ? locked('other transactions are writing to the namespace') : error
     })
-    if (this.#isClosed) throw rolledBack()
-  }
-
-  /** The transaction may have been closed while it waited for a resource. */
-  #own(release: () => void): void {
-    this.#releases.push(release)
-    if (!this.#isClosed) return
-    this.close()
-    throw rolledBack()
   }
 
   #busy<T>(work: () => Promise<T>): Promise<T> {
     return this.#lease?.during(work) ?? work()
   }
-}
-
-export function rolledBack(): DebrosError {
-  return new DebrosError('CALL_ABORTED', 'the transaction was abandoned, or its node is stopping')
 }
 
 function locked(reason: string): DebrosError {

@@ -23,6 +23,7 @@ import {
   type ReadLevel,
   type ReadOptions,
   type RowSecurityOptions,
+  type SqlRequest,
   type StatementInput,
   type StatementParameters,
   statementOf,
@@ -65,6 +66,7 @@ import type { Rpc } from '../../p2p/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
 import {
   beginsAsWrite,
+  checkSqlSize,
   deviceWritesMax,
   inspectCallerRequest,
   inspectRequest,
@@ -73,7 +75,7 @@ import {
   type SqlRows,
   withOwnCounts,
 } from '../../sql/index.ts'
-import type { RowCaller } from '../../sql/portable/index.ts'
+import { checkParameters, type RowCaller } from '../../sql/portable/index.ts'
 import { StreamsRequest } from '../../wire/index.ts'
 import { LargeRequests } from '../imports/large-requests.ts'
 import { LoadSteps } from '../imports/load-steps.ts'
@@ -277,24 +279,25 @@ export class SqlService implements GuardedDatabase {
     const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
     const mayWrite = access !== 'read-only'
     const target = { namespace, mode: mayWrite ? 'request' : 'query', caller, publicCaller } as const
-    this.#init.timeLimits.checkTexts(target, inputs)
+    const statements = toStatements(inputs)
+    checkSqlSize(statements)
+    checkParameters(statements)
+    this.#init.timeLimits.checkTexts(target, statements)
     return { namespace, principal: principalIn(options), mayWrite, restricted: caller }
   }
 
   /** Runs an authorized request with a batch, as a linearizable read or as an entry. */
   async runBatch(
-    batch: Pick<Prepared, 'request' | 'principal' | 'requestId'>,
+    { isCommit, ...content }: Pick<SqlRequest, 'mode' | 'statements' | 'batch'> & { isCommit?: boolean },
+    { namespace, principal, restricted: caller }: SqlCaller,
+    requestId: string,
     limits: CallLimits,
-    { isCommit = false } = {},
   ): Promise<readonly SqlResult[]> {
-    const { mode } = batch.request
     const { featureLevel } = this.#components
-    const prepared = classified(this.#components, {
-      ...batch,
-      asked: mode,
-      executionTimeoutMs: 0,
-      usesSession: false,
-    })
+    const { mode } = content
+    const request = { ...content, namespace, caller, transaction: false }
+    const rest = { principal, requestId, asked: mode, executionTimeoutMs: 0, usesSession: false }
+    const prepared = classified(this.#components, { request, ...rest })
     await this.#untilRowSecurity(prepared, limits)
     if (mode === 'query') return (await this.#read(prepared, { ...limits, level: 'linearizable' })).results
     if (featureLevel.inForce < BATCH_LEVEL) await featureLevel.require(BATCH_LEVEL, limits)
