@@ -257,6 +257,7 @@ describe('isolation - frames by hand', () => {
       'pubsub/topics',
       'login/token',
       'upload',
+      'batch/abandon',
       ...Object.keys(LOGIN_METHODS),
     ]
     const methods = [...CLIENT_METHODS.keys()].filter((method) => !own.includes(method))

@@ -2,10 +2,7 @@
 
 import { z } from 'zod'
 import {
-  decodeBatchCall,
   deviceWritesOf,
-  encodeBatchResponse,
-  encodeDescription,
   kvEntryToWire,
   type NodeRegistration,
   type SqlRequest,
@@ -153,22 +150,6 @@ export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
         throw new DebrosError('REQUEST_INVALID', 'the request has no sync client writes')
       const options = { ...optionsOf(call), caller, expectedOwner: device.owner }
       await services.database.writeFromDevice(deviceWritesOf({ device, statements }), options)
-      return NO_RESULT
-    },
-    'batch/run': async ({ services }, bytes, call) => {
-      const response = encodeBatchResponse(
-        await services.batches.run(decodeBatchCall(bytes), optionsOf(call)),
-      )
-      call.hold(response.length)() // checks that there is room
-      return response
-    },
-    'batch/describe': async ({ services }, bytes, call) => {
-      const { steps, transaction } = decodeBatchCall(bytes)
-      const request = { sql: steps[0]?.sql ?? '', transaction }
-      return encodeDescription(await services.batches.describe(request, optionsOf(call)))
-    },
-    'batch/abandon': async ({ services }, bytes, call) => {
-      await services.batches.abandon(decodeBatchCall(bytes).transaction ?? '', optionsOf(call))
       return NO_RESULT
     },
     [KV_WAIT]: async ({ services }, bytes, call) => {

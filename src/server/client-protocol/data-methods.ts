@@ -1,6 +1,10 @@
 /** The common reads and writes, which I/O workers serve, too. The services authorize them. */
 
 import {
+  decodeBatchCall,
+  encodeBatchResponse,
+  encodeDescription,
+  type GuardedBatches,
   type GuardedDatabase,
   type GuardedStorage,
   kvCommandFromWire,
@@ -24,11 +28,12 @@ import {
   KvWriteResponse,
 } from '../../wire/index.ts'
 import { resultBytes } from '../sql-values.ts'
-import { type DataCall, optionsOf } from './client-call.ts'
+import { type DataCall, NO_RESULT, optionsOf } from './client-call.ts'
 
 interface DataComponents {
   readonly services: {
     readonly database: Pick<GuardedDatabase, 'execute' | 'query' | 'request'>
+    readonly batches: GuardedBatches
     readonly storage: Pick<GuardedStorage, 'get' | 'list' | 'batch'>
   }
 }
@@ -39,6 +44,20 @@ export const DATA_METHODS: Readonly<Record<string, DataMethod>> = {
   'sql/run': runSql,
   // With an explicit restricted caller.
   'sql/run-limited': runSql,
+  'batch/run': async ({ services }, bytes, call) => {
+    const response = encodeBatchResponse(await services.batches.run(decodeBatchCall(bytes), optionsOf(call)))
+    call.hold(response.length)() // checks that there is room
+    return response
+  },
+  'batch/describe': async ({ services }, bytes, call) => {
+    const { steps, transaction } = decodeBatchCall(bytes)
+    const request = { sql: steps[0]?.sql ?? '', transaction }
+    return encodeDescription(await services.batches.describe(request, optionsOf(call)))
+  },
+  'batch/abandon': async ({ services }, bytes, call) => {
+    await services.batches.abandon(decodeBatchCall(bytes).transaction ?? '', optionsOf(call))
+    return NO_RESULT
+  },
   'kv/read': readKeys,
   'kv/write': writeKeys,
 }
