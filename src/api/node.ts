@@ -30,6 +30,7 @@ import type { EncodedWriteService, GuardedEncodedWrites, LookupService } from '.
 import type { LoginService } from './login.ts'
 import type { NamespaceService } from './namespaces/index.ts'
 import type { PeerService } from './network.ts'
+import type { CallOptions } from './options.ts'
 import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
 import type { QueryResult } from './sql-calls.ts'
 import type { ActivityService } from './status.ts'
@@ -122,7 +123,7 @@ export interface NodeDatabase extends DatabaseService {
    * Runs `work` in a serializable transaction, and commits when it returns. After a conflict or the loss of a node,
    * `work` runs again, so it should have no other effects. Only calls of `tx` belong to the transaction.
    */
-  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
+  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions & CallOptions): Promise<T>
   /** Applies all statements and messages, or none of them. Returns one result for each statement. */
   transaction(
     statements: readonly StatementInput[],

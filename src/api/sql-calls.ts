@@ -107,19 +107,14 @@ function queryResultOf(result: SqlResult): QueryResult {
 export function queryResultOfStep(result: StepResult | undefined): QueryResult {
   if (result?.kind !== 'done') return NOTHING
   const columns = result.columns.map(({ name }) => name)
-  const values = result.values.map((row) =>
-    row.map((value) =>
-      typeof value === 'object' && value && 'real' in value ? value.real : ownValue(value),
-    ),
-  )
-  const rows = values.map((row) => rowOf(columns, row))
-  return {
-    columns,
-    values,
-    rows,
-    rowsAffected: result.rowsAffected,
-    lastInsertId: rowIdFromWire(result.lastInsertId),
-  }
+  const values = result.values.map((row) => row.map(plainValue))
+  const counts = { rowsAffected: result.rowsAffected, lastInsertId: rowIdFromWire(result.lastInsertId) }
+  return { columns, values, rows: values.map((row) => rowOf(columns, row)), ...counts }
+}
+
+export function plainValue(value: SqlParameter): SqlValue {
+  if (typeof value === 'boolean') return Number(value)
+  return typeof value === 'object' && value !== null && 'real' in value ? value.real : ownValue(value)
 }
 
 export function rowOf(columns: readonly string[], values: readonly SqlValue[]): RowValues {

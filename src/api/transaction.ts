@@ -91,10 +91,10 @@ class Attempt {
     if (this.failure !== undefined) throw this.failure
     const { state, transaction } = this.#last
     const step = toStatement(input)
-    const steps = transaction ? [step] : [toStatement(this.#begin), { ...step, condition: AFTER_BEGIN }]
+    const condition = { type: 'ok', step: 0 } as const
+    const steps = transaction ? [step] : [toStatement(this.#begin), { ...step, condition }]
     const response = await this.#batches.run({ steps, state, transaction }, this.#options).catch((cause) => {
-      const isHarmless = cause instanceof DebrosError && !isCommit
-      this.failure = isHarmless ? new DebrosError(cause.code, cause.message, { cause }) : toError(cause)
+      this.failure = cause instanceof DebrosError ? rejectionOf(cause, isCommit) : toError(cause)
       throw this.failure
     })
     this.#last = response
@@ -117,8 +117,6 @@ class Attempt {
     if (this.#last.transaction) await this.#batches.abandon(this.#last.transaction, options).catch(() => {})
   }
 }
-
-const AFTER_BEGIN = { type: 'ok', step: 0 } as const
 
 /** The `tx` of one callback. A nested transaction is a single item of its queue, so savepoints never interleave. */
 class Scope implements SqlTransaction {
@@ -166,7 +164,9 @@ class Scope implements SqlTransaction {
       try {
         return await new Scope(this.#attempt).run(work)
       } catch (error) {
-        if (this.#attempt.failure === undefined) await this.#attempt.send('ROLLBACK TO debros_nested')
+        await this.#attempt.send('ROLLBACK TO debros_nested').catch(() => {
+          this.#attempt.failure ??= toError(error)
+        })
         throw error
       } finally {
         if (this.#state === 'nested') this.#state = 'open'
@@ -190,12 +190,18 @@ class Scope implements SqlTransaction {
   }
 }
 
+/** The link calls the outcome of every lost request unknown, even if its retry then finds the transaction expired. */
+function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
+  if (!isCommit) return new DebrosError(cause.code, cause.message, { retryable: cause.retryable, cause })
+  if (cause.outcome !== 'unknown') return cause
+  const message = 'the transaction may have been committed: read to find out before you run it again'
+  return new DebrosError('COMMIT_UNKNOWN', message, { outcome: 'unknown', cause })
+}
+
 function errorOf({ code, message }: StepError): DebrosError {
   if (code === 'SQLITE_BUSY') return new DebrosError('TRANSACTION_CONFLICT', message, { retryable: true })
-  return new DebrosError(
-    /^(?:SQLITE_|SQL_PARSE_|SQL_NO_|SQL_MANY_|ARGS_)/.test(code) ? 'SQL_FAILED' : code,
-    message,
-  )
+  const isOfStatement = /^(?:SQLITE_|SQL_PARSE_|SQL_NO_|SQL_MANY_|ARGS_)/.test(code)
+  return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message)
 }
 
 function misuse(message: string, outcome?: 'unknown'): DebrosError {

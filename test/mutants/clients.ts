@@ -188,6 +188,11 @@ export const CLIENTS: readonly Bug[] = [
         ],
       },
       {
+        what: 'the callback of a transaction runs again after a commit with an unknown outcome',
+        edits: [edit('src/api/transaction.ts', 'rejectionOf(cause, isCommit)', 'rejectionOf(cause, false)')],
+        caughtBy: [unit('unit/api/transaction', 'a commit with an unknown outcome - is never run again')],
+      },
+      {
         what: 'a call whose answer was lost with the connection is reported as not done',
         edits: [
           edit(RPC_CLIENT, ", { outcome: 'unknown' })\n}\n\nfunction timedOut", ')\n}\n\nfunction timedOut'),
