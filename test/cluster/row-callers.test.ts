@@ -4,12 +4,19 @@
  */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
-import { copyRequestToWire, liveQueryToWire, rowFilterToWire } from '../../src/api/index.ts'
+import {
+  copyRequestToWire,
+  encodeBatchCall,
+  liveQueryToWire,
+  rowFilterToWire,
+  toStatement,
+} from '../../src/api/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { CLIENT_METHODS } from '../../src/server/client-protocol/client-methods.ts'
 import { CALLS } from '../../src/server/console/console.ts'
 import { ROUTES } from '../../src/server/gateway/routes.ts'
+import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import {
   ClientFeedRequest,
   ClientReadLevel,
@@ -31,6 +38,7 @@ const BY_RULES = new Set([
   ...['exec', 'transaction'].flatMap((name) => [`POST /v1/db/${name}`, `POST /v1/rqlite/${name}`]),
   ...[
     'sql/run',
+    'batch/run',
     'sql/rows',
     'feed/query',
     'feed/rows',
@@ -42,6 +50,8 @@ const BY_RULES = new Set([
 /** Open to every caller: they tell nothing of what a namespace contains, or only what the caller may follow. */
 const OPEN = new Set([
   'sql/from-device',
+  'batch/describe', // names columns, but no rows
+  'batch/abandon', // needs the caller's own handle
   ...[
     'GET /metrics',
     'POST /v1/auth/token',
@@ -171,7 +181,7 @@ test.each(routes.flatMap(({ methods, ...route }) => methods.map((method) => ({ .
 )
 
 test.each([...CALLS.keys()])('row callers - the console: %s', async (name) => {
-  const body = name === 'end-statement' ? { id: 1 } : CALL_BODY
+  const body = { 'end-statement': { id: 1 }, transaction: { statements: [SQL] } }[name] ?? CALL_BODY
   const { status, text } = await knock(`${node.apiUrl}/console/api/${name}`, 'POST', body)
   judge(name, status === 403 || /that you may change/.test(text), text)
 })
@@ -180,6 +190,7 @@ test.each([...CALLS.keys()])('row callers - the console: %s', async (name) => {
 const REQUESTS: Readonly<Record<string, () => Uint8Array>> = {
   namespaces: () => Buffer.from('["list"]'),
   'sql/run': () => sqlRequest(SqlMode.REQUEST),
+  'batch/run': () => encodeBatchCall({ steps: [toStatement(SQL)], state: NEW_SESSION }),
   'sql/rows': () => sqlRequest(SqlMode.QUERY),
   'sql/from-device': () => {
     const write = { number: 1, after: 0, timeMs: 0, seed: new Uint8Array(16), count: 0 }

@@ -211,10 +211,25 @@ test('console - SQL: what runs at once is applied as a whole, with all triggers 
   )
   expect(tried[2]).toMatch(/left\s+0$/)
   expect(tried).toHaveLength(5)
+  await run('BEGIN; DELETE FROM carts; SELECT * FROM missing')
+  await page.getByText('Uncommitted changes were rolled back').waitFor()
+
+  const count = 'SELECT count(*) AS kept FROM carts'
+  const kept = (rows: number) => [expect.stringMatching(new RegExp(`kept\\s+${rows}$`))]
+  const banner = page.getByText('A transaction is open')
   await run('BEGIN; DELETE FROM carts')
-  await page.getByText('Nothing was run: the text has BEGIN without COMMIT').waitFor()
-  expect(await run('SELECT count(*) AS kept FROM carts')).toEqual([expect.stringMatching(/kept\s+2$/)])
+  await banner.waitFor()
+  await run('SELECT * FROM missing')
+  expect(await run(count)).toEqual(kept(0))
   expect(await obstacles(page)).toEqual([])
+  await page.getByRole('link', { name: 'Tables' }).click()
+  await page.getByText('The transaction was rolled back').waitFor()
+  await page.getByRole('link', { name: 'SQL' }).click()
+  expect(await run(count)).toEqual(kept(2))
+  await run("BEGIN; DELETE FROM carts WHERE name = 'b'")
+  await page.getByRole('button', { name: 'Commit' }).click()
+  await banner.waitFor({ state: 'detached' })
+  expect(await run(count)).toEqual(kept(1))
 })
 
 test('console - tables: the last page is as quick as the first, and rows can be edited', async () => {

@@ -96,7 +96,7 @@ export class Interpreter {
   async finish(): Promise<void> {
     if (!this.#session.ended) await this.endText()
     this.#session.place = undefined
-    if (this.#transaction.drop())
+    if (await this.#transaction.drop())
       await this.#session.complain('the transaction has no COMMIT, so nothing in it was applied')
   }
 
@@ -131,8 +131,8 @@ export class Interpreter {
       await this.#session.attempt(async () => {
         isDone = await this.#takeStatement(statement)
       })
-      // After a failed statement, the transaction is not committed.
-      if (isDone || (this.#transaction.open && !this.#session.ended)) continue
+      // After a failed statement, a buffered transaction is not committed.
+      if (isDone || (this.#transaction.isBuffered && !this.#session.ended)) continue
       const left = statements.length - at - 1
       if (left > 0) await this.#session.explain(`the rest of the line was not run: ${left} more`)
       return

@@ -33,11 +33,16 @@ export async function runStatement(session: ShellSession, { sql }: PlacedStateme
   }
   const isSetting = session.isDebrosServer && settingOf(sql) !== undefined
   const result = isSetting ? await trySetting(session, sql) : first(await post(session, [sql]))
+  if (result.kind !== 'error') session.connection.ran(sql)
+  return await showResult(session, sql, result)
+}
+
+/** Returns whether the statement succeeded. */
+export async function showResult(session: ShellSession, sql: string, result: ShellResult): Promise<boolean> {
   if (result.kind === 'error') {
     await session.refuse(result.message)
     return false
   }
-  session.connection.ran(sql)
   if (result.kind === 'rows') await showRows(session, result)
   else if (countsRows(sql)) await showWrite(session, result)
   // rqlite's shell counts the rows of every statement.

@@ -1,12 +1,13 @@
 /**
- * Sends everything from BEGIN to COMMIT as one request that succeeds or fails as a whole, because servers
- * keep no transaction open between requests. An outermost SAVEPOINT also starts a transaction, which its
- * RELEASE ends.
+ * A BEGIN that is typed opens an interactive transaction. For scripts, which may be of any size and must not continue
+ * after a failure, and for servers without such transactions, everything up to COMMIT is sent as one request that
+ * succeeds or fails as a whole. So is everything from an outermost SAVEPOINT to its RELEASE.
  */
 
 import { headOf, type TransactionStep, transactionStepOf } from '../../sql/portable/index.ts'
 import { wrongUse } from './dot-command.ts'
-import type { PlacedStatement, ShellSession } from './session.ts'
+import type { InteractiveTransaction } from './interactive-transaction.ts'
+import { type PlacedStatement, type ShellSession, settingOf } from './session.ts'
 import { returnsRows, runStatement, sendTransaction } from './statements.ts'
 
 /** It is kept in memory until it is complete. */
@@ -27,6 +28,8 @@ interface Gathered {
   /** Names of the open savepoints. */
   readonly savepoints: string[]
   readonly byBegin: boolean
+  /** If set, statements run immediately. */
+  interactive?: InteractiveTransaction | undefined
   chars: number
   /** Whether the shell itself has refused one of its statements. */
   isSpoilt: boolean
@@ -44,11 +47,18 @@ export class TransactionBuffer {
     return this.#gathered !== undefined
   }
 
+  get isBuffered(): boolean {
+    return this.open && this.#gathered?.interactive === undefined
+  }
+
   /** Runs a statement, or keeps it for later. Returns whether it succeeded. */
   async take(statement: PlacedStatement): Promise<boolean> {
     const step = transactionStepOf(statement.sql)
     const gathered = this.#gathered
     if (gathered === undefined) return await this.#takeOutside(statement, step)
+    const { interactive, isSpoilt } = gathered
+    if (interactive !== undefined && step.kind !== 'rollback' && !(isSpoilt && step.kind === 'commit'))
+      return await this.#runIn(interactive, statement.sql, step)
     switch (step.kind) {
       case 'begin':
         return await this.#refuse('cannot start a transaction within a transaction')
@@ -79,10 +89,27 @@ export class TransactionBuffer {
   }
 
   /** Drops the transaction. Returns whether there was one. */
-  drop(): boolean {
-    const wasOpen = this.open
+  async drop(): Promise<boolean> {
+    const gathered = this.#gathered
     this.#gathered = undefined
-    return wasOpen
+    await gathered?.interactive?.end()
+    return gathered !== undefined
+  }
+
+  async #runIn(transaction: InteractiveTransaction, sql: string, step: TransactionStep): Promise<boolean> {
+    try {
+      const isDone = await transaction.run(sql)
+      // Within a transaction, SQLite ignores that setting.
+      if (isDone && settingOf(sql) !== 'foreign_keys') this.#session.connection.ran(sql)
+      if (!isDone && !transaction.handle) await this.#session.explain('nothing in the transaction was done')
+      return isDone
+    } catch (error) {
+      // A lost transaction stays open here, or pasted statements would each commit on their own.
+      if (step.kind === 'commit') await this.drop()
+      throw error
+    } finally {
+      if (transaction.handle === undefined) await this.drop()
+    }
   }
 
   async #takeOutside(statement: PlacedStatement, step: TransactionStep): Promise<boolean> {
@@ -111,6 +138,12 @@ export class TransactionBuffer {
       chars: 0,
       isSpoilt: false,
     }
+    const { interactive, isDebrosServer } = this.#session
+    if (interactive && isDebrosServer && !isSavepoint && statement.place === undefined) {
+      const { InteractiveTransaction } = await import('./interactive-transaction.ts') // it loads the servers
+      this.#gathered.interactive = await new InteractiveTransaction(this.#session).begin(sql)
+      if (this.#gathered.interactive !== undefined) return true
+    }
     const end = isSavepoint ? 'its RELEASE' : 'COMMIT'
     await this.#session.confirm(
       `the following statements are sent together by ${end}, and dropped by ROLLBACK`,
@@ -134,14 +167,14 @@ export class TransactionBuffer {
   }
 
   async #commit({ statements, isSpoilt }: Gathered): Promise<boolean> {
-    this.#gathered = undefined
+    await this.drop()
     if (isSpoilt)
       return await this.#refuse('nothing in the transaction was done: one of its statements was refused')
     return statements.length === 0 || (await sendTransaction(this.#session, statements, 'commit'))
   }
 
   async #rollBack({ statements, isSpoilt }: Gathered): Promise<boolean> {
-    this.#gathered = undefined
+    await this.drop()
     // If no rows have to be shown, there is no need to run statements that are rolled back.
     const shows = this.#session.isDebrosServer && statements.some(({ sql }) => returnsRows(sql))
     const done = isSpoilt || !shows || (await sendTransaction(this.#session, statements, 'rollback'))

@@ -84,6 +84,17 @@ export interface SqlAnswer {
   readonly ms: number
 }
 
+/** Without statements, it keeps the transaction from timing out, or `ends` it by rolling back. */
+export interface TransactionRequest {
+  /** They run until one fails. A transaction that began in the same request is then rolled back. */
+  readonly statements?: readonly string[]
+  readonly transaction?: string | undefined
+  readonly ends?: boolean
+}
+
+/** `transaction`: the handle for the next request, if a transaction is open. */
+export type TransactionAnswer = SqlAnswer & Pick<TransactionRequest, 'transaction'>
+
 export type Result =
   | {
       readonly kind: 'rows'

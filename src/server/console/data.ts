@@ -4,15 +4,24 @@
  */
 
 import { z } from 'zod'
-import type { FeedEvent, RowChange, RowValues, TableRow, TopicEvent } from '../../api/index.ts'
+import {
+  type FeedEvent,
+  queryResultOfStep,
+  type RowChange,
+  type RowValues,
+  type TableRow,
+  type TopicEvent,
+  toStatement,
+} from '../../api/index.ts'
 import { DebrosError, type Events } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvExpectation } from '../../kv/operations/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
+import { countsRows, NEW_SESSION, type StepResult, transactionStepOf } from '../../sql/portable/index.ts'
 import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts'
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
-import { type ConsoleRoutes, call, rawCall } from './call.ts'
+import { type ConsoleCall, type ConsoleRoutes, call, rawCall } from './call.ts'
 import { checkRules, readClaim } from './check-rules.ts'
 import type { ChangedRow, Result, RulesAnswer, SqlAnswer, TopicLine } from './contract.ts'
 
@@ -42,6 +51,12 @@ const SQL = z.object({
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('weak'),
   transaction: z.boolean().default(false),
   cutAt: z.int().positive().optional(),
+})
+
+const TRANSACTION = z.object({
+  statements: z.array(z.string()).max(STATEMENTS_MAX).default([]),
+  transaction: z.string().optional(),
+  ends: z.boolean().default(false),
 })
 
 /** `caller`: the result of `caller()`, empty for an anonymous one. `claims`: those of its login, as `name=value`. */
@@ -78,6 +93,7 @@ export const DATA_CALLS: ConsoleRoutes = {
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
     return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
   }),
+  transaction: rawCall(TRANSACTION, runInTransaction),
   /** Shows what row-level security lets a given end user see and do. */
   rules: call(RULES, async ({ node, body, options, check }): Promise<RulesAnswer> => {
     check('read', { kind: 'database' })
@@ -130,6 +146,40 @@ export const DATA_CALLS: ConsoleRoutes = {
     const subscription = await node.pubsub.subscribe(body.topic, { ...options, presence: true })
     return streamLines(subscription, topicLine, options.signal, '{"type":"live"}')
   }),
+}
+
+/** See `TransactionRequest`. The shell calls this, too. */
+async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>): Promise<HttpReply> {
+  const [{ batches, id }, { statements, transaction, ends }] = [given.node, given.body]
+  const [began, options] = [performance.now(), { ...given.options, timeoutMs: SQL_TIMEOUT_MS }]
+  given.check('read', { kind: 'database' })
+  if (transaction !== undefined && statements.length === 0) {
+    if (ends) await batches.abandon(transaction, options)
+    else await batches.describe({ sql: 'SELECT 1', transaction }, options)
+    return json({})
+  }
+  const after = (step: number) => (step < 0 ? undefined : ({ type: 'ok', step } as const))
+  const steps = statements.map((sql, i) => ({ ...toStatement(sql), condition: after(i - 1) }))
+  const response = await batches.run({ steps, state: NEW_SESSION, transaction }, options)
+  const ms = performance.now() - began
+  const ran = response.results.filter((result) => result.kind !== 'skipped')
+  const last = ran.at(-1)
+  // A failed COMMIT ends the transaction, unless a deferred foreign key has caused it.
+  const isCommit = transactionStepOf(statements[ran.length - 1] ?? '').kind === 'commit'
+  const isOver = last?.kind === 'error' && (!transaction || (isCommit && last.code !== 'SQLITE_CONSTRAINT'))
+  if (isOver && response.transaction) await batches.abandon(response.transaction, options)
+  const results = ran.map((result, i) => sqlResultOf(result, statements[i] ?? '', ms / 1_000))
+  const answer: SqlAnswer = { results: results.map((one) => toResult(one, undefined)), servedBy: id, ms }
+  const reply = json({ ...answer, transaction: isOver ? undefined : response.transaction })
+  return { ...reply, heldBytes: resultBytes(results), mustBeSent: true }
+}
+
+function sqlResultOf(result: Exclude<StepResult, { kind: 'skipped' }>, sql: string, time: number): SqlResult {
+  if (result.kind === 'error') return result
+  const { columns, values, rowsAffected, lastInsertId = 0 } = queryResultOfStep(result)
+  const types = result.columns.map(({ declaredType = '' }) => declaredType.toLowerCase())
+  if (columns.length > 0) return { kind: 'rows', columns, types, values, time }
+  return countsRows(sql) ? { kind: 'write', rowsAffected, lastInsertId, time } : { kind: 'empty', time }
 }
 
 function toResult(result: SqlResult, cutAt: number | undefined): Result {

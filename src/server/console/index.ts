@@ -1,6 +1,6 @@
 export { backupNotes } from './backup-notes.ts'
 export { checkRules, readClaim } from './check-rules.ts'
 export { type ConsoleInit, createConsole } from './console.ts'
-export type { TableAccess } from './contract.ts'
+export type { Result, TableAccess, TransactionAnswer, TransactionRequest } from './contract.ts'
 export { diagnose, type Finding, leftOutOfBackups } from './diagnose.ts'
 export { createSignpost } from './signpost.ts'

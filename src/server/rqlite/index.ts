@@ -1,6 +1,7 @@
 export { DEFAULT_API_TIMEOUT_MS } from './defaults.ts'
 export { failureReply } from './failures.ts'
 export { documentReply } from './handlers/database.ts'
+export { columnEncoder } from './json/encode-value.ts'
 export { type Target, Targets } from './routes.ts'
 export { createRqliteServer } from './server.ts'
 export { parseStatements, textStatement } from './statements.ts'

@@ -320,10 +320,10 @@ function writeSql(
     readonly post: (path: string, body: object) => { readonly gateway?: string }
   },
 ): Written {
-  const { sent: all, transaction } = batchOf(sql)
-  const [first = sql] = all
+  const { statements: all, transaction, hasControl } = batchOf(sql)
+  const [first = sql] = hasControl ? [] : all
   const isOne = !transaction
-  const reads = isOne && isRead(first)
+  const reads = isOne && !hasControl && isRead(first)
   const isUsual = level === 'weak' || !reads
   const options = isUsual ? '' : `, [], { level: ${json(level)} }`
   const found = isOne

@@ -1,15 +1,15 @@
 /** Runs statements, and shows their results. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { headOf } from '../../../sql/portable/index.ts'
-import type { Level, Result, SqlAnswer } from '../contract.ts'
+import { headOf, STATEMENT_CHARS_MAX } from '../../../sql/portable/index.ts'
+import type { Level, Result, TransactionAnswer } from '../contract.ts'
 import { CopyAs } from './copy-as.tsx'
 import { Editor } from './editor.tsx'
 import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
 import { msText, Problem, Title } from './parts.tsx'
 import { textOf, useShared } from './state.tsx'
-import { batchOf, isRead } from './statements.ts'
+import { batchOf, isRead, splitStatements } from './statements.ts'
 import { readSchema, type Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
@@ -21,19 +21,21 @@ const LEVELS: Readonly<Record<Level, string>> = {
   auto: 'auto: weak, or none on read replicas',
 }
 
+/** Well within the time after which a node ends an idle transaction. */
+const KEEP_ALIVE_MS = 10_000
 const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
 
 export function Sql(): JSX.Element {
-  const { connection, session } = useShared()
+  const { connection, session, say } = useShared()
   const [text, setText] = useState(() => readHistory()[0] ?? EXAMPLE)
   const [level, setLevel] = useState<Level>('weak')
   const [history, setHistory] = useState(readHistory)
   const [tables, setTables] = useState<readonly Table[]>([])
   const [answer, setAnswer] = useState<{
     readonly statements: readonly string[]
-    /** Whether all of them were applied, or none. */
-    readonly isWhole: boolean
-    readonly answer: SqlAnswer
+    /** Which changes were rolled back if the last result is an error. */
+    readonly undone: string | undefined
+    readonly answer: TransactionAnswer
   }>()
   const [problem, setProblem] = useState<string>()
   const [running, setRunning] = useState<AbortController>()
@@ -42,28 +44,47 @@ export function Sql(): JSX.Element {
   })
   useEffect(() => learn.current(), [])
 
-  const run = async (prefix = ''): Promise<void> => {
-    const { statements, sent, transaction, problem } = batchOf(text)
-    if (statements.length === 0 || running !== undefined) return
-    if (problem !== undefined) {
-      setProblem(`Nothing was run: ${problem}.`)
-      return
+  /** The handle of the open transaction. It is kept after a failure, so that nothing commits on its own. */
+  const open = useRef<string | undefined>(undefined)
+  const tell = (ends: boolean): void => {
+    if (open.current) connection.call('transaction', { transaction: open.current, ends }).catch(() => {})
+    if (open.current && ends) say('The transaction was rolled back.')
+    if (ends) open.current = undefined
+  }
+  useEffect(() => {
+    const timer = setInterval(() => tell(false), KEEP_ALIVE_MS)
+    return () => {
+      clearInterval(timer)
+      tell(true)
     }
+  }, [])
+
+  const run = async (prefix = '', source = text): Promise<void> => {
+    const batch = batchOf(source)
+    const isInteractive = open.current !== undefined || (batch.hasControl && prefix === '')
+    const statements = isInteractive ? splitStatements(source) : batch.statements
+    if (source.length > STATEMENT_CHARS_MAX) return setProblem('Nothing was run: the text is too long.')
+    if (statements.length === 0 || running !== undefined) return
     const ended = new AbortController()
     setRunning(ended)
     setProblem(undefined)
     setHistory(addToHistory(text))
     try {
-      const isExplained = prefix !== ''
-      const body = {
-        statements: (isExplained ? statements : sent).map((sql) => ({ sql: prefix + sql })),
-        level,
-        transaction: transaction && !isExplained,
-      }
-      const answer = await connection.call<SqlAnswer>('sql', body, { signal: ended.signal, slow: true })
-      setAnswer({ statements, isWhole: body.transaction, answer })
+      const sent = statements.map((sql) => prefix + sql)
+      const isWhole = batch.transaction && prefix === '' && !isInteractive
+      const [name, body] = isInteractive
+        ? ['transaction', { statements: sent, transaction: open.current }]
+        : ['sql', { statements: sent.map((sql) => ({ sql })), level, transaction: isWhole }]
+      const options = { signal: ended.signal, slow: true }
+      const answer = await connection.call<TransactionAnswer>(name, body, options)
+      open.current = answer.transaction
+      const uncommitted = isInteractive && !answer.transaction ? 'Uncommitted changes' : undefined
+      setAnswer({ statements, undone: isWhole ? 'All statements' : uncommitted, answer })
       if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) learn.current()
     } catch (error) {
+      // The transaction is over, or its node is unreachable and will time it out.
+      if (batch.hasControl && /^(?:COMMIT|END|ROLLBACK)$/.test(headOf(statements.at(-1) ?? '', 1)[0] ?? ''))
+        open.current = undefined
       const isWrite = prefix === '' && !statements.every(isRead)
       const ending = isWrite ? ' The write may still have been applied.' : ''
       setProblem(ended.signal.aborted ? `Cancelled.${ending}` : textOf(error))
@@ -130,6 +151,21 @@ export function Sql(): JSX.Element {
         )}
         {session.may.write !== true && <small>You have read-only access.</small>}
       </div>
+      {open.current !== undefined && (
+        <div class="tools notice warning" role="status">
+          A transaction is open. Leaving this page rolls it back.
+          {['Commit', 'Rollback'].map((end) => (
+            <button
+              type="button"
+              key={end}
+              disabled={running !== undefined}
+              onClick={() => void run('', end)}
+            >
+              {end}
+            </button>
+          ))}
+        </div>
+      )}
       <Problem text={problem} />
       {running !== undefined && <p role="status">Running…</p>}
       {answer?.answer.results.map((result, i) => (
@@ -140,8 +176,8 @@ export function Sql(): JSX.Element {
           isOnly={answer.statements.length === 1}
         />
       ))}
-      {answer?.isWhole && answer.answer.results.at(-1)?.kind === 'error' && (
-        <p>All statements were rolled back, because they ran in one transaction.</p>
+      {answer?.undone && answer.answer.results.at(-1)?.kind === 'error' && (
+        <p>{answer.undone} were rolled back, because they ran in one transaction.</p>
       )}
       {answer && (
         <p class="quiet">

@@ -2,9 +2,7 @@
 import {
   headOf,
   piecesOf,
-  STATEMENT_CHARS_MAX,
   StatementCollector,
-  type TransactionStep,
   tokensOf,
   transactionStepOf,
   WRITES,
@@ -20,35 +18,25 @@ export function splitStatements(text: string): string[] {
 
 export interface Batch {
   readonly statements: readonly string[]
-  /** The text to send for each of them. */
-  readonly sent: readonly string[]
+  /** Whether to run them as one transaction. */
   readonly transaction: boolean
-  /** Why it cannot run. */
-  readonly problem?: string | undefined
-}
-
-type Kind = TransactionStep['kind']
-
-/** The user's own transactions within the one that the request is. */
-const INNER = 'debros_inner'
-const SENT: Readonly<Partial<Record<Kind, string>>> = {
-  begin: `SAVEPOINT ${INNER}`,
-  commit: `RELEASE ${INNER}`,
-  rollback: `ROLLBACK TO ${INNER}; RELEASE ${INNER}`,
+  /** Whether they begin or end transactions themselves. */
+  readonly hasControl: boolean
 }
 
 /**
  * Several statements that are run at once are applied as a whole or not at all, because those after a failed one
- * probably rely on it.
+ * probably rely on it. A text with BEGIN, COMMIT or ROLLBACK decides that itself.
  */
 export function batchOf(text: string): Batch {
-  const all = withoutLastSettings(splitStatements(text))
+  const all = splitStatements(text)
   const kinds = all.map((sql) => transactionStepOf(sql).kind)
-  const problem = text.length > STATEMENT_CHARS_MAX ? 'the text is too long' : unpaired(kinds)
-  const isWrapped = problem === undefined && kinds.lastIndexOf('begin') === 0 && kinds.at(-1) === 'commit'
-  const statements = isWrapped ? all.slice(1, -1) : all
-  const sent = isWrapped ? statements : all.map((sql, i) => SENT[kinds[i] ?? 'none'] ?? sql)
-  return { statements, sent, transaction: all.length > 1, problem }
+  const controls = kinds.filter((kind) => /begin|commit|rollback/.test(kind)).length
+  // An ordinary request can run this, even before the cluster's upgrade is finalized.
+  if (controls === 2 && kinds[0] === 'begin' && kinds.at(-1) === 'commit')
+    return { statements: all.slice(1, -1), transaction: true, hasControl: false }
+  if (controls > 0) return { statements: all, transaction: false, hasControl: true }
+  return { statements: withoutLastSettings(all), transaction: all.length > 1, hasControl: false }
 }
 
 /**
@@ -59,19 +47,6 @@ function withoutLastSettings(statements: readonly string[]): readonly string[] {
   const isSetting = (sql: string): boolean => /^PRAGMA FOREIGN_KEYS [=(]/.test(headOf(sql, 3).join(' '))
   const last = statements.findLastIndex((sql) => !isSetting(sql))
   return last === -1 ? statements : statements.slice(0, last + 1)
-}
-
-/** Why the text does not contain whole transactions. Undefined if it does. */
-function unpaired(kinds: readonly Kind[]): string | undefined {
-  let isOpen = false
-  for (const kind of kinds) {
-    if (kind === 'begin' && isOpen) return 'the text has BEGIN within a transaction'
-    if ((kind === 'commit' || kind === 'rollback') && !isOpen)
-      return `the text has ${kind.toUpperCase()} without BEGIN`
-    if (kind === 'begin') isOpen = true
-    else if (kind === 'commit' || kind === 'rollback') isOpen = false
-  }
-  return isOpen ? 'the text has BEGIN without COMMIT, and a transaction cannot be continued later' : undefined
 }
 
 /** Whether a statement certainly changes nothing. */

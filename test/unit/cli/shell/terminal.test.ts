@@ -1,79 +1,23 @@
 /** The shell at a terminal, simulated by a pair of streams: history, completion, Ctrl-C. */
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { PassThrough } from 'node:stream'
-import { describe, expect, test } from 'vitest'
-import { run } from '../../../../src/cli/program.ts'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Completion } from '../../../../src/cli/shell/completion.ts'
 import { Endpoint } from '../../../../src/cli/shell/endpoint.ts'
 import { addToHistory, readHistory } from '../../../../src/cli/shell/line-source.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 import { DEBROS_STATUS, fakeServer, type Handler } from './fake-server.ts'
+import { Person } from './person.ts'
 
 const CTRL_C = '\u0003'
 const CTRL_D = '\u0004'
 const UP = '\u001b[A'
 
-/** Types, and reads the output. */
-class Person {
-  readonly home = temporaryDirectory()
-  readonly input = Object.assign(new PassThrough(), { isTTY: true, setRawMode: () => {} })
-  readonly output = Object.assign(new PassThrough(), { isTTY: true, columns: 200 })
-  code: Promise<number> = Promise.resolve(-1)
-  #seen = ''
-  #wake = (): void => {}
-
-  readonly port: number
-  readonly env: Readonly<Record<string, string>>
-
-  constructor(port: number, env: Readonly<Record<string, string>> = {}) {
-    this.port = port
-    this.env = env
-    this.output.on('data', (chunk: Buffer) => {
-      this.#seen += chunk.toString()
-      this.#wake()
-    })
-  }
-
-  start(): this {
-    this.code = run(['shell', '-p', String(this.port)], {
-      env: { HOME: this.home, ...this.env },
-      colors: false,
-      out: () => {},
-      error: () => {},
-      streams: { input: this.input, output: this.output, error: this.output },
-    })
-    return this
-  }
-
-  type(text: string): void {
-    this.input.write(text)
-  }
-
-  /** Waits for this text, and discards the output up to it. Returns the part before it. */
-  async sees(text: string): Promise<string> {
-    for (;;) {
-      const at = this.#seen.indexOf(text)
-      if (at !== -1) {
-        const before = this.#seen.slice(0, at)
-        this.#seen = this.#seen.slice(at + text.length)
-        return before
-      }
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
-    }
-  }
-
-  async enters(line: string): Promise<void> {
-    await this.sees('> ')
-    this.type(`${line}\n`)
-  }
-}
-
 async function person(handler: Handler, env?: Record<string, string>): Promise<Person & { asked: string[] }> {
   const asked: string[] = []
   const { port } = await fakeServer((one) => {
+    // Like a released node.
+    if (one.url === '/console/api/transaction') return { status: 404 }
     asked.push(one.body)
     return handler(one)
   }, DEBROS_STATUS)
@@ -205,7 +149,7 @@ describe('a terminal', () => {
     await user.code
   })
 
-  test('a transaction - shows in the prompt, which says when its rows come', async () => {
+  test('a transaction on a released node - shows in the prompt, which says when its rows come', async () => {
     const results = [{ columns: ['v'], types: ['text'], values: [['a']] }, { error: 'oh' }]
     const user = await person(() => results)
     await user.enters('BEGIN;')
@@ -218,6 +162,34 @@ describe('a terminal', () => {
     expect(await user.sees('Error: oh\nnothing in the transaction was done\n')).not.toContain('| a |')
     await user.enters('.quit')
     await user.code
+  })
+
+  test('an open transaction - is kept alive during a pause, and stays in the prompt once it is lost', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { port, asked } = await fakeServer(({ body }) => {
+      if (!body.includes('DELETE')) return { body: JSON.stringify({ results: [], transaction: 'h' }) }
+      return { status: 400, body: JSON.stringify({ error: 'it is gone', code: 'TRANSACTION_EXPIRED' }) }
+    }, DEBROS_STATUS)
+    const user = new Person(port).start()
+    await user.enters('BEGIN;')
+    await user.sees('(transaction)')
+    vi.advanceTimersByTime(10_000)
+    await expect.poll(() => asked.length, { timeout: 30_000 }).toBe(2)
+    for (const table of ['a', 'b']) {
+      await user.enters(`DELETE FROM ${table};`)
+      await user.sees('it is gone (enter ROLLBACK to continue)')
+    }
+    await user.enters('ROLLBACK;')
+    await user.sees(`${port}>`)
+    user.type(CTRL_D)
+    await user.code
+    expect(asked.slice(1).map(({ body }) => JSON.parse(body))).toEqual([
+      { transaction: 'h' },
+      { transaction: 'h', statements: ['DELETE FROM a;'] },
+      { transaction: 'h', statements: ['DELETE FROM b;'] },
+      { transaction: 'h', ends: true },
+    ])
   })
 
   test('confirmations - are for people', async () => {

@@ -33,28 +33,18 @@ test('console - splits statements as SQLite does', () => {
   ).toHaveLength(1)
 })
 
-test('console - statements that run at once are one transaction, in which those of the user keep their meaning', () => {
+test('console - statements that run at once are one transaction, unless they control transactions themselves', () => {
   const sent = (text: string) => {
-    const { sent, transaction, problem } = batchOf(text)
-    return problem ?? [transaction ? 'whole' : 'alone', ...sent]
+    const { statements, transaction, hasControl } = batchOf(text)
+    return [hasControl ? 'own' : transaction ? 'whole' : 'alone', ...statements]
   }
   expect(sent(TRIGGER)).toEqual(['alone', TRIGGER])
   expect(sent('VACUUM')).toEqual(['alone', 'VACUUM'])
   expect(sent('INSERT 1; SELECT 2')).toEqual(['whole', 'INSERT 1;', 'SELECT 2'])
   expect(sent('begin; INSERT 1; SELECT 2; end')).toEqual(['whole', 'INSERT 1;', 'SELECT 2;'])
-  expect(sent('BEGIN; DELETE 1; ROLLBACK; SELECT 2')).toEqual([
-    ...['whole', 'SAVEPOINT debros_inner', 'DELETE 1;'],
-    ...['ROLLBACK TO debros_inner; RELEASE debros_inner', 'SELECT 2'],
-  ])
-  expect(
-    sent('PRAGMA foreign_keys = off; BEGIN; DROP 1; COMMIT; PRAGMA main.x; PRAGMA foreign_keys(on)'),
-  ).toEqual([
-    ...['whole', 'PRAGMA foreign_keys = off;', 'SAVEPOINT debros_inner', 'DROP 1;'],
-    ...['RELEASE debros_inner', 'PRAGMA main.x;'],
-  ])
-  expect(sent('BEGIN')).toMatch('BEGIN without COMMIT')
-  expect(sent('BEGIN; DELETE 1; BEGIN; COMMIT')).toMatch('BEGIN within a transaction')
-  expect(sent('DELETE 1; COMMIT')).toMatch('COMMIT without BEGIN')
+  expect(sent('DROP 1; PRAGMA foreign_keys(on)')).toEqual(['whole', 'DROP 1;'])
+  for (const text of ['BEGIN', 'DELETE 1; COMMIT', 'BEGIN; DELETE 1; ROLLBACK', 'BEGIN; END; BEGIN; END'])
+    expect(sent(text)).toEqual(['own', ...splitStatements(text)])
 })
 
 test('console - a spreadsheet finds no formulas in a CSV, and no number changes', () => {
