@@ -45,10 +45,11 @@ export async function startNodes(
         : {
             command: process.execPath,
             args: ['--cpu-prof', `--cpu-prof-dir=${profileTo}`, join(root, 'dist/cli/main.js'), ...args],
-            endedBy: 'SIGTERM', // a profile is only written when the process ends by itself
           }),
     })
     return Object.assign(node, { clientAddress }, gateway && { gatewayAddress })
   })
-  return await MeasuredCluster.start({ system, api: 'rqlite', directory, nodes, leaderSeenBy })
+  // A profile is only written when the process ends by itself.
+  const endedBy = profileTo === undefined ? 'SIGKILL' : 'SIGTERM'
+  return await MeasuredCluster.start({ system, api: 'rqlite', directory, nodes, leaderSeenBy, endedBy })
 }
