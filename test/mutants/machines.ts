@@ -270,7 +270,15 @@ export const MACHINES: readonly Bug[] = [
       {
         what: 'the commit of an interactive transaction does not compare digests',
         edits: [edit('src/sql/batches/recording.ts', 'step.digest !== digestOf(this.lastResult)', 'false')],
-        caughtBy: [unit('unit/sql/batches/recording', 'a commit is rolled back if a result differs')],
+        caughtBy: [
+          unit('unit/sql/batches/recording', 'a commit is rolled back if a result differs'),
+          unit('sim/transactions', 'simulation - interactive transactions are strictly serializable'),
+        ],
+      },
+      {
+        what: 'ALTER COLUMN lets an ON CONFLICT clause drop rows',
+        edits: [edit('src/sql/alter-column/alter-column.ts', '`INSERT OR ABORT INTO', '`INSERT INTO')],
+        caughtBy: [unit('unit/sql/alter-column', 'alter column - an ON CONFLICT clause does not drop rows')],
       },
     ],
   },

@@ -4,7 +4,7 @@
  * name. So SQLite converts and checks them as in any INSERT, and whatever refers to the table needs no change.
  */
 import { primaryKeyOf, rowIdAlias, UNSPEAKABLE } from '../changes/watched-schema.ts'
-import { Interrupted, StatementError } from '../errors.ts'
+import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
 import { foldCase, quoteIdentifier, quoteString } from '../portable/index.ts'
 import type { ChangeKeeping } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -46,7 +46,8 @@ export function alterColumn(
     connection.run(`RELEASE ${SAVEPOINT}`)
   } catch (error) {
     // Some errors roll back the whole transaction. After an engine failure, the connection is discarded.
-    if (error instanceof StatementError && connection.isInTransaction) {
+    const isReported = error instanceof StatementError || error instanceof CorruptionReport
+    if (isReported && connection.isInTransaction) {
       connection.run(`ROLLBACK TO ${SAVEPOINT}`)
       connection.run(`RELEASE ${SAVEPOINT}`)
     }

@@ -2,9 +2,12 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BATCH_LEVEL } from '../../../src/base/feature-levels.ts'
 import { rowEvents } from '../../../src/sql/index.ts'
+import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
+import { BatchEngine, brief } from './batches/support.ts'
+import { localDraft } from './drafts/local-draft.ts'
 import { ANNA, rule } from './rules-support.ts'
-import { type ApplyOptions, error, NAMESPACE, stmt, TestEngine } from './support.ts'
+import { type ApplyOptions, error, NAMESPACE, statementsOf, stmt, TestEngine } from './support.ts'
 
 const alter = (definition: string, table = 't'): string =>
   `ALTER TABLE ${table} ALTER COLUMN a TO a ${definition}`
@@ -240,4 +243,47 @@ test('alter column - passes the syntax check, and is rejected as a query', () =>
   const engine = engineWith('CREATE TABLE t (a)')
   expect(engine.engine.parse(NAMESPACE, [stmt(alter('TEXT'))])).toEqual([undefined])
   expect(engine.query(alter('TEXT'))).toEqual([error('attempt to change database via query operation')])
+})
+
+test('alter column - works in a batch, in a draft and in loaded text', async () => {
+  const db = new BatchEngine()
+  const created = db.batch([
+    'CREATE TABLE t (a)',
+    "INSERT INTO t VALUES ('1')",
+    alter('CHECK (a = 2)'),
+    alter('INT'),
+  ])
+  expect(brief(created)).toEqual([0, 1, 'SQLITE_CONSTRAINT', 0])
+  expect(brief(db.batch(['BEGIN TRANSACTION READONLY', alter('TEXT'), 'COMMIT']))).toEqual([
+    0,
+    'SQLITE_READONLY',
+    0,
+  ])
+
+  const draft = localDraft(
+    db.engine,
+    NAMESPACE,
+    { state: NEW_SESSION, limits: {} },
+    { now: () => 0, seed: 1 },
+  )
+  await draft.run(statementsOf(['BEGIN']))
+  expect(await draft.describe(alter('REAL'))).toMatchObject({ kind: 'description', isReadOnly: false })
+  const { commit } = await draft.run(
+    statementsOf([alter('REAL'), 'INSERT INTO t VALUES (random())', 'COMMIT']),
+  )
+  expect(db.value('SELECT typeof(a) FROM t')).toBe('integer')
+  db.engine.apply([db.item(commit as Parameters<BatchEngine['item']>[0])])
+  expect(db.rows('SELECT typeof(a) FROM t')).toEqual([['real'], ['real']])
+
+  const load = { mode: 'load', step: 'commit', content: 'text', loadId: 'l'.repeat(16), offset: 0 } as const
+  const command = { ...load, namespace: NAMESPACE, timeMs: 0, seed: 1, data: Buffer.from(alter('TEXT')) }
+  db.engine.apply([{ index: 1_000_000, command, wantResults: true }])
+  expect(db.value('SELECT a FROM t')).toBe('1.0')
+})
+
+test('alter column - an ON CONFLICT clause does not drop rows', () => {
+  const engine = engineWith("CREATE TABLE t (a); INSERT INTO t VALUES (1), ('1'), (NULL)")
+  expect(
+    errorsOf(engine, [alter('INT UNIQUE ON CONFLICT REPLACE'), alter('NOT NULL ON CONFLICT IGNORE')]),
+  ).toEqual(['UNIQUE constraint failed: t.a', 'NOT NULL constraint failed: t.a'])
 })
