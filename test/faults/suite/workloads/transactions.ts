@@ -51,7 +51,7 @@ function workloadOf(
   const clients = new NetworkClients(DEFAULT_NAMESPACE)
   const turnOf = ({ client, clientNumber, node, cluster, prng }: Turn) => {
     const pick = (): HostNode => (prng.chance(0.2) ? prng.pick(cluster.nodes) : node)
-    const stream = clientNumber === 0 ? streamOver(clients.for(client).batches) : hranaStream(pick)
+    const stream = clientNumber === 0 ? streamOver(clients.for(client).services().batches) : hranaStream(pick)
     return { client, prng, stream, sleep, pauses: PAUSES }
   }
   return {
