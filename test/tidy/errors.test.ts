@@ -144,6 +144,8 @@ const EXPLAINED_BY_MESSAGE = [
 
 /** Codes and constants of other projects that the source names. */
 const FOREIGN = /^(?:SQLITE|AWS|WHEN|LEVEL|HPE|ERR|CERT|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO)_|^INVALID_PURPOSE$/
+/** The codes that libSQL's protocol has for statements. They are results, and never thrown. */
+const OF_LIBSQL = ['SQL_PARSE_ERROR', 'SQL_NO_STATEMENT', 'SQL_MANY_STATEMENTS', 'ARGS_INVALID']
 
 describe('this tree', () => {
   test('errors - the codes in the source are those in the document, and those that need no place there', () => {
@@ -185,7 +187,7 @@ describe('this tree', () => {
     )
     expect(named.length).toBeGreaterThan(made.size)
     const strange = named.filter(({ code }) => !made.has(code) && !variables.has(code) && !FOREIGN.test(code))
-    expect(strange).toEqual([])
+    expect(strange.filter(({ code }) => !OF_LIBSQL.includes(code))).toEqual([])
   })
 })
 

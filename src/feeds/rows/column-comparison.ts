@@ -30,7 +30,7 @@ export function convert(value: SqlValue, { affinity }: ColumnComparison): SqlVal
 }
 
 /** `value` has been converted. */
-export function isMet(
+export function comparisonHolds(
   found: SqlValue,
   is: ColumnCondition['is'],
   value: SqlValue,

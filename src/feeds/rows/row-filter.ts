@@ -1,7 +1,7 @@
 /** Selects the changes of rows that concern a subscriber. Conditions mean what they mean in SQLite's WHERE. */
 import type { RowChange, RowFilter, RowValues } from '../../api/index.ts'
 import { checkConditions, invalidFilter, type RowCondition } from '../../sql/portable/index.ts'
-import { convert, isMet } from './column-comparison.ts'
+import { comparisonHolds, convert } from './column-comparison.ts'
 import {
   type ColumnComparison,
   type DescribedTable,
@@ -149,6 +149,6 @@ function conditionOn(table: DescribedTable | undefined, condition: RowCondition)
       ? column
       : Object.keys(values).find((candidate) => candidate.toLowerCase() === lower)
     const found = name !== undefined ? values[name] : canBeRowId ? rowId : undefined
-    return found !== undefined && wanted.some((value) => isMet(found, is, value, comparison))
+    return found !== undefined && wanted.some((value) => comparisonHolds(found, is, value, comparison))
   }
 }

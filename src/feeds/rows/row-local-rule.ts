@@ -5,7 +5,7 @@
  */
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 import { type RowCaller, type RowValue, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
-import { collated, convert, isMet } from './column-comparison.ts'
+import { collated, comparisonHolds, convert } from './column-comparison.ts'
 import { claimOf, Subquery, split, UNKNOWN } from './rule-subquery.ts'
 import { type ColumnComparison, type DescribedTable, NO_AFFINITY } from './schema-cache.ts'
 import { plain } from './touched-rows.ts'
@@ -369,7 +369,7 @@ function truthOfTwo(
   isNullEqual: boolean,
 ): Truth {
   if (!isNullEqual && (found === null || wanted === null)) return undefined
-  return isMet(found, operator, wanted, comparison)
+  return comparisonHolds(found, operator, wanted, comparison)
 }
 
 /** A value as a condition. Only numbers are certain: SQLite looks for one at the beginning of a string. */

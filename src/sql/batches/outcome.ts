@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import { readValue, writeValue } from '../bytes/values.ts'
+import { readResultValue, writeResultValue } from '../bytes/values.ts'
 import { DATABASE_FULL } from '../errors.ts'
 import type {
   BatchOutcome,
@@ -31,7 +31,11 @@ const DIGEST_BYTES = 16
 const writer = new ByteWriter()
 
 /** `failure`: the message of the last error, including those of steps from `openAt` on. */
-export function resultsOf(outcome: AppliedBatch, time: number, failure: string | undefined): SqlResult[] {
+export function packBatchOutcome(
+  outcome: AppliedBatch,
+  time: number,
+  failure: string | undefined,
+): SqlResult[] {
   const { lastInsertId, changes, totalChanges, settings } = outcome.state
   writer.begin()
   writer.byte(Number(outcome.openAt !== undefined))
@@ -46,9 +50,9 @@ export function resultsOf(outcome: AppliedBatch, time: number, failure: string |
 /** If the request was undone as a whole, every step has its error. */
 export function batchOutcomeOf([result]: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
   if (result?.kind !== 'rows') return { results: steps.map(() => errorOf(result)), state }
-  const reader = new ByteReader(result.values[0]?.[0] as Uint8Array) // see `resultsOf`
+  const reader = new ByteReader(result.values[0]?.[0] as Uint8Array) // see `packBatchOutcome`
   const isOpen = reader.byte() === 1
-  const integer = (): bigint => BigInt(readValue(reader) as number | bigint)
+  const integer = (): bigint => BigInt(readResultValue(reader) as number | bigint)
   const counters = { lastInsertId: integer(), changes: integer(), totalChanges: integer() }
   const settings = JSON.parse(reader.text())
   const results = reader.list(() => readStep(reader))
@@ -71,7 +75,7 @@ function errorOf(result: SqlResult | undefined): StepError {
 }
 
 /** Covers everything that a caller can learn from the result. */
-export function digestOf(result: StepResult): string {
+export function stepDigest(result: StepResult): string {
   writer.begin()
   writeStep(result)
   return createHash('sha256').update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
@@ -84,17 +88,17 @@ function writeStep(result: StepResult): void {
   writer.count(result.columns.length)
   for (const { name, declaredType } of result.columns) {
     writer.text(name)
-    writeValue(writer, declaredType ?? null)
+    writeResultValue(writer, declaredType ?? null)
   }
   writer.count(result.values.length)
-  for (const row of result.values) for (const value of row) writeValue(writer, value)
+  for (const row of result.values) for (const value of row) writeResultValue(writer, value)
   writer.count(result.rowsAffected)
   writeInteger(result.lastInsertId)
 }
 
 /** Small numbers take fewer bytes. */
 function writeInteger(integer: bigint | undefined): void {
-  writeValue(writer, Number.isSafeInteger(Number(integer)) ? Number(integer) : (integer ?? null))
+  writeResultValue(writer, Number.isSafeInteger(Number(integer)) ? Number(integer) : (integer ?? null))
 }
 
 function readStep(reader: ByteReader): StepResult {
@@ -102,9 +106,9 @@ function readStep(reader: ByteReader): StepResult {
   if (kind === 'error') return { kind, code: reader.text(), message: reader.text() }
   if (kind !== 'done') return { kind: 'skipped' }
   const optional = <T extends TypedValue>(): T | undefined =>
-    (readValue(reader) ?? undefined) as T | undefined
+    (readResultValue(reader) ?? undefined) as T | undefined
   const columns = reader.list(() => ({ name: reader.text(), declaredType: optional<string>() }))
-  const values = reader.list(() => columns.map(() => readValue(reader)))
+  const values = reader.list(() => columns.map(() => readResultValue(reader)))
   const rowsAffected = reader.count()
   const id = optional<number | bigint>()
   return { kind, columns, values, rowsAffected, lastInsertId: id === undefined ? id : BigInt(id) }

@@ -8,7 +8,7 @@ import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } fro
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
 /** The PRAGMAs that outlast a batch, with their defaults. All are 0 or 1. */
-export const SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
+export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
   ['automatic_index', 1],
   ['case_sensitive_like', 0],
   ['defer_foreign_keys', 0],
@@ -26,7 +26,7 @@ export interface RecordedStep extends SqlStatement {
 }
 
 /** An interactive transaction as its draft has run it, from BEGIN on. */
-export interface Replay {
+export interface RecordedTransaction {
   /** Before the transaction. */
   readonly state: SessionState
   readonly seed: number
@@ -38,7 +38,9 @@ export interface BatchPlan {
   readonly state: SessionState
   /** By position. Absent if no step has a condition or drops its rows. */
   readonly steps?: readonly { readonly condition?: StepCondition; readonly wantsRows?: boolean }[]
-  readonly replay?: Pick<Replay, 'seed' | 'salt'> & { readonly steps: readonly [number, string][] }
+  readonly replay?: Pick<RecordedTransaction, 'seed' | 'salt'> & {
+    readonly steps: readonly [number, string][]
+  }
   /** The only statement is compiled, but does not run. */
   readonly describes?: boolean
 }
@@ -60,7 +62,7 @@ export function batchRequest({ steps, state }: SqlBatch): BatchRequest {
 }
 
 /** Its outcome has only the result of the last step, which commits. */
-export function commitRequest({ state, seed, salt, steps }: Replay): BatchRequest {
+export function commitRequest({ state, seed, salt, steps }: RecordedTransaction): BatchRequest {
   const replay = { seed, salt, steps: steps.map(({ timeMs, digest }) => [timeMs, digest]) }
   return requestOf(steps, state, { replay })
 }
@@ -85,8 +87,10 @@ export function checkState({ lastInsertId, changes, totalChanges, settings }: Se
       throw invalid("a session's counters must be bigints of 64 bits")
   }
   for (const [name, value] of Object.entries(settings)) {
-    if (!SETTINGS.has(name) || (value !== 0 && value !== 1))
-      throw invalid(`a session's settings must be 0 or 1, and among ${[...SETTINGS.keys()].join(', ')}`)
+    if (!SESSION_SETTINGS.has(name) || (value !== 0 && value !== 1))
+      throw invalid(
+        `a session's settings must be 0 or 1, and among ${[...SESSION_SETTINGS.keys()].join(', ')}`,
+      )
   }
 }
 

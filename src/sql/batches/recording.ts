@@ -10,12 +10,12 @@ import { RowKeeper } from '../statements/row-keeper.ts'
 import { ResultBudget } from '../statements/statement-runner.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import { pragmaTableUse } from '../text/pragmas.ts'
-import { digestOf } from './outcome.ts'
-import { checkState, type RecordedStep, type Replay } from './plan.ts'
+import { stepDigest } from './outcome.ts'
+import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
 import { pragmaOf } from './step-text.ts'
 
-type RecordingInit = Omit<Replay, 'steps'> &
+type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
   Partial<Omit<StepRunnerInit, 'seed'>>
 
@@ -24,7 +24,7 @@ export class Recording extends StepRunner {
   lastResult: StepResult | undefined
   readonly #session: SqliteSession
   readonly #analyses: Texts
-  readonly #start: Omit<Replay, 'steps'>
+  readonly #start: Omit<RecordedTransaction, 'steps'>
   readonly #steps: RecordedStep[] = []
 
   /** Throws `REQUEST_INVALID` for an invalid state. */
@@ -44,7 +44,7 @@ export class Recording extends StepRunner {
     this.#start = { state, seed, salt }
   }
 
-  get replay(): Replay {
+  get replay(): RecordedTransaction {
     return { ...this.#start, steps: this.#steps }
   }
 
@@ -57,7 +57,7 @@ export class Recording extends StepRunner {
     const isPragma = segment?.verb === 'pragma' && segment.effect === 'read'
     const isLocal = segment?.explain || (isPragma && pragmaTableUse(pragmaOf(sql)) === 'refused')
     if (!isLocal || segment?.session === 'setting')
-      this.#steps.push({ ...step, digest: isLocal ? '' : digestOf(result) })
+      this.#steps.push({ ...step, digest: isLocal ? '' : stepDigest(result) })
     return wantsRows === false && result.kind === 'done' ? { ...result, values: [] } : result
   }
 
@@ -66,7 +66,7 @@ export class Recording extends StepRunner {
     return steps.every((step, i) => {
       this.lastResult = this.#run(step)
       this.#steps.push(step)
-      if (step.digest !== '' && step.digest !== digestOf(this.lastResult)) return false
+      if (step.digest !== '' && step.digest !== stepDigest(this.lastResult)) return false
       // After a schema change, the same error may end the transaction. Later steps must not run outside of it.
       return this.isInTransaction || (i === steps.length - 1 && this.lastResult.kind === 'done')
     })

@@ -2,7 +2,7 @@
 import { isMet, type SessionState, type StepError, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlResult, SqlStatement } from '../types.ts'
-import { type AppliedBatch, resultsOf } from './outcome.ts'
+import { type AppliedBatch, packBatchOutcome } from './outcome.ts'
 import { type BatchPlan, type BatchRequest, planOf } from './plan.ts'
 import { Recording } from './recording.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
@@ -35,7 +35,7 @@ export function runBatch(
     ? replay(session, statements, { ...plan.replay, state: plan.state }, init)
     : runSteps(session, statements, plan, init)
   session.connection.sticky = sticky
-  return resultsOf(ran, (init.elapsedMs() - startedMs) / 1000, ran.failure)
+  return packBatchOutcome(ran, (init.elapsedMs() - startedMs) / 1000, ran.failure)
 }
 
 function runSteps(

@@ -29,7 +29,7 @@ import { rollback } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
-import { SETTINGS } from './plan.ts'
+import { SESSION_SETTINGS } from './plan.ts'
 import { beginningOf, pragmaOf } from './step-text.ts'
 
 export interface StepRunnerInit extends StatementRunnerInit {
@@ -185,10 +185,10 @@ export class StepRunner {
 
   /** Defaults are left out, because other settings cost every later batch a new connection. */
   #readSetting(name: string): void {
-    if (!SETTINGS.has(name)) return
+    if (!SESSION_SETTINGS.has(name)) return
     const query = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : `PRAGMA ${name}`
     const value = Number(this.#connection.column(query)[0])
-    if (value === SETTINGS.get(name)) delete this.#settings[name]
+    if (value === SESSION_SETTINGS.get(name)) delete this.#settings[name]
     else this.#settings[name] = value
   }
 
@@ -225,7 +225,7 @@ export class StepRunner {
 function problemOf({ segments, refusal }: SqlText): StepError | undefined {
   const error = (code: string, message: string): StepError => ({ kind: 'error', code, message })
   if (segments.length > 1) return error('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
-  if (refusal !== undefined) return error('SQL_FAILED', refusal)
+  if (refusal !== undefined) return error('SQL_REFUSED', refusal)
   return segments.length === 0 ? error('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
 }
 

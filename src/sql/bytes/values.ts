@@ -23,7 +23,7 @@ const VALUE = { null: 0, natural: 1, negative: 2, number: 3, bigint: 4, text: 5,
 /** There are many equal results, so they share one object. */
 const NAN_BITS = 0x7ff8_0000_0000_0000n
 
-export function writeValue(writer: ByteWriter, value: TypedValue): void {
+export function writeResultValue(writer: ByteWriter, value: TypedValue): void {
   switch (typeof value) {
     case 'number':
       writeNumber(writer, value)
@@ -58,7 +58,7 @@ function writeNumber(writer: ByteWriter, value: number): void {
   else writer.doubleBE(value)
 }
 
-export function readValue(reader: ByteReader): TypedValue {
+export function readResultValue(reader: ByteReader): TypedValue {
   const kind = reader.byte()
   switch (kind) {
     case VALUE.null:
@@ -74,7 +74,7 @@ export function readValue(reader: ByteReader): TypedValue {
     case VALUE.text:
       return reader.text()
     case VALUE.real:
-      return { real: readValue(reader) as number }
+      return { real: readResultValue(reader) as number }
     default:
       assert(kind === VALUE.blob, 'values are of a known kind')
       return reader.bytes()

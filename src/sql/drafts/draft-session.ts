@@ -3,7 +3,7 @@
  * continue in another thread, or on a newer one to rebase.
  */
 import { DebrosError } from '../../base/index.ts'
-import { commitRequest, type RecordedStep, type Replay } from '../batches/plan.ts'
+import { commitRequest, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
@@ -31,7 +31,7 @@ export interface DraftComponents {
 
 export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
   /** The transaction so far. */
-  readonly replay: Replay
+  readonly replay: RecordedTransaction
   /** For all recorded statements together. Here, parameters count as text. */
   readonly sizes: SqlLimits
   /** @default DRAFT_WRITTEN_BYTES_MAX */

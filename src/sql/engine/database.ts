@@ -15,7 +15,7 @@ import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { ResultBudget, StatementRunner } from '../statements/statement-runner.ts'
-import { type Numbered, rollback, runEach, runSession, runTransaction } from '../statements/transaction.ts'
+import { type Numbered, rollback, runAtomically, runEach, runSession } from '../statements/transaction.ts'
 import { applyDeviceWrites, type DeviceTarget } from '../sync/device-writes.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { type CommandTraits, mayReplace, onlySets, seedsOf, traitsOf } from './command-traits.ts'
@@ -264,7 +264,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
         return runBatch(session, { ...command, batch }, { ...init, analyses, restricted: caller && texts })
       const runner = new StatementRunner(connection, texts, init)
       if (command.transaction) {
-        return runTransaction(connection, runner, statements, recorder, {
+        return runAtomically(connection, runner, statements, recorder, {
           isSetting: (statement) => usesSession && onlySets(statement, this.components.analyses),
           close: closing === undefined ? undefined : () => connection.run(closing()),
           meter: guard?.meter,

@@ -12,7 +12,7 @@
 import { assert, assertNever } from '../../base/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import { readValue, writeValue } from '../bytes/values.ts'
+import { readResultValue, writeResultValue } from '../bytes/values.ts'
 import type { SqlResult, SqlValue } from '../types.ts'
 
 const RESULT = { empty: 0, write: 1, rows: 2, error: 3 } as const
@@ -51,15 +51,15 @@ function writeResult(writer: ByteWriter, result: SqlResult): void {
     case 'empty':
       return
     case 'write':
-      writeValue(writer, result.lastInsertId)
-      writeValue(writer, result.rowsAffected)
+      writeResultValue(writer, result.lastInsertId)
+      writeResultValue(writer, result.rowsAffected)
       return
     case 'rows':
       writer.count(result.columns.length)
       for (const column of result.columns) writer.text(column)
       for (const type of result.types) writer.text(type)
       writer.count(result.values.length)
-      for (const row of result.values) for (const value of row) writeValue(writer, value)
+      for (const row of result.values) for (const value of row) writeResultValue(writer, value)
       return
     case 'error':
       writer.text(result.message)
@@ -88,14 +88,14 @@ function readResult(reader: ByteReader): SqlResult {
     case RESULT.empty:
       return { kind: 'empty', time: 0 }
     case RESULT.write: {
-      const lastInsertId = readValue(reader) as number | bigint // as it was stored
-      const rowsAffected = readValue(reader) as number
+      const lastInsertId = readResultValue(reader) as number | bigint // as it was stored
+      const rowsAffected = readResultValue(reader) as number
       return { kind: 'write', lastInsertId, rowsAffected, time: 0 }
     }
     case RESULT.rows: {
       const columns = reader.list(() => reader.text())
       const types = columns.map(() => reader.text())
-      const values = reader.list(() => columns.map(() => readValue(reader) as SqlValue))
+      const values = reader.list(() => columns.map(() => readResultValue(reader) as SqlValue))
       return { kind: 'rows', columns, types, values, time: 0 }
     }
     default:

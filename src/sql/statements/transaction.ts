@@ -62,7 +62,7 @@ interface TransactionOptions {
 }
 
 /** All or nothing. The list ends with the first error. */
-export function runTransaction(
+export function runAtomically(
   connection: Connection,
   runner: StatementRunner,
   statements: Numbered,

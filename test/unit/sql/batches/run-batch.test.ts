@@ -52,7 +52,7 @@ describe('steps', () => {
     ['SQLITE_MISMATCH', stmt("INSERT INTO t (id) VALUES ('x')")],
     ['SQLITE_CONSTRAINT', stmt("INSERT INTO t (v) VALUES ('x'), ('x')")],
     ['SQLITE_TOOBIG', stmt('SELECT zeroblob(2e9)')],
-    ['SQL_FAILED', stmt("ATTACH 'other' AS other")],
+    ['SQL_REFUSED', stmt("ATTACH 'other' AS other")],
     ['ARGS_INVALID', stmt('SELECT ?')],
     ['ARGS_INVALID', stmt('SELECT ?', [1, 2])],
     ['ARGS_INVALID', stmt('SELECT :a', [], { a: 1, b: 2 })],
@@ -264,7 +264,7 @@ describe('restricted callers', () => {
     expect(brief(db.batch(steps, { caller, state }))).toEqual([0, 1, 1])
     expect(db.rows('SELECT * FROM child')).toEqual([[2]])
     const others = ['SAVEPOINT s', 'PRAGMA ignore_check_constraints = 1', 'EXPLAIN SELECT 1', 'DROP TABLE t']
-    expect(brief(db.batch(others, { caller }))).toEqual(others.map(() => 'SQL_FAILED'))
+    expect(brief(db.batch(others, { caller }))).toEqual(others.map(() => 'SQL_REFUSED'))
   })
 
   test('an invalid rule undoes the whole batch', () => {
