@@ -37,7 +37,7 @@ const BACKOFF_MAX_MS = 1_000
 /** The node ends an idle transaction by itself, so a rollback is not worth a long wait. */
 const ROLLBACK_MS = 1_000
 
-export async function runTransaction<T>(
+export async function runInteractive<T>(
   batches: BatchService,
   work: TransactionWork<T>,
   { readOnly = false, attemptsMax = 8, signal, ...options }: TransactionOptions = {},

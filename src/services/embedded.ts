@@ -23,7 +23,7 @@ import {
   type RowFilter,
   type RowValues,
   rowsOfParts,
-  runTransaction,
+  runInteractive,
   SqlCalls,
   type StatementInput,
   type StatementParameters,
@@ -131,7 +131,7 @@ export class EmbeddedDatabase implements NodeDatabase {
   transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
   transaction(inputs: readonly StatementInput[], options?: ReadOptions): Promise<readonly QueryResult[]>
   transaction(input: TransactionWork<unknown> | readonly StatementInput[], options = {}): Promise<unknown> {
-    if (typeof input === 'function') return runTransaction(this.#batches, input, options)
+    if (typeof input === 'function') return runInteractive(this.#batches, input, options)
     return this.#calls.transaction(input, options)
   }
 

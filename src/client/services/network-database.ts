@@ -18,7 +18,7 @@ import {
   type RowValues,
   rowFilterToWire,
   rowsOfParts,
-  runTransaction,
+  runInteractive,
   SqlCalls,
   type StatementInput,
   type StatementParameters,
@@ -222,7 +222,7 @@ export class StreamDatabase extends RemoteService implements NetworkDatabase {
     options?: NetworkTransactionOptions,
   ): Promise<readonly NetworkResult[]>
   transaction(input: TransactionWork<unknown> | readonly NetworkStatement[], options = {}): Promise<unknown> {
-    if (typeof input === 'function') return runTransaction(remoteBatches(this.context), input, options)
+    if (typeof input === 'function') return runInteractive(remoteBatches(this.context), input, options)
     return this.#calls.transaction(input, options)
   }
 

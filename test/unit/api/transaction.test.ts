@@ -1,6 +1,6 @@
 /** When the callback of a transaction runs again, on a service with scripted failures. */
 import { expect, test } from 'vitest'
-import { runTransaction } from '../../../src/api/index.ts'
+import { runInteractive } from '../../../src/api/index.ts'
 import { DebrosError } from '../../../src/base/index.ts'
 
 const DONE = { kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }
@@ -26,7 +26,7 @@ function service(failing: string, ...failures: object[]) {
 test('a commit with an unknown outcome - is never run again', async () => {
   const batches = service('COMMIT', LOST)
   const error = { code: 'COMMIT_UNKNOWN', outcome: 'unknown', retryable: false }
-  await expect(runTransaction(batches, (tx) => tx.query('a'))).rejects.toMatchObject(error)
+  await expect(runInteractive(batches, (tx) => tx.query('a'))).rejects.toMatchObject(error)
   expect(batches.sent).toEqual(['BEGIN', 'a', 'COMMIT'])
 })
 
@@ -35,7 +35,7 @@ test.each([
   ['a conflict', BUSY],
 ])('%s - reruns even a callback that swallows it, and nothing is sent after it', async (_, failure) => {
   const batches = service('b', failure)
-  await runTransaction(batches, async (tx) => {
+  await runInteractive(batches, async (tx) => {
     for (const sql of ['a', 'b', 'c']) await tx.query(sql).catch(() => {})
   })
   expect(batches.sent).toEqual(['BEGIN', 'a', 'b', 'BEGIN', 'a', 'b', 'c', 'COMMIT'])
@@ -44,7 +44,7 @@ test.each([
 test('conflicts - end after attemptsMax', async () => {
   const batches = service('COMMIT', BUSY, BUSY, BUSY)
   const error = { code: 'TRANSACTION_CONFLICT', outcome: 'not-applied', retryable: true }
-  await expect(runTransaction(batches, (tx) => tx.query('a'), { attemptsMax: 2 })).rejects.toMatchObject(
+  await expect(runInteractive(batches, (tx) => tx.query('a'), { attemptsMax: 2 })).rejects.toMatchObject(
     error,
   )
   expect(batches.sent).toHaveLength(6)
@@ -53,6 +53,6 @@ test('conflicts - end after attemptsMax', async () => {
 test('a savepoint that cannot be rolled back - prevents the commit', async () => {
   const batches = service('ROLLBACK TO debros_nested', { ...BUSY, code: 'SQLITE_ABORT' })
   const work = (tx) => tx.transaction(() => Promise.reject(new Error('mine'))).catch(() => {})
-  await expect(runTransaction(batches, work)).rejects.toThrow('mine')
+  await expect(runInteractive(batches, work)).rejects.toThrow('mine')
   expect(batches.sent).not.toContain('COMMIT')
 })
