@@ -101,7 +101,7 @@ class Attempt {
     const failed = response.results.find((result) => result.kind === 'error')
     if (failed === undefined && (isCommit || response.transaction))
       return queryResultOfStep(response.results.at(-1))
-    const error = failed ? errorOf(failed) : misuse('the statement has ended the transaction', 'unknown')
+    const error = failed ? errorOf(failed) : commitUnknown()
     if (response.transaction === undefined || error.code.startsWith('TRANSACTION_')) this.failure = error
     throw error
   }
@@ -193,7 +193,10 @@ class Scope implements SqlTransaction {
 /** The link calls the outcome of every lost request unknown, even if its retry then finds the transaction expired. */
 function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
   if (!isCommit) return new DebrosError(cause.code, cause.message, { retryable: cause.retryable, cause })
-  if (cause.outcome !== 'unknown') return cause
+  return cause.outcome === 'unknown' ? commitUnknown(cause) : cause
+}
+
+function commitUnknown(cause?: DebrosError): DebrosError {
   const message = 'the transaction may have been committed: read to find out before you run it again'
   return new DebrosError('COMMIT_UNKNOWN', message, { outcome: 'unknown', cause })
 }
@@ -204,6 +207,6 @@ function errorOf({ code, message }: StepError): DebrosError {
   return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message)
 }
 
-function misuse(message: string, outcome?: 'unknown'): DebrosError {
-  return new DebrosError('REQUEST_INVALID', message, { outcome })
+function misuse(message: string): DebrosError {
+  return new DebrosError('REQUEST_INVALID', message)
 }

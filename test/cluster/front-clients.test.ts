@@ -3,8 +3,9 @@ import { randomBytes } from 'node:crypto'
 import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { sqlRequestToWire, sqlResultFromWire } from '../../src/api/index.ts'
+import { runInteractive, sqlRequestToWire, sqlResultFromWire } from '../../src/api/index.ts'
 import { createWebPeer } from '../../src/client/link/web-peer.ts'
+import { remoteBatches } from '../../src/client/services/network-batches.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
 import { createNode } from '../../src/node/index.ts'
 import { CLIENT_PROTOCOL } from '../../src/server/client-protocol/client-server.ts'
@@ -120,6 +121,20 @@ function clientOn(connection, greeting) {
 const outcomeOf = (promise) => promise.catch(({ code, message, outcome }) => ({ code, message, outcome }))
 
 describe('a front thread for light clients', () => {
+  test('serves interactive transactions', async () => {
+    const { connect, uses } = await serve()
+    const client = await connect()
+    const link = () => ({ call: ({ method, request, head }) => client.call(method, request, { head }) })
+    const batches = remoteBatches({ link, namespace: 'default', timeoutMs })
+    const before = uses()
+    await runInteractive(batches, (tx) => tx.query('UPDATE t SET v = ?', [2n ** 60n]))
+    expect(uses() - before).toBe(2)
+    expect(await client.sql('SELECT v FROM t')).toMatchObject({ values: [[2n ** 60n]] })
+    expect(await batches.describe({ sql: 'SELECT v FROM t WHERE id = :id' })).toMatchObject({
+      parameters: [':id'],
+    })
+  })
+
   test('tells the client that a long request is arriving', async () => {
     const { dialFront } = await serve()
     const stream = await (await dialFront()).newStream(CLIENT_PROTOCOL, {})

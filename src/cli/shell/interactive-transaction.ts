@@ -51,8 +51,7 @@ export class InteractiveTransaction {
     const response = await endpoint.call({ method: 'POST', path, headers, body, keyed: true, signal })
     const answer = JSON.parse(await responseText(await succeeded(response, [200, 400, 503])))
     if (response.status === 200) return answer
-    const advice = answer.code === 'TRANSACTION_EXPIRED' ? ' (enter ROLLBACK to continue)' : ''
-    throw requestFailed(answer.error + (answer.outcome === 'unknown' ? ' (outcome unknown)' : advice))
+    throw requestFailed(answer.error + (answer.outcome === 'unknown' ? ' (outcome unknown)' : ''))
   }
 }
 

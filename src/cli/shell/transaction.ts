@@ -4,6 +4,7 @@
  * succeeds or fails as a whole. So is everything from an outermost SAVEPOINT to its RELEASE.
  */
 
+import { DebrosError } from '../../base/index.ts'
 import { headOf, type TransactionStep, transactionStepOf } from '../../sql/portable/index.ts'
 import { wrongUse } from './dot-command.ts'
 import type { InteractiveTransaction } from './interactive-transaction.ts'
@@ -106,6 +107,7 @@ export class TransactionBuffer {
     } catch (error) {
       // A lost transaction stays open here, or pasted statements would each commit on their own.
       if (step.kind === 'commit') await this.drop()
+      else if (error instanceof DebrosError) error.message += ' (enter ROLLBACK to continue)'
       throw error
     } finally {
       if (transaction.handle === undefined) await this.drop()
