@@ -11,6 +11,8 @@ export type TransactionHandle = string
 
 /** Ends the handle after a failed COMMIT. No transaction is open then, but one ROLLBACK still succeeds. */
 export const OVER_SUFFIX = '.over'
+/** Ends the handle after a constraint has rolled the transaction back. Every step fails until ROLLBACK. */
+export const ROLLED_BACK_SUFFIX = '.rolled-back'
 
 export function isTransactionOver(handle: TransactionHandle): boolean {
   return handle.endsWith(OVER_SUFFIX)

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { isTransactionOver } from '../../src/api/index.ts'
+import { isTransactionOver, ROLLED_BACK_SUFFIX } from '../../src/api/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -232,6 +232,7 @@ describe('transactions', () => {
       [],
       'SQLITE_CONSTRAINT',
     ])
+    expect(one.transaction.endsWith(ROLLED_BACK_SUFFIX)).toBe(true)
     expect(await one.run('DELETE FROM t', 'COMMIT', 'ROLLBACK')).toEqual(['SQLITE_ABORT', 'SQLITE_ABORT', []])
     expect([one.transaction, await rows()]).toEqual([undefined, [0]])
   })

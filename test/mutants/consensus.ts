@@ -61,10 +61,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             LOCAL_READS,
-            `    await this.#untilRead(reading.request.namespace, options, limits)
+            `    await this.untilRead(reading.request.namespace, options, limits)
     return await this.#read(reading, options.signal)`,
             `    const answer = await this.#read(reading, options.signal)
-    await this.#untilRead(reading.request.namespace, options, limits)
+    await this.untilRead(reading.request.namespace, options, limits)
     return answer`,
           ),
         ],

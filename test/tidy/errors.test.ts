@@ -162,17 +162,22 @@ describe('this tree', () => {
 
   test('errors - a code that is not a literal comes from another error', () => {
     expect(passedOn(sources, classes)).toEqual([
+      'src/api/transaction.ts: cause.code',
+      "src/api/transaction.ts: isOfStatement ? 'SQL_FAILED' : code",
       'src/base/calls.ts: code',
       'src/client/link/cluster-link.ts: code',
       'src/client/replica/local-replica.ts: problem.code',
       'src/client/replica/local-replica.ts: problem.code',
       'src/client/replica/local-replica.ts: code',
       'src/client/replica/open-tab.ts: data.code',
+      'src/client/services/network-batches.ts: cause.code',
       'src/cluster/membership/bootstrap.ts: refusal.code',
       'src/kv/machine/result-codec.ts: code',
       'src/pubsub/durable/durable-topics.ts: result.code',
       'src/raft/state-loss.ts: code',
       'src/server/client-protocol/client-session.ts: doubt.code',
+      'src/server/gateway/hrana/responses.ts: code',
+      'src/services/batches/connection.ts: error.code',
       'src/services/sql/database-service.ts: cause.code',
       'src/wire/errors.ts: code',
     ])

@@ -14,6 +14,7 @@ import * as clients from '../../src/server/client-protocol/limits.ts'
 import * as gateway from '../../src/server/gateway/limits.ts'
 import * as http from '../../src/server/http/defaults.ts'
 import * as rqlite from '../../src/server/rqlite/defaults.ts'
+import { TRANSACTION_LIMITS } from '../../src/services/batches/coordinator.ts'
 import * as sql from '../../src/sql/limits.ts'
 import * as wire from '../../src/wire/limits.ts'
 import { documentText } from './sources.ts'
@@ -29,7 +30,7 @@ const MODULES: Readonly<Record<string, object>> = {
   Clients: clients,
   'Local replicas': QUEUE_LIMITS,
   'API keys and logins': identity,
-  Services: node,
+  Services: { ...node, TRANSACTION_LIMITS },
   Raft: raft,
 }
 

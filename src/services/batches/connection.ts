@@ -3,6 +3,7 @@
  * run together, as one read or one entry. The others run on a draft. The text only suggests where a transaction stays
  * open: if SQLite finds one in a part, it rolls that back and reports where it began.
  */
+import { OVER_SUFFIX, ROLLED_BACK_SUFFIX } from '../../api/index.ts'
 import { DebrosError, type FairSlots } from '../../base/index.ts'
 import { namedRequestId } from '../../cluster/index.ts'
 import {
@@ -18,13 +19,13 @@ import {
   transactionStepOf,
 } from '../../sql/portable/index.ts'
 import type { BatchBackend, RunningCall } from './backend.ts'
-import { Transaction } from './transaction.ts'
+import { OpenTransaction } from './transaction.ts'
 
 type Phase =
   | { readonly kind: 'autocommit' }
-  | { readonly kind: 'open'; readonly transaction: Transaction }
+  | { readonly kind: 'open'; readonly transaction: OpenTransaction }
   /** Rolled back without the caller's request. Its further steps must not be applied one by one. */
-  | { readonly kind: 'aborted'; readonly error: StepError }
+  | { readonly kind: 'aborted'; readonly error: StepError; readonly cause?: string }
   /** Drivers send ROLLBACK after a failed COMMIT, and its error would hide the real one. */
   | { readonly kind: 'commit-failed' }
 
@@ -52,7 +53,7 @@ const ROLLED_BACK: StepResult = {
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
 /** One call at a time. */
-export class Connection {
+export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
   #phase = AUTOCOMMIT
@@ -65,6 +66,13 @@ export class Connection {
   /** `autocommit`: it has no state that the next batch needs. */
   get phase(): Phase['kind'] {
     return this.#phase.kind
+  }
+
+  /** What its handle tells the caller about the phase. */
+  get suffix(): string {
+    const phase = this.#phase
+    if (phase.kind === 'commit-failed') return OVER_SUFFIX
+    return phase.kind === 'aborted' && phase.cause === 'SQLITE_CONSTRAINT' ? ROLLED_BACK_SUFFIX : ''
   }
 
   /** After a rejection, no transaction is open. */
@@ -150,7 +158,7 @@ export class Connection {
   }
 
   async #begin(step: BatchStep, progress: Progress): Promise<void> {
-    const transaction = new Transaction(this.#backend, step)
+    const transaction = new OpenTransaction(this.#backend, step)
     try {
       await transaction.open(progress.state, progress.call, this.#slots)
       await this.#runOnDraft(transaction, progress)
@@ -159,7 +167,7 @@ export class Connection {
     }
   }
 
-  async #runOnDraft(transaction: Transaction, progress: Progress): Promise<void> {
+  async #runOnDraft(transaction: OpenTransaction, progress: Progress): Promise<void> {
     const { steps, results, call } = progress
     const outcome = await transaction.run(remaining(progress), call)
     record(progress, outcome)
@@ -236,7 +244,7 @@ function stepErrorOf({ code, message }: Pick<StepError, 'code' | 'message'>): St
   return { kind: 'error', code, message }
 }
 
-function abortedBy({ message }: StepError): Phase {
+function abortedBy({ code: cause, message }: StepError): Phase {
   const text = `an earlier error has rolled back the transaction, so send ROLLBACK: ${message}`
-  return { kind: 'aborted', error: { kind: 'error', code: 'SQLITE_ABORT', message: text } }
+  return { kind: 'aborted', cause, error: { kind: 'error', code: 'SQLITE_ABORT', message: text } }
 }

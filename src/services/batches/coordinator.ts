@@ -9,28 +9,33 @@ import {
   type BatchResponse,
   encodeBatchCall,
   type InTransaction,
-  OVER_SUFFIX,
   type TransactionHandle,
 } from '../../api/index.ts'
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { type CallLimits, callTimeout } from '../../cluster/index.ts'
 import type { SqlBatch, StatementDescription, StepError } from '../../sql/portable/index.ts'
 import type { BatchBackend, BatchCaller, RunningCall } from './backend.ts'
-import { Connection } from './connection.ts'
+import { BatchConnection } from './connection.ts'
 
-/** A transaction ends after being `idle`, or at the `age`, because it pins a version. It is then `retained` for retries. */
-export const TRANSACTION_MS = Object.freeze({ idle: 30_000, age: 600_000, retained: 60_000 })
-/** For the node. A namespace gets half of them, and a credential a quarter. */
-const TRANSACTIONS_MAX = 256
-/** The size of a retained response, and of all those of ended transactions. */
-const RETAINED_BYTES_MAX = { each: 1024 * 1024, all: 32 * 1024 * 1024 }
+export const TRANSACTION_LIMITS = Object.freeze({
+  idleMs: 30_000,
+  /** A transaction pins a version of the database, so even an active one must end. */
+  ageMs: 600_000,
+  /** For the node. A namespace gets half of them, and a credential a quarter. */
+  openMax: 256,
+  /** How long the last response of an ended transaction is retained, its size, and that of all together. */
+  retainedMs: 60_000,
+  responseBytesMax: 1024 * 1024,
+  retainedBytesMax: 32 * 1024 * 1024,
+})
+const { idleMs, ageMs, openMax, retainedMs, responseBytesMax, retainedBytesMax } = TRANSACTION_LIMITS
 /** The memory of an entry without its response. */
 const ENTRY_BYTES = 1024
 
 interface Entry {
   readonly id: string
   readonly owner: string
-  readonly connection: Connection
+  readonly connection: BatchConnection
   /** When its transaction ends, however active it is. */
   endsMs: number
   /** The number of the next request. */
@@ -45,7 +50,7 @@ interface Entry {
 export class Coordinator {
   readonly #backend: BatchBackend
   readonly #node: string
-  readonly #slots = new FairSlots(TRANSACTIONS_MAX)
+  readonly #slots = new FairSlots(openMax)
   readonly #entries = new Map<string, Entry>()
   /** The sizes of the entries without an open transaction, oldest first. */
   readonly #ended = new Map<Entry, number>()
@@ -80,7 +85,7 @@ export class Coordinator {
     entry.last = { digest, response }
     try {
       const bytes = serialize(await response).length
-      entry.last = bytes <= RETAINED_BYTES_MAX.each ? { digest, response, bytes } : { digest }
+      entry.last = bytes <= responseBytesMax ? { digest, response, bytes } : { digest }
       return await response
     } finally {
       this.#rest(entry)
@@ -118,11 +123,11 @@ export class Coordinator {
   }
 
   async #runFirst(batch: SqlBatch, caller: BatchCaller, limits: CallLimits): Promise<BatchResponse> {
-    const connection = new Connection(this.#backend, this.#slots)
+    const connection = new BatchConnection(this.#backend, this.#slots)
     const outcome = await connection.run(batch, this.#callOf(caller, limits))
     if (connection.phase === 'autocommit') return outcome
     const id = Buffer.from(this.#backend.newId(), 'latin1').toString('base64url')
-    const endsMs = this.#backend.clock.now() + TRANSACTION_MS.age
+    const endsMs = this.#backend.clock.now() + ageMs
     const entry = { id, owner: ownerOf(caller), connection, endsMs, position: 0, isBusy: false }
     this.#entries.set(id, entry)
     this.#rest(entry)
@@ -141,8 +146,9 @@ export class Coordinator {
   }
 
   #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {
-    if (connection.phase === 'autocommit') return undefined
-    return `${this.#node}.${id}.${position}${connection.phase === 'commit-failed' ? OVER_SUFFIX : ''}`
+    return connection.phase === 'autocommit'
+      ? undefined
+      : `${this.#node}.${id}.${position}${connection.suffix}`
   }
 
   #find(handle: TransactionHandle, caller: BatchCaller) {
@@ -166,19 +172,19 @@ export class Coordinator {
   #rest(entry: Entry, isIdle = false): void {
     const { clock } = this.#backend
     entry.isBusy = false
-    const leftMs = isIdle ? 0 : Math.min(TRANSACTION_MS.idle, entry.endsMs - clock.now())
+    const leftMs = isIdle ? 0 : Math.min(idleMs, entry.endsMs - clock.now())
     if (leftMs <= 0 || this.#isStopped) entry.connection.abort(TIMED_OUT)
     if (this.#isStopped) return
     if (entry.connection.phase === 'open') {
       entry.timer = clock.after(leftMs, () => this.#rest(entry, true))
       return
     }
-    entry.timer = clock.after(TRANSACTION_MS.retained, () => this.#remove(entry))
+    entry.timer = clock.after(retainedMs, () => this.#remove(entry))
     const bytes = ENTRY_BYTES + (entry.last?.bytes ?? 0)
     this.#ended.set(entry, bytes)
     this.#endedBytes += bytes
     for (const oldest of this.#ended.keys()) {
-      if (this.#endedBytes <= RETAINED_BYTES_MAX.all) break
+      if (this.#endedBytes <= retainedBytesMax) break
       this.#remove(oldest)
     }
   }
@@ -211,8 +217,8 @@ export function expired(cause?: unknown): DebrosError {
 const TIMED_OUT = {
   code: 'TRANSACTION_TIMEOUT',
   message:
-    `the transaction was rolled back, because it was idle for ${TRANSACTION_MS.idle / 1000} s ` +
-    `or open for ${TRANSACTION_MS.age / 1000} s; send ROLLBACK, and begin again`,
+    `the transaction was rolled back, because it was idle for ${idleMs / 1000} s ` +
+    `or open for ${ageMs / 1000} s; send ROLLBACK, and begin again`,
 }
 
 function responseLost(): DebrosError {

@@ -11,7 +11,7 @@ import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 const LEASE_WAIT_SHARE = 0.9
 
 /** One call at a time. Close it after any rejection. */
-export class Transaction {
+export class OpenTransaction {
   readonly #backend: BatchBackend
   readonly #commitId: string
   /** It began with READONLY, so SQLite rejects its writes. */

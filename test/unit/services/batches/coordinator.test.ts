@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { NODE } from '../../../../src/api/access/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
-import { Coordinator, TRANSACTION_MS } from '../../../../src/services/batches/coordinator.ts'
+import { Coordinator, TRANSACTION_LIMITS } from '../../../../src/services/batches/coordinator.ts'
 import { NEW_SESSION } from '../../../../src/sql/portable/index.ts'
 import { ManualClock } from '../../manual-clock.ts'
 
@@ -30,7 +30,9 @@ function setUp() {
       const draft = {
         async run(steps) {
           const end = steps.findIndex(({ sql }) => sql === 'COMMIT')
-          const results = steps.slice(0, end + 1 || undefined).map(({ sql }) => done(sql === 'LARGE' ? 'x'.repeat(2 ** 21) : version))
+          const results = steps
+            .slice(0, end + 1 || undefined)
+            .map(({ sql }) => done(sql === 'LARGE' ? 'x'.repeat(2 ** 21) : version))
           return { results, state, isOpen: end < 0, commit: end < 0 ? undefined : { statements: [] } }
         },
         describe: async () => ({ kind: 'description' }),
@@ -45,7 +47,11 @@ function setUp() {
   const caller = { namespace: 'a', principal: NODE, mayWrite: true }
   const run = (texts: string[], transaction?: string, other = {}) => {
     const steps = texts.map((sql) => ({ sql, positional: [], named: {} }))
-    return coordinator.run({ steps, state: NEW_SESSION, transaction }, { ...caller, ...other }, { timeoutMs: 1_000 })
+    return coordinator.run(
+      { steps, state: NEW_SESSION, transaction },
+      { ...caller, ...other },
+      { timeoutMs: 1_000 },
+    )
   }
   const begin = async () => (await run(['BEGIN'])).transaction
   return { clock, node, backend, coordinator, caller, run, begin }
@@ -72,24 +78,26 @@ describe('time', () => {
   test('an idle transaction is rolled back, and rejects every step until ROLLBACK', async () => {
     const { clock, node, backend, run, begin } = setUp()
     const handle = await begin()
-    await clock.advance(TRANSACTION_MS.idle)
+    await clock.advance(TRANSACTION_LIMITS.idleMs)
     expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
     const response = await run(['INSERT', 'COMMIT', 'ROLLBACK TO a', 'ROLLBACK', 'INSERT'], handle)
     expect(brief(response)).toEqual([...Array(3).fill('TRANSACTION_TIMEOUT'), 'done', 'done'])
     expect([response.transaction, backend.run.mock.calls.length]).toEqual([undefined, 1])
-    await clock.advance(TRANSACTION_MS.retained)
+    await clock.advance(TRANSACTION_LIMITS.retainedMs)
     await expect(run(['INSERT'], handle)).rejects.toMatchObject({ code: 'TRANSACTION_EXPIRED' })
   })
 
   test('describing keeps a transaction open up to its maximum age, and lets a batch wait', async () => {
     const { clock, node, coordinator, caller, run, begin } = setUp()
     let handle = await begin()
-    for (let age = 0; age < TRANSACTION_MS.age; age += 2 * 20_000) {
+    for (let age = 0; age < TRANSACTION_LIMITS.ageMs; age += 2 * 20_000) {
       expect(node.drafts.size).toBe(1)
       await clock.advance(20_000)
       await coordinator.describe('SELECT', handle, caller)
       await clock.advance(20_000)
-      handle = (await Promise.all([coordinator.describe('SELECT', handle, caller), run(['SELECT'], handle)]))[1].transaction
+      handle = (
+        await Promise.all([coordinator.describe('SELECT', handle, caller), run(['SELECT'], handle)])
+      )[1].transaction
     }
     expect(node.drafts.size).toBe(0)
   })
@@ -99,7 +107,10 @@ test('a credential has 64 open transactions, and leaves room for others', async 
   const { node, coordinator, caller, run, begin } = setUp()
   const handles = await Promise.all(Array.from({ length: 64 }, begin))
   const rejected = await run(['BEGIN', 'INSERT'])
-  expect([brief(rejected), rejected.transaction]).toEqual([['TRANSACTION_BUSY', 'TRANSACTION_BUSY'], undefined])
+  expect([brief(rejected), rejected.transaction]).toEqual([
+    ['TRANSACTION_BUSY', 'TRANSACTION_BUSY'],
+    undefined,
+  ])
   expect(node.leases.size).toBe(64)
   expect(brief(await run(['BEGIN'], undefined, { principal: { kind: 'key', id: 'k' } }))).toEqual(['done'])
   for (const handle of handles.slice(0, 2)) coordinator.abandon(handle, caller)
@@ -118,7 +129,11 @@ describe('failures', () => {
     backend.run.mockRejectedValueOnce(noLeader)
     expect(brief(await run(['COMMIT', 'INSERT'], handle))).toEqual(['done', 'RAFT_NO_LEADER'])
     backend.acquire.mockRejectedValue(noLeader)
-    expect(brief(await run(['INSERT', 'BEGIN', 'INSERT']))).toEqual(['done', 'RAFT_NO_LEADER', 'RAFT_NO_LEADER'])
+    expect(brief(await run(['INSERT', 'BEGIN', 'INSERT']))).toEqual([
+      'done',
+      'RAFT_NO_LEADER',
+      'RAFT_NO_LEADER',
+    ])
     await expect(run(['BEGIN'])).rejects.toBe(noLeader)
   })
 
@@ -127,7 +142,10 @@ describe('failures', () => {
     const handle = await begin()
     backend.commit.mockRejectedValue(unknown)
     for (const _ of [1, 2])
-      await expect(run(['COMMIT', 'ROLLBACK'], handle)).rejects.toMatchObject({ code: unknown.code, outcome: 'unknown' })
+      await expect(run(['COMMIT', 'ROLLBACK'], handle)).rejects.toMatchObject({
+        code: unknown.code,
+        outcome: 'unknown',
+      })
     expect([backend.commit.mock.calls.length, node.leases.size]).toEqual([1, 0])
   })
 
