@@ -27,7 +27,10 @@ const PROCESSES = [
 ]
 
 /** These have commands of their own. */
-const LONG = ['test/release/**/*.test.ts', 'test/conformance/{rqlite,gateway,libp2p,storage}/**/*.test.ts']
+const LONG = [
+  'test/release/**/*.test.ts',
+  'test/conformance/{rqlite,gateway,libp2p,libsql,storage}/**/*.test.ts',
+]
 
 /** They replace a module for all tests in their worker. */
 const MOCKS = [

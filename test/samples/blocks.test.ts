@@ -12,6 +12,9 @@ const CHECKS: Readonly<Record<string, (sample: Sample) => void>> = {
   yaml: ({ text }) => void resolveConfig({ flags: {}, env: {}, file: { name: 'sample', text } }),
   // test/conformance/gateway/proxies.test.ts uses it.
   nginx: ({ text }) => expect(text).toContain('proxy_pass http://127.0.0.1:6001/'),
+  // test/conformance/libsql runs them.
+  python: () => {},
+  go: () => {},
   // run.test.ts runs them.
   sh: ({ text }) => expect(text).not.toContain('…'),
   ts: ({ text }) => expect(text).not.toContain('…'),

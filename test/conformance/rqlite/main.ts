@@ -9,12 +9,12 @@ import { parseArgs } from 'node:util'
 
 const HELP = `Tests that debros does what programs written for rqlite expect: the acceptance checklist of its API, clients that
 others wrote, random SQL compared with SQLite itself, bad input and faults. Against clusters of processes. That wallets
-and a browser can use the gateway, and that backups reach S3 and Google Cloud Storage; these two install what they need
-from npm and PyPI, for the time of the test.
+and a browser can use the gateway, that libSQL's clients and ORMs work, and that backups reach S3 and Google Cloud
+Storage; these install what they need from npm, PyPI and Go's module proxy, for the time of the test.
 
   npm run conformance -- [options]
 
-  --only PART      checklist, clients, sql, input, faults, gateway or storage
+  --only PART      checklist, clients, sql, input, faults, gateway, libp2p, libsql or storage
   --row N          one row of the checklist
   --sql-seeds N    how many seeds of random SQL (default 12; about a second each)
   --sql-first N    the first of them (default 1)
@@ -23,11 +23,12 @@ from npm and PyPI, for the time of the test.
 
 Exits 1 if anything fails.`
 
-const PARTS = ['checklist', 'clients', 'sql', 'input', 'faults', 'gateway', 'libp2p', 'storage']
+const PARTS = ['checklist', 'clients', 'sql', 'input', 'faults', 'gateway', 'libp2p', 'libsql', 'storage']
 const HERE = 'test/conformance/rqlite'
 const OTHERS: Readonly<Record<string, string>> = {
   gateway: 'test/conformance/gateway',
   libp2p: 'test/conformance/libp2p',
+  libsql: 'test/conformance/libsql',
   storage: 'test/conformance/storage',
 }
 

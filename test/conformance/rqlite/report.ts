@@ -16,6 +16,7 @@ const PARTS: readonly Part[] = [
   { name: 'bad input', holds: '/input/' },
   { name: 'faults', holds: '/faults/' },
   { name: 'gateway', holds: '/gateway/' },
+  { name: 'libSQL tools', holds: '/libsql/' },
 ]
 
 interface Counted {

@@ -1,0 +1,190 @@
+/** Tools that were written for libSQL work with a cluster, as the manual says. The programs in project/ assert. */
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import type { ProcessCluster } from '../../processes/cluster.ts'
+import { install } from '../storage/python.ts'
+import { Database, Project, sample, startCluster, TIMEOUT_MS } from './harness.ts'
+
+const USERS = 'CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);'
+
+let cluster: ProcessCluster
+let project: Project
+let database: Database
+
+beforeAll(async () => {
+  project = await Project.install()
+  return () => project.remove()
+}, TIMEOUT_MS)
+
+beforeAll(async () => {
+  cluster = await startCluster()
+  return () => cluster.close()
+}, TIMEOUT_MS)
+
+// At a follower, so that requests are forwarded.
+beforeEach(async () => {
+  const leader = await cluster.leader()
+  database = await Database.create(project, cluster.nodes.find((node) => node !== leader)!)
+})
+
+const read = (name: string) => readFile(join(project.directory, name), 'utf8')
+
+async function runSample(name: string): Promise<void> {
+  await project.write(name, sample(name))
+  await database.node(name)
+  await expectAda()
+}
+
+async function expectAda(): Promise<void> {
+  expect(await database.rows('SELECT id, name FROM users')).toEqual([[1, 'Ada']])
+}
+
+/** drizzle-kit exits with 0 after some failures, so tests also look at the database. */
+function drizzleKit(...args: readonly string[]): Promise<string> {
+  return database.node('node_modules/drizzle-kit/bin.cjs', ...args)
+}
+
+/** The second version changes the type, the default and NOT NULL of columns in a table that others refer to. */
+async function writeSchema(version: 1 | 2, dialect = 'turso'): Promise<void> {
+  await project.write('drizzle.config.ts', sample('drizzle.config.ts').replace("'turso'", `'${dialect}'`))
+  await project.write('schema.ts', await read(`drizzle-schema-${version}.ts`))
+}
+
+const ROWS = "INSERT INTO users VALUES (1, 'Ada', '36'); INSERT INTO posts VALUES (1, 1, 'Notes');"
+
+async function expectSecondSchema(): Promise<void> {
+  const columns = `SELECT name, lower(type), "notnull", dflt_value FROM pragma_table_info('users') WHERE NOT pk`
+  expect(await database.rows(columns)).toEqual([
+    ['name', 'text', 1, "'anonymous'"],
+    ['age', 'integer', 0, null],
+  ])
+  const joined =
+    'SELECT name, age, typeof(age), title FROM users JOIN posts ON author = users.id WHERE age = 36'
+  expect(await database.rows(joined)).toEqual([['Ada', 36, 'integer', 'Notes']])
+  expect(await database.rows('PRAGMA integrity_check')).toEqual([['ok']])
+}
+
+describe('libSQL', { timeout: TIMEOUT_MS }, () => {
+  test.each(['http', 'ws'])('@libsql/client over %s', async (scheme) => {
+    const TURSO_DATABASE_URL = database.env.TURSO_DATABASE_URL.replace('http', scheme)
+    await database.run([process.execPath, 'libsql-client.ts'], { TURSO_DATABASE_URL })
+    expect(await database.rows('SELECT n FROM counter')).toEqual([[50]])
+  })
+
+  test('Drizzle: the sample, nested transactions, batches and relations', async () => {
+    await writeSchema(1)
+    await drizzleKit('push')
+    await runSample('drizzle.ts')
+    await database.node('drizzle-app.ts')
+  })
+
+  test('drizzle-kit push changes columns, and keeps the rows', async () => {
+    await writeSchema(1)
+    await drizzleKit('push')
+    await database.shell(ROWS)
+    await writeSchema(2)
+    await drizzleKit('push', '--force')
+    await expectSecondSchema()
+    expect(await drizzleKit('push')).toContain('No changes detected')
+  })
+
+  test('drizzle-kit push with the dialect sqlite deletes no rows', async () => {
+    // This dialect ignores the option authToken.
+    database.env.TURSO_DATABASE_URL += `?authToken=${database.env.TURSO_AUTH_TOKEN}`
+    await writeSchema(1, 'sqlite')
+    await drizzleKit('push')
+    await database.shell(ROWS)
+    await writeSchema(2, 'sqlite')
+    expect(await drizzleKit('push', '--force').catch(String)).toContain('SQL_REFUSED')
+    expect(await database.rows('SELECT title FROM posts')).toEqual([['Notes']])
+  })
+
+  test.each(['turso', 'sqlite'])(
+    'drizzle-kit migrate applies migrations of the dialect %s',
+    async (dialect) => {
+      await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
+      for (const version of [1, 2] as const) {
+        await writeSchema(version, dialect)
+        await drizzleKit('generate')
+        await writeSchema(version)
+        await drizzleKit('migrate')
+        if (version === 1) await database.shell(ROWS)
+      }
+      await drizzleKit('migrate')
+      await expectSecondSchema()
+      expect(await database.rows('SELECT count(*) FROM __drizzle_migrations')).toEqual([[2]])
+    },
+  )
+
+  test('drizzle-kit pull finds columns, indexes and foreign keys', async () => {
+    await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
+    await writeSchema(2)
+    await drizzleKit('push')
+    await drizzleKit('pull')
+    const schema = await read('drizzle/schema.ts')
+    expect(schema).toContain('name: text().default("anonymous").notNull()')
+    expect(schema).toContain('index("users_age").on(table.age)')
+    expect(schema).toMatch(/references\(\(\) => users\.id, \{ onDelete: "cascade"/)
+  })
+
+  test('Prisma: migrations in the shell, the sample, nested writes and cascades', async () => {
+    // Generating needs no schema engine, but Prisma downloads one unless it is given a program.
+    await database.run([process.execPath, 'node_modules/prisma/build/index.js', 'generate'], {
+      PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    })
+    await database.shell(await read('prisma-1.sql'))
+    await database.shell("INSERT INTO users (name) VALUES ('Bo'); INSERT INTO posts VALUES (1, 1, 'Notes');")
+    await database.shell(await read('prisma-2.sql'))
+    expect(await database.rows('SELECT title FROM posts')).toEqual([['Notes']])
+    await database.shell('DELETE FROM posts; DELETE FROM users; DELETE FROM sqlite_sequence;')
+    await runSample('prisma.ts')
+    await database.node('prisma-app.ts')
+  })
+
+  test('Kysely: the sample, migrations, introspection and savepoints', async () => {
+    await database.shell(USERS)
+    await runSample('kysely.ts')
+    await database.node('kysely-app.ts')
+  })
+
+  test('Knex: migrations that rebuild a table, and nested transactions', async () => {
+    await database.node('knex-app.ts')
+    expect(await database.rows('SELECT name FROM users ORDER BY id')).toEqual([['Ada'], ['Bo']])
+  })
+
+  test('Better Auth: migrations, sign-up, sessions and deletion', async () => {
+    await database.node('better-auth-app.ts')
+    expect(await database.rows('SELECT email FROM user')).toEqual([['bo@example.org']])
+  })
+
+  test('Python: the sample', async (context) => {
+    const python = await install(context, ['libsql==0.1.11'])
+    await database.shell(USERS)
+    await project.write('main.py', sample('main.py'))
+    await database.run([python.program('python'), 'main.py'])
+    await expectAda()
+  })
+
+  test('Go: the sample', async () => {
+    await database.shell(USERS)
+    await project.write('go/main.go', (await read('go/main.go')).replace('\treturn nil', sample('import')))
+    await database.run(['go', '-C', 'go', 'run', '.'])
+    await expectAda()
+  })
+
+  test.each(['turso', 'd1'])('a dump in the format of %s can be imported and used', async (source) => {
+    await database.restore(`dump-${source}.sql`)
+    await database.node('imported.ts', source)
+    expect(await database.rows('PRAGMA integrity_check')).toEqual([['ok']])
+  })
+
+  // Last, because the cluster has only two nodes afterwards.
+  test('a transaction commits although the leader is killed in its middle', async () => {
+    await database.shell(USERS)
+    const leader = await cluster.leader()
+    await database.node('failover.ts', String(leader.pid))
+    await leader.exit()
+    expect(await database.rows('SELECT name FROM users ORDER BY id')).toEqual([['before'], ['after']])
+  })
+})

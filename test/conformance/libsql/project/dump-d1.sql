@@ -1,0 +1,13 @@
+PRAGMA defer_foreign_keys=TRUE;
+CREATE TABLE d1_migrations(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP NOT NULL);
+INSERT INTO "d1_migrations" ("id","name","applied_at") VALUES(1,'0001_init.sql','2026-01-02 03:04:05');
+CREATE TABLE posts (id INTEGER PRIMARY KEY AUTOINCREMENT, author REFERENCES users ON DELETE CASCADE, body TEXT);
+INSERT INTO "posts" ("id","author","body") VALUES(1,1,replace('two\nlines','\n',char(10)));
+CREATE TABLE IF NOT EXISTS "users" (id INTEGER PRIMARY KEY, name TEXT, photo BLOB);
+INSERT INTO "users" ("id","name","photo") VALUES(1,'Ada',X'00ff');
+ANALYZE sqlite_schema;
+INSERT INTO "sqlite_stat1" ("tbl","idx","stat") VALUES('posts','posts_author','1 1');
+DELETE FROM sqlite_sequence;
+INSERT INTO "sqlite_sequence" ("name","seq") VALUES('d1_migrations',1);
+INSERT INTO "sqlite_sequence" ("name","seq") VALUES('posts',7);
+CREATE INDEX posts_author ON posts (author);
