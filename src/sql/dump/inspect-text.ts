@@ -18,9 +18,11 @@ import { virtualTable } from './dump-schema.ts'
 import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 
 /** A text without any of these words needs no inspection. */
-const TELLING = /virtual|trigger|writable_schema/gi
+const TELLING = /virtual|trigger|writable_schema|defer_foreign_keys/gi
 /** A word may be split between two parts of a text. */
-const WORD_LENGTH_MAX = 'writable_schema'.length
+const WORD_LENGTH_MAX = 'defer_foreign_keys'.length
+/** How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so keys must be off, as in a dump. */
+const D1_EXPORT = /^PRAGMA defer_foreign_keys=TRUE;/
 
 /** The beginnings of statements that change the schema. */
 const SCHEMA = /^\s*(?:create|drop|alter)\b/i
@@ -44,12 +46,16 @@ export function inspectText(text: BlockFile, open: () => SqliteSession): Inspect
   const words = tellingWords(text)
   if (words.size === 0) return { text }
   const skeleton = new Skeleton(open())
-  const other = words.has('writable_schema') ? text.newTemporary() : undefined
+  const other =
+    words.has('writable_schema') || words.has('defer_foreign_keys') ? text.newTemporary() : undefined
   const dump = new ShellDump()
   for (const statement of splitStatements(partsOf(text))) {
     const sql = other === undefined ? statement : dump.converted(statement)
     if (SCHEMA.test(sql)) skeleton.make(sql)
-    other?.write(Buffer.from(sql), other.size)
+    other?.write(
+      Buffer.from(other.size === 0 ? sql.replace(D1_EXPORT, 'PRAGMA foreign_keys=OFF;') : sql),
+      other.size,
+    )
   }
   return { text: other ?? text, refusal: skeleton.missingFeatures() }
 }

@@ -56,9 +56,27 @@ describe('text to be loaded', () => {
     expect(engine.value('SELECT body FROM t WHERE id = 2')).toBe('\nPRAGMA writable_schema=ON;\n')
   })
 
+  test('exported by Cloudflare D1 - loads although rows precede their parent table', () => {
+    const engine = new TestEngine({ foreignKeys: true })
+    const text = `PRAGMA defer_foreign_keys=TRUE;
+      CREATE TABLE posts (author REFERENCES users); INSERT INTO posts VALUES(1);
+      CREATE TABLE users (id INTEGER PRIMARY KEY); INSERT INTO users VALUES(1);`
+    const load = { mode: 'load', step: 'commit', content: 'text', loadId: 'x'.repeat(16), offset: 0 } as const
+    const command = {
+      ...load,
+      namespace: NAMESPACE,
+      timeMs: TIME_MS,
+      seed: 1,
+      data: Buffer.from(inspected(text)),
+    }
+    engine.engine.apply([{ index: 1, command, wantResults: true }])
+    expect(engine.rows('SELECT * FROM posts, users')).toEqual([[1, 1]])
+  })
+
   test('is unchanged if it has no problems', () => {
     for (const text of [
       "CREATE TABLE t (v); INSERT INTO t VALUES ('trigger');\n-- the end",
+      'DELETE FROM t;PRAGMA defer_foreign_keys=TRUE;',
       'CREATE TRIGGER tr AFTER INSERT ON elsewhere BEGIN SELECT 1; END',
       'CREATE VIRTUAL TABLE f USING fts4(x); nonsense trigger; CREATE',
       'CREATE TABLE t (v); CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT own(1); END; DROP TRIGGER x;',
