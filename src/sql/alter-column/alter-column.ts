@@ -18,7 +18,7 @@ const COPY = 'temp.debros_alter_column'
 const NAME = 1
 const HIDDEN = 6
 
-/** Undefined for other statements, and before `BATCH_LEVEL`, whose builds of SQLite report a syntax error. */
+/** Undefined for other statements, and before BATCH_LEVEL, whose builds of SQLite report a syntax error. */
 export function alterColumnOf(connection: Connection, segment: SqlSegment): ColumnChange | undefined {
   const isPossible = segment.verb === 'alter' && connection.instance.api._debros_foreign_keys !== undefined
   return isPossible ? columnChangeOf(segment.sql) : undefined

@@ -35,6 +35,10 @@ export class NetworkClients {
     this.#key = keyFor(cluster, this.#namespace)
   }
 
+  get apiKey(): string {
+    return this.#key
+  }
+
   /** Returns the same client for the same name. */
   for(name: string): NetworkClient {
     const known = this.#clients.get(name)

@@ -1,9 +1,8 @@
 /**
- * Interactive transactions, over the client protocol and over Hrana. They share the default namespace with the workloads
- * of the HTTP API, whose writes therefore wait for their lease.
+ * Interactive transactions, over the client protocol and over Hrana. They have their own namespace, because their lease
+ * would throttle the writes of other workloads.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DEFAULT_NAMESPACE } from '../../../../src/base/index.ts'
 import {
   INITIAL_BALANCES,
   InteractiveBank,
@@ -15,8 +14,9 @@ import {
 import type { RecordedHistory } from '../judge.ts'
 import type { HostNode } from '../node.ts'
 import { NetworkClients } from './network-clients.ts'
-import { createTables, type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
+import { SETUP_MS, type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
 
+const NAMESPACE = 'transactions'
 const REQUEST_MS = 10_000
 /** A pause blocks all writes of the namespace for a second. */
 const PAUSES = 0.02
@@ -48,19 +48,26 @@ function workloadOf(
   tables: readonly string[],
   history: Omit<RecordedHistory, 'operations'>,
 ): Workload {
-  const clients = new NetworkClients(DEFAULT_NAMESPACE)
+  const clients = new NetworkClients(NAMESPACE)
   const turnOf = ({ client, clientNumber, node, cluster, prng }: Turn) => {
     const pick = (): HostNode => (prng.chance(0.2) ? prng.pick(cluster.nodes) : node)
-    const stream = clientNumber === 0 ? streamOver(clients.for(client).services().batches) : hranaStream(pick)
+    const stream =
+      clientNumber === 0
+        ? streamOver(clients.for(client).services().batches)
+        : hranaStream(clients.apiKey, pick)
     return { client, prng, stream, sleep, pauses: PAUSES }
   }
   return {
     name: history.name,
     clients: 2,
-    setup: async (cluster) =>
-      void (await Promise.all([clients.setup(cluster), createTables(cluster, tables)])),
+    async setup(cluster) {
+      await clients.setup(cluster)
+      const { database } = clients.for('setup').services()
+      await database.execute(tables, { transaction: true, timeoutMs: SETUP_MS })
+    },
     step: (turn) => script.step(turnOf(turn)),
-    finish: (turn) => script.finish({ ...turnOf(turn), stream: hranaStream(() => turn.node) }),
+    finish: (turn) =>
+      script.finish({ ...turnOf(turn), stream: hranaStream(clients.apiKey, () => turn.node) }),
     histories: () => [{ ...history, operations: script.recorder.history() }],
     close: () => clients.close(),
   }
@@ -80,14 +87,20 @@ interface Pipeline extends Partial<HranaError> {
 }
 
 /** `pick`: the gateway for the next request, as behind a load balancer. */
-function hranaStream(pick: () => HostNode): Stream {
+function hranaStream(apiKey: string, pick: () => HostNode): Stream {
+  const headers = { authorization: `Bearer ${apiKey}` }
   let baton: string | null = null
   const failure = ({ code = 'OUTCOME_UNKNOWN', message = '' }: Partial<HranaError>): StreamFailure =>
     new StreamFailure(code, message, code === 'OUTCOME_UNKNOWN' ? 'unknown' : 'not-applied')
   const post = async (request: object): Promise<Pipeline['results'][number] | undefined> => {
     const body = JSON.stringify({ baton, requests: [request] })
     const signal = AbortSignal.timeout(REQUEST_MS)
-    const { status, text } = await fetch(`${pick().gatewayUrl}/v3/pipeline`, { method: 'POST', body, signal })
+    const { status, text } = await fetch(`${pick().gatewayUrl}/v3/pipeline`, {
+      method: 'POST',
+      headers,
+      body,
+      signal,
+    })
       .then(async (response) => ({ status: response.status, text: await response.text() }))
       .catch((error) => {
         const outcome = error.cause?.code === 'ECONNREFUSED' ? 'not-applied' : 'unknown'
