@@ -3,7 +3,7 @@
  * and a baton can carry it. Callers run one request at a time.
  */
 
-import type { TransactionHandle } from '../../../api/index.ts'
+import { isTransactionOver, type TransactionHandle } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
@@ -45,10 +45,17 @@ export class Stream {
     this.state = state
   }
 
+  /** After a failed COMMIT, only ROLLBACK needs the handle. Other requests must not fail when it expires. */
+  get #openTransaction(): TransactionHandle | undefined {
+    const { transaction } = this.state
+    return transaction === undefined || isTransactionOver(transaction) ? undefined : transaction
+  }
+
   /** Returns the response. `isLast`: whether the client's next request closes the stream. */
   async handle(request: ResolvedRequest, call: StreamCall, isLast: () => Promise<boolean>): Promise<object> {
     const { type } = request
-    const { session, transaction, lost } = this.state
+    const { session, lost } = this.state
+    const transaction = this.#openTransaction
     if (type === 'get_autocommit') return { type, is_autocommit: transaction === undefined }
     if (type === 'describe') {
       if (lost !== undefined) throw toError(lost)
@@ -72,10 +79,12 @@ export class Stream {
   }
 
   async #run(steps: readonly BatchStep[], call: StreamCall): Promise<readonly StepResult[]> {
-    const { session, transaction, lost } = this.state
+    const { session, lost } = this.state
     if (steps.length === 0) return []
+    const isRollback = steps.length === 1 && transactionStepOf(steps[0]?.sql ?? '').kind === 'rollback'
+    const transaction = isRollback ? this.state.transaction : this.#openTransaction
     if (lost !== undefined) {
-      if (steps.length > 1 || transactionStepOf(steps[0]?.sql ?? '').kind !== 'rollback') throw toError(lost)
+      if (!isRollback) throw toError(lost)
       await this.close(call)
       this.state = { session }
       return [{ kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }]
