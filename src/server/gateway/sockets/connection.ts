@@ -102,7 +102,8 @@ export class SocketConnection {
 
   /** Call this when the credential has ended, or could not be checked. */
   closeFor(reason: unknown): void {
-    this.close(hasErrorCode(reason, 'AUTH_INVALID') ? NOT_VALID : FAILED)
+    const isInvalid = hasErrorCode(reason, 'AUTH_INVALID') || hasErrorCode(reason, 'AUTH_REQUIRED')
+    this.close(isInvalid ? NOT_VALID : FAILED)
   }
 
   terminate(): void {

@@ -1,0 +1,352 @@
+/** libSQL's protocol on the gateway: in the main thread, in I/O workers, and without a node. */
+import { once } from 'node:events'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { DebrosError } from '../../src/base/index.ts'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
+import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
+import { servicesOfNode } from '../../src/server/gateway/server.ts'
+import { openIoWorkers } from '../../src/server/spawn-worker.ts'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { startGateway } from './gateway.ts'
+
+let cluster: TestCluster
+const node = (position = 0) => cluster.nodes[position].node
+
+beforeAll(async () => {
+  cluster = await startCluster({ nodes: 2 })
+})
+afterAll(() => cluster.close())
+
+let namespaces = 0
+const issue = (namespace = `hrana${namespaces++}`) => node().identity.issue({ rights: ['admin'] }, { namespace })
+const serve = (position = 0, services = undefined) =>
+  startGateway(() => node(position), { requireAuth: true }, services)
+
+/** A gateway whose calls of `batches.run` go through `run`. */
+function serveThrough(run) {
+  const services = servicesOfNode(node())
+  const { batches } = services
+  const abandon = vi.fn((handle, options) => batches.abandon(handle, options))
+  const own = { run: (batch, options) => run(batch, () => batches.run(batch, options)), abandon }
+  return { abandon, started: serve(0, { ...services, batches: own }) }
+}
+
+const CLOSE = { type: 'close' }
+const AUTOCOMMIT = { type: 'get_autocommit' }
+const execute = (sql, rest = {}) => ({ type: 'execute', stmt: { sql, ...rest } })
+const integer = (value) => ({ type: 'integer', value: String(value) })
+
+/** A result in short: the error's code, the first value, or the state of autocommit. */
+function brief({ error, response }) {
+  return error?.code ?? response.is_autocommit ?? response.result?.rows?.[0]?.[0].value ?? 'ok'
+}
+
+function httpStream(gateway, key) {
+  const stream = {
+    gateway,
+    baton: null,
+    post: (path, body, headers = {}) =>
+      stream.gateway.ask('POST', path, { headers: { authorization: `Bearer ${key.text}`, ...headers }, body }),
+    async send(...all) {
+      const requests = all.map((one) => (typeof one === 'string' ? execute(one) : one))
+      const { status, json } = await stream.post('/v2/pipeline', { baton: stream.baton, requests })
+      expect(status, json.message).toBe(200)
+      stream.baton = json.baton
+      return json.results
+    },
+    run: async (...all) => (await stream.send(...all)).map(brief),
+  }
+  return stream
+}
+
+async function openSocket({ url }, jwt, protocols = ['hrana2', 'hrana3-protobuf', 'hrana3']) {
+  const socket = new WebSocket(url.replace('http', 'ws'), protocols)
+  onTestFinished(() => socket.terminate())
+  const waiting = new Map()
+  const closed = new Promise((resolve) => socket.on('close', resolve))
+  const hello = new Promise((resolve) => waiting.set(undefined, resolve))
+  socket.on('message', (data) => {
+    const message = JSON.parse(String(data))
+    waiting.get(message.request_id)(message)
+  })
+  await once(socket, 'open')
+  socket.send(JSON.stringify({ type: 'hello', jwt }))
+  const send = (request) =>
+    new Promise((resolve) => {
+      const id = waiting.size
+      waiting.set(id, resolve)
+      socket.send(JSON.stringify({ type: 'request', request_id: id, request }))
+    })
+  const stream = (id) => {
+    void send({ type: 'open_stream', stream_id: id })
+    return (one) => send({ ...(typeof one === 'string' ? execute(one) : one), stream_id: id }).then(brief)
+  }
+  return { socket, closed, hello, send, stream }
+}
+
+describe('hrana over HTTP', () => {
+  test('values keep their types, and results their declared types and counts', async () => {
+    const stream = httpStream(await serve(), await issue())
+    const args = [
+      ...[{ type: 'null' }, integer(-(2n ** 63n)), { type: 'text', value: 'é' }],
+      ...[{ type: 'float', value: 2 }, { type: 'float', value: 0.5 }, { type: 'blob', base64: 'AQ' }],
+    ]
+    const named_args = [{ name: 'a', value: { type: 'blob', base64: 'AQ==' } }]
+    const [, inserted, selected] = await stream.send(
+      'CREATE TABLE t (a VarChar(3))',
+      execute('INSERT INTO t VALUES (:a) RETURNING a', { named_args }),
+      execute('SELECT ?, ?, ?, ?, ?, ?, -1e999', { args }),
+    )
+    expect(inserted.response.result).toMatchObject({
+      ...{ cols: [{ name: 'a', decltype: 'VarChar(3)' }], rows: [[args[5]]] },
+      ...{ affected_row_count: 1, last_insert_rowid: '1' },
+    })
+    expect(selected.response.result.rows).toEqual([[...args, { type: 'float', value: -Infinity }]])
+  })
+
+  test('all requests run after an error, but a script stops at it', async () => {
+    const stream = httpStream(await serve(), await issue())
+    const sql = "CREATE TABLE t (a UNIQUE);; INSERT INTO t VALUES (';'); INSERT INTO t VALUES (';'); DROP TABLE t"
+    expect(
+      await stream.run(
+        ...[{ type: 'sequence', sql }, { type: 'sequence', sql: '; -- nothing' }, 'SELECT nobody'],
+        ...['SELECT 1; SELECT 2', 'SELECT a FROM t', CLOSE, 'SELECT 1'],
+      ),
+    ).toEqual([
+      ...['SQLITE_CONSTRAINT', 'ok', 'SQLITE_UNKNOWN'],
+      ...['SQL_MANY_STATEMENTS', ';', 'ok', 'GATEWAY_REQUEST_INVALID'],
+    ])
+    expect(stream.baton).toBeNull()
+  })
+
+  test('a baton carries the state and the transaction to any gateway', async () => {
+    const [first, second] = [await serve(0), await serve(1)]
+    const key = await issue()
+    await cluster.converged()
+    const stream = httpStream(first, key)
+    const store = { type: 'store_sql', sql_id: 7, sql: 'SELECT last_insert_rowid()' }
+    await stream.run('CREATE TABLE t (a)', 'INSERT INTO t (rowid) VALUES (41)', store)
+    stream.gateway = second
+    const stored = { type: 'execute', stmt: { sql_id: 7 } }
+    expect(await stream.run(stored, 'BEGIN', 'INSERT INTO t VALUES (1)')).toEqual(['41', 'ok', 'ok'])
+    stream.gateway = first
+    expect(await httpStream(first, key).run('SELECT count(*) FROM t')).toEqual(['1'])
+    expect(await stream.run(stored, AUTOCOMMIT, 'COMMIT', AUTOCOMMIT)).toEqual(['42', false, 'ok', true])
+    expect(await stream.run('BEGIN', 'DELETE FROM t', CLOSE)).toEqual(['ok', 'ok', 'ok'])
+    expect(await stream.run('SELECT count(*) FROM t')).toEqual(['2'])
+  })
+
+  test('a baton is only valid with its credential', async () => {
+    const gateway = await serve()
+    const [own, other] = [httpStream(gateway, await issue('same')), httpStream(gateway, await issue('same'))]
+    await own.run()
+    const earlier = own.baton
+    await own.run()
+    expect(own.baton).not.toBe(earlier)
+    for (const [stream, baton] of [[other, own.baton], [own, `e${own.baton}`], [own, 'nonsense']]) {
+      const { status, json, headers } = await stream.post('/v3/pipeline', { baton, requests: [] })
+      expect([status, headers.get('content-type')]).toEqual([400, 'application/json'])
+      expect(json).toEqual({ code: 'STREAM_EXPIRED', message: json.error, error: expect.any(String) })
+    }
+  })
+
+  test('malformed requests run nothing, and stored texts are limited', async () => {
+    const gateway = await serve()
+    const stream = httpStream(gateway, await issue())
+    const deep = `${'{"type":"not","cond":'.repeat(50_000)}{"type":"is_autocommit"}${'}'.repeat(50_000)}`
+    const values = [integer(2n ** 63n), { type: 'blob', base64: '?' }, { type: 'float', value: '1' }]
+    for (const request of [
+      `{"type":"batch","batch":{"steps":[{"stmt":{"sql":"SELECT 1"},"condition":${deep}}]}}`,
+      ...values.map((value) => JSON.stringify(execute('SELECT ?', { args: [value] }))),
+    ]) {
+      const body = `{"requests":[${JSON.stringify(execute('CREATE TABLE t (a)'))},${request}]}`
+      expect((await stream.post('/v2/pipeline', body)).status).toBe(400)
+    }
+    const store = (id) => ({ type: 'store_sql', sql_id: id, sql: 'SELECT 1'.padEnd(HRANA_STORED_CHARS) })
+    const batch = { steps: Array(100).fill({ stmt: { sql_id: 1 } }) }
+    expect(
+      await stream.run(store(1), store(2), { type: 'batch', batch }, { type: 'close_sql', sql_id: 1 }, store(2)),
+    ).toEqual(['ok', 'GATEWAY_LIMIT_REACHED', 'SQL_TOO_LARGE', 'ok', 'ok'])
+    expect(await stream.run('SELECT count(*) FROM sqlite_master')).toEqual(['0'])
+    expect((await gateway.ask('POST', '/v2/pipeline', { body: { requests: [] } })).status).toBe(401)
+    expect((await gateway.ask('GET', '/v3')).status).toBe(200)
+    expect((await gateway.ask('GET', '/v3-protobuf')).status).toBe(404)
+  })
+
+  test('a cursor has the baton, then the entries of the steps that ran', async () => {
+    const stream = httpStream(await serve(), await issue())
+    const steps = [
+      ...[{ stmt: { sql: 'SELECT 1 AS a' } }, { stmt: { sql: 'SELECT' } }],
+      { stmt: { sql: 'SELECT 2' }, condition: { type: 'ok', step: 1 } },
+    ]
+    const { bytes } = await stream.post('/v3/cursor', { batch: { steps } })
+    expect(String(bytes).split('\n').slice(0, -1).map((line) => JSON.parse(line))).toMatchObject([
+      { baton: expect.any(String), base_url: null },
+      { type: 'step_begin', step: 0, cols: [{ name: 'a', decltype: null }] },
+      { type: 'row', row: [integer(1)] },
+      { type: 'step_end', affected_row_count: 0, last_insert_rowid: null },
+      { type: 'step_error', step: 1, error: { code: 'SQL_PARSE_ERROR' } },
+    ])
+  })
+
+  test('foreign keys are on, and turning them off for nothing is an error', async () => {
+    const [gateway, key] = [await serve(), await issue()]
+    const stream = httpStream(gateway, key)
+    const [off, on] = ['PRAGMA foreign_keys=OFF', 'PRAGMA foreign_keys']
+    expect(await stream.run(on, off, CLOSE)).toEqual(['1', 'SQL_REFUSED', 'ok'])
+    expect(await stream.run(off)).toEqual(['ok'])
+    expect(await stream.run(on, CLOSE)).toEqual(['0', 'ok'])
+    const { stream: open } = await openSocket(gateway, key.text)
+    const [one, two] = [open(1), open(2)]
+    const close = { type: 'close_stream' }
+    const results = await Promise.all([one(off), one(close), two(off), two(on), two(close)])
+    expect(results).toEqual(['SQL_REFUSED', 'ok', 'ok', '0', 'ok'])
+  })
+
+  test('an idempotency key applies each request of a pipeline once', async () => {
+    const stream = httpStream(await serve(), await issue())
+    await stream.run('CREATE TABLE t (a)')
+    const requests = [execute('INSERT INTO t VALUES (1)'), execute('INSERT INTO t VALUES (2)'), CLOSE]
+    for (const _ of [1, 2]) await stream.post('/v2/pipeline', { requests }, { 'idempotency-key': 'once' })
+    expect(await stream.run('SELECT group_concat(a) FROM t')).toEqual(['1,2'])
+  })
+
+  test('after a transaction was lost, nothing runs until ROLLBACK', async () => {
+    const { started, abandon } = serveThrough(({ steps }, run) => {
+      if (steps[0].sql === 'SELECT 1') throw new DebrosError('TRANSACTION_EXPIRED', 'gone')
+      return run()
+    })
+    const stream = httpStream(await started, await issue())
+    const insert = 'INSERT INTO t VALUES (1)'
+    expect(await stream.run('CREATE TABLE t (a)', 'BEGIN', 'SELECT 1')).toEqual(['ok', 'ok', 'STREAM_EXPIRED'])
+    expect(await stream.run(insert, 'COMMIT', AUTOCOMMIT)).toEqual(['STREAM_EXPIRED', 'STREAM_EXPIRED', false])
+    expect(await stream.run('ROLLBACK', 'SELECT count(*) FROM t')).toEqual(['ok', '0'])
+    expect(abandon).toHaveBeenCalledOnce()
+  })
+
+  test.each(['SQLITE_BUSY', 'TRANSACTION_EXPIRED'])('an unknown outcome never looks like %s', async (code) => {
+    const { started } = serveThrough(async ({ steps }, run) => {
+      const response = await run()
+      if (steps[0].sql !== 'COMMIT') return response
+      throw new DebrosError(code, 'database is locked', { outcome: 'unknown', retryable: true })
+    })
+    const stream = httpStream(await started, await issue())
+    const [, , ...commits] = await stream.send('BEGIN', 'CREATE TABLE t (a)', 'COMMIT', 'COMMIT')
+    const error = { code: 'OUTCOME_UNKNOWN', message: expect.not.stringContaining('locked') }
+    expect(commits).toEqual(Array(2).fill({ type: 'error', error }))
+  })
+
+  test('after OR ROLLBACK, only a client that knows of it can go on without ROLLBACK', async () => {
+    const stream = httpStream(await serve(), await issue())
+    const insert = 'INSERT OR ROLLBACK INTO t VALUES (1)'
+    await stream.run('CREATE TABLE t (a UNIQUE)', 'BEGIN', insert, insert)
+    expect(await stream.run(insert, AUTOCOMMIT, insert)).toEqual(['SQLITE_ABORT', true, 'ok'])
+  })
+})
+
+describe('hrana over WebSockets', () => {
+  test('a stream keeps its order, and does not wait for another', async () => {
+    const held = Promise.withResolvers<void>()
+    const { started } = serveThrough(async ({ steps }, run) => {
+      if (steps[0].sql.startsWith('CREATE')) await held.promise
+      return await run()
+    })
+    const { socket, stream, send } = await openSocket(await started, (await issue()).text)
+    expect(socket.protocol).toBe('hrana3')
+    const [one, two] = [stream(1), stream(2)]
+    void send({ type: 'store_sql', sql_id: 1, sql: 'SELECT count(*) FROM t' })
+    const results = Promise.all([one('CREATE TABLE t (a)'), one({ type: 'execute', stmt: { sql_id: 1 } })])
+    await send({ type: 'close_sql', sql_id: 1 })
+    expect(await two('SELECT 2')).toBe('2')
+    held.resolve()
+    expect(await results).toEqual(['ok', '0'])
+  })
+
+  test('a cursor is fetched in pieces', async () => {
+    const { stream, send } = await openSocket(await serve(), (await issue()).text)
+    const batch = { steps: [{ stmt: { sql: 'VALUES (1), (2)' } }] }
+    void stream(1)({ type: 'open_cursor', cursor_id: 5, batch })
+    const fetch = async () => (await send({ type: 'fetch_cursor', cursor_id: 5, max_count: 3 })).response
+    expect(await Promise.all([fetch(), fetch()])).toMatchObject([
+      { done: false, entries: [{ type: 'step_begin' }, { row: [integer(1)] }, { row: [integer(2)] }] },
+      { done: true, entries: [{ type: 'step_end' }] },
+    ])
+  })
+
+  test('closing a stream or the socket abandons its transactions', async () => {
+    const { started, abandon } = serveThrough((_, run) => run())
+    const { socket, stream } = await openSocket(await started, (await issue()).text)
+    const [one, two] = [stream(1), stream(2)]
+    await Promise.all([one('BEGIN'), one({ type: 'close_stream' })])
+    expect(abandon).toHaveBeenCalledOnce()
+    await two('BEGIN')
+    socket.terminate()
+    await vi.waitUntil(() => abandon.mock.calls.length === 2, { timeout: 30_000 })
+  })
+
+  test('the socket closes without a valid credential, and after a malformed message', async () => {
+    const [gateway, key] = [await serve(), await issue('revoked')]
+    for (const [jwt, code] of [[null, 'AUTH_REQUIRED'], ['wrong', 'AUTH_INVALID']]) {
+      const { hello, closed } = await openSocket(gateway, jwt)
+      expect(await hello).toMatchObject({ type: 'hello_error', error: { code } })
+      expect(await closed).toBe(4401)
+    }
+    const [malformed, revoked] = [await openSocket(gateway, key.text), await openSocket(gateway, key.text)]
+    malformed.socket.send('{"type":"request"}')
+    expect(await malformed.closed).toBe(1002)
+    expect(await revoked.hello).toEqual({ type: 'hello_ok' })
+    await node().identity.revoke(key.id, { namespace: 'revoked' })
+    expect(await revoked.closed).toBe(4401)
+  })
+
+  test('streams are limited, and requests beyond the pending limit wait', async () => {
+    const { streamsMax, pendingRequestsMax } = HRANA_SOCKET_LIMITS
+    const { stream, send } = await openSocket(await serve(), (await issue()).text, ['hrana1'])
+    const [first] = Array.from({ length: streamsMax }, (_, id) => stream(id))
+    expect(brief(await send({ type: 'open_stream', stream_id: -1 }))).toBe('GATEWAY_LIMIT_REACHED')
+    const rest = Array.from({ length: 2 * pendingRequestsMax }, () => AUTOCOMMIT)
+    const results = await Promise.all(['CREATE TABLE t (a)', ...rest].map(first))
+    expect(new Set(results)).toEqual(new Set(['ok', true]))
+  })
+})
+
+describe('hrana elsewhere', () => {
+  async function transact(run) {
+    const results = []
+    const describing = { type: 'describe', sql: 'SELECT a FROM t' }
+    for (const one of ['BEGIN', 'CREATE TABLE t (a)', describing, 'INSERT INTO t VALUES (2.0)', 'COMMIT'])
+      results.push(await run(one))
+    expect([...results, await run('SELECT a FROM t')].flat()).toEqual([...Array(5).fill('ok'), 2])
+  }
+
+  test('in an I/O worker', async () => {
+    const pool = openIoWorkers()
+    let bridged = 0
+    const ioWorkers = (data, listener) => {
+      const onMessage = (messages) => {
+        bridged += messages.filter(({ method }) => method === 'use').length
+        listener.onMessage(messages)
+      }
+      return pool(data, { ...listener, onMessage })
+    }
+    const gateway = await startGateway(node, { threads: 1, ioWorkers })
+    // The kernel chooses the thread of each connection.
+    while (bridged === 0) await transact((await openSocket(gateway, (await issue()).text)).stream(1))
+    for (bridged = 0; bridged === 0; ) {
+      const stream = httpStream({ ask: askAnew(gateway) }, await issue())
+      await transact(stream.run)
+    }
+  })
+
+  const askAnew = (gateway) => (method, path, { headers, body }) =>
+    gateway.ask(method, path, { headers: { ...headers, connection: 'close' }, body })
+
+  test('in a gateway without a node', async () => {
+    const services = new CallerServices({ appName: 'gateway', bootstrapPeers: node().multiaddrs })
+    onTestFinished(() => services.close())
+    const gateway = await serve(0, services)
+    await transact(httpStream(gateway, await issue()).run)
+    await transact((await openSocket(gateway, (await issue()).text)).stream(1))
+  })
+})
