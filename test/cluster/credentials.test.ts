@@ -20,7 +20,9 @@ import { startGateway } from './gateway.ts'
 
 /** Open to everybody. They ignore credentials, so that an app whose token has ended can get a new one. */
 const PUBLIC = new Set([
-  ...['/health', '/v1/health', '/status', '/v1/status', '/v1/version', '/v2', '/v3'].map((path) => `GET ${path}`),
+  ...['/health', '/v1/health', '/status', '/v1/status', '/v1/version', '/v2', '/v3'].map(
+    (path) => `GET ${path}`,
+  ),
   ...['/', '/v1/docs', '/v1/openapi.json', '/v1/auth/login'].map((path) => `GET ${path}`),
   ...['/v1/auth/jwks', '/.well-known/jwks.json'].map((path) => `GET ${path}`),
   ...['challenge', 'verify', 'register', 'api-key', 'refresh', 'logout'].map((one) => `POST /v1/auth/${one}`),

@@ -1,5 +1,7 @@
 /** libSQL's protocol on the gateway: in the main thread, in I/O workers, and without a node. */
 import { once } from 'node:events'
+import { Agent, request } from 'node:http'
+import { json as readJson } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { DebrosError } from '../../src/base/index.ts'
@@ -19,7 +21,8 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 let namespaces = 0
-const issue = (namespace = `hrana${namespaces++}`) => node().identity.issue({ rights: ['admin'] }, { namespace })
+const issue = (namespace = `hrana${namespaces++}`) =>
+  node().identity.issue({ rights: ['admin'] }, { namespace })
 const serve = (position = 0, services = undefined) =>
   startGateway(() => node(position), { requireAuth: true }, services)
 
@@ -47,7 +50,10 @@ function httpStream(gateway, key) {
     gateway,
     baton: null,
     post: (path, body, headers = {}) =>
-      stream.gateway.ask('POST', path, { headers: { authorization: `Bearer ${key.text}`, ...headers }, body }),
+      stream.gateway.ask('POST', path, {
+        headers: { authorization: `Bearer ${key.text}`, ...headers },
+        body,
+      }),
     async send(...all) {
       const requests = all.map((one) => (typeof one === 'string' ? execute(one) : one))
       const { status, json } = await stream.post('/v2/pipeline', { baton: stream.baton, requests })
@@ -60,8 +66,8 @@ function httpStream(gateway, key) {
   return stream
 }
 
-async function openSocket({ url }, jwt, protocols = ['hrana2', 'hrana3-protobuf', 'hrana3']) {
-  const socket = new WebSocket(url.replace('http', 'ws'), protocols)
+async function openSocket({ url, agent }, jwt, protocols = ['hrana2', 'hrana3-protobuf', 'hrana3']) {
+  const socket = new WebSocket(url.replace('http', 'ws'), protocols, { agent })
   onTestFinished(() => socket.terminate())
   const waiting = new Map()
   const closed = new Promise((resolve) => socket.on('close', resolve))
@@ -90,7 +96,11 @@ describe('hrana over HTTP', () => {
     const stream = httpStream(await serve(), await issue())
     const args = [
       ...[{ type: 'null' }, integer(-(2n ** 63n)), { type: 'text', value: 'é' }],
-      ...[{ type: 'float', value: 2 }, { type: 'float', value: 0.5 }, { type: 'blob', base64: 'AQ' }],
+      ...[
+        { type: 'float', value: 2 },
+        { type: 'float', value: 0.5 },
+        { type: 'blob', base64: 'AQ' },
+      ],
     ]
     const named_args = [{ name: 'a', value: { type: 'blob', base64: 'AQ==' } }]
     const [, inserted, selected] = await stream.send(
@@ -107,7 +117,8 @@ describe('hrana over HTTP', () => {
 
   test('all requests run after an error, but a script stops at it', async () => {
     const stream = httpStream(await serve(), await issue())
-    const sql = "CREATE TABLE t (a UNIQUE);; INSERT INTO t VALUES (';'); INSERT INTO t VALUES (';'); DROP TABLE t"
+    const sql =
+      "CREATE TABLE t (a UNIQUE);; INSERT INTO t VALUES (';'); INSERT INTO t VALUES (';'); DROP TABLE t"
     expect(
       await stream.run(
         ...[{ type: 'sequence', sql }, { type: 'sequence', sql: '; -- nothing' }, 'SELECT nobody'],
@@ -144,7 +155,11 @@ describe('hrana over HTTP', () => {
     const earlier = own.baton
     await own.run()
     expect(own.baton).not.toBe(earlier)
-    for (const [stream, baton] of [[other, own.baton], [own, `e${own.baton}`], [own, 'nonsense']]) {
+    for (const [stream, baton] of [
+      [other, own.baton],
+      [own, `e${own.baton}`],
+      [own, 'nonsense'],
+    ]) {
       const { status, json, headers } = await stream.post('/v3/pipeline', { baton, requests: [] })
       expect([status, headers.get('content-type')]).toEqual([400, 'application/json'])
       expect(json).toEqual({ code: 'STREAM_EXPIRED', message: json.error, error: expect.any(String) })
@@ -166,7 +181,13 @@ describe('hrana over HTTP', () => {
     const store = (id) => ({ type: 'store_sql', sql_id: id, sql: 'SELECT 1'.padEnd(HRANA_STORED_CHARS) })
     const batch = { steps: Array(100).fill({ stmt: { sql_id: 1 } }) }
     expect(
-      await stream.run(store(1), store(2), { type: 'batch', batch }, { type: 'close_sql', sql_id: 1 }, store(2)),
+      await stream.run(
+        store(1),
+        store(2),
+        { type: 'batch', batch },
+        { type: 'close_sql', sql_id: 1 },
+        store(2),
+      ),
     ).toEqual(['ok', 'GATEWAY_LIMIT_REACHED', 'SQL_TOO_LARGE', 'ok', 'ok'])
     expect(await stream.run('SELECT count(*) FROM sqlite_master')).toEqual(['0'])
     expect((await gateway.ask('POST', '/v2/pipeline', { body: { requests: [] } })).status).toBe(401)
@@ -181,7 +202,12 @@ describe('hrana over HTTP', () => {
       { stmt: { sql: 'SELECT 2' }, condition: { type: 'ok', step: 1 } },
     ]
     const { bytes } = await stream.post('/v3/cursor', { batch: { steps } })
-    expect(String(bytes).split('\n').slice(0, -1).map((line) => JSON.parse(line))).toMatchObject([
+    expect(
+      String(bytes)
+        .split('\n')
+        .slice(0, -1)
+        .map((line) => JSON.parse(line)),
+    ).toMatchObject([
       { baton: expect.any(String), base_url: null },
       { type: 'step_begin', step: 0, cols: [{ name: 'a', decltype: null }] },
       { type: 'row', row: [integer(1)] },
@@ -219,23 +245,34 @@ describe('hrana over HTTP', () => {
     })
     const stream = httpStream(await started, await issue())
     const insert = 'INSERT INTO t VALUES (1)'
-    expect(await stream.run('CREATE TABLE t (a)', 'BEGIN', 'SELECT 1')).toEqual(['ok', 'ok', 'STREAM_EXPIRED'])
-    expect(await stream.run(insert, 'COMMIT', AUTOCOMMIT)).toEqual(['STREAM_EXPIRED', 'STREAM_EXPIRED', false])
+    expect(await stream.run('CREATE TABLE t (a)', 'BEGIN', 'SELECT 1')).toEqual([
+      'ok',
+      'ok',
+      'STREAM_EXPIRED',
+    ])
+    expect(await stream.run(insert, 'COMMIT', AUTOCOMMIT)).toEqual([
+      'STREAM_EXPIRED',
+      'STREAM_EXPIRED',
+      false,
+    ])
     expect(await stream.run('ROLLBACK', 'SELECT count(*) FROM t')).toEqual(['ok', '0'])
     expect(abandon).toHaveBeenCalledOnce()
   })
 
-  test.each(['SQLITE_BUSY', 'TRANSACTION_EXPIRED'])('an unknown outcome never looks like %s', async (code) => {
-    const { started } = serveThrough(async ({ steps }, run) => {
-      const response = await run()
-      if (steps[0].sql !== 'COMMIT') return response
-      throw new DebrosError(code, 'database is locked', { outcome: 'unknown', retryable: true })
-    })
-    const stream = httpStream(await started, await issue())
-    const [, , ...commits] = await stream.send('BEGIN', 'CREATE TABLE t (a)', 'COMMIT', 'COMMIT')
-    const error = { code: 'OUTCOME_UNKNOWN', message: expect.not.stringContaining('locked') }
-    expect(commits).toEqual(Array(2).fill({ type: 'error', error }))
-  })
+  test.each(['SQLITE_BUSY', 'TRANSACTION_EXPIRED'])(
+    'an unknown outcome never looks like %s',
+    async (code) => {
+      const { started } = serveThrough(async ({ steps }, run) => {
+        const response = await run()
+        if (steps[0].sql !== 'COMMIT') return response
+        throw new DebrosError(code, 'database is locked', { outcome: 'unknown', retryable: true })
+      })
+      const stream = httpStream(await started, await issue())
+      const [, , ...commits] = await stream.send('BEGIN', 'CREATE TABLE t (a)', 'COMMIT', 'COMMIT')
+      const error = { code: 'OUTCOME_UNKNOWN', message: expect.not.stringContaining('locked') }
+      expect(commits).toEqual(Array(2).fill({ type: 'error', error }))
+    },
+  )
 
   test('after OR ROLLBACK, only a client that knows of it can go on without ROLLBACK', async () => {
     const stream = httpStream(await serve(), await issue())
@@ -287,7 +324,10 @@ describe('hrana over WebSockets', () => {
 
   test('the socket closes without a valid credential, and after a malformed message', async () => {
     const [gateway, key] = [await serve(), await issue('revoked')]
-    for (const [jwt, code] of [[null, 'AUTH_REQUIRED'], ['wrong', 'AUTH_INVALID']]) {
+    for (const [jwt, code] of [
+      [null, 'AUTH_REQUIRED'],
+      ['wrong', 'AUTH_INVALID'],
+    ]) {
       const { hello, closed } = await openSocket(gateway, jwt)
       expect(await hello).toMatchObject({ type: 'hello_error', error: { code } })
       expect(await closed).toBe(4401)
@@ -331,16 +371,21 @@ describe('hrana elsewhere', () => {
       return pool(data, { ...listener, onMessage })
     }
     const gateway = await startGateway(node, { threads: 1, ioWorkers })
-    // The kernel chooses the thread of each connection.
-    while (bridged === 0) await transact((await openSocket(gateway, (await issue()).text)).stream(1))
-    for (bridged = 0; bridged === 0; ) {
-      const stream = httpStream({ ask: askAnew(gateway) }, await issue())
-      await transact(stream.run)
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+    onTestFinished(() => agent.destroy())
+    const ask = async (method, path, { headers, body }) => {
+      const sent = request(gateway.url + path, { method, headers, agent }).end(JSON.stringify(body))
+      const [response] = await once(sent, 'response')
+      return { status: response.statusCode, json: await readJson(response) }
     }
+    const { run } = httpStream({ ask }, await issue())
+    // The main thread closes its connections after a response, until the agent has one to the worker.
+    await vi.waitUntil(async () => (await run('SELECT 1')) && bridged > 0, { timeout: 30_000 })
+    await transact(run)
+    bridged = 0
+    await transact((await openSocket({ ...gateway, agent }, (await issue()).text)).stream(1))
+    expect(bridged).toBeGreaterThan(0)
   })
-
-  const askAnew = (gateway) => (method, path, { headers, body }) =>
-    gateway.ask(method, path, { headers: { ...headers, connection: 'close' }, body })
 
   test('in a gateway without a node', async () => {
     const services = new CallerServices({ appName: 'gateway', bootstrapPeers: node().multiaddrs })

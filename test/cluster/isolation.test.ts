@@ -397,9 +397,13 @@ test('isolation - every gateway route that belongs to a namespace', async () => 
           table: `${name}.${TABLE}`,
           sql,
         }
-        const hrana = { requests: [{ type: 'execute', stmt: { sql } }], batch: { steps: [{ stmt: { sql } }] } }
+        const hrana = {
+          requests: [{ type: 'execute', stmt: { sql } }],
+          batch: { steps: [{ stmt: { sql } }] },
+        }
         const url = `${path.replaceAll(/\{\w+\}/g, name)}?${new URLSearchParams(fields)}`
-        const body = method === 'GET' ? {} : { body: { ...fields, ...hrana, topic: 'orders7', data_base64: '' } }
+        const body =
+          method === 'GET' ? {} : { body: { ...fields, ...hrana, topic: 'orders7', data_base64: '' } }
         const { status, bytes } = await ask(method, url, { headers: { 'X-API-Key': betaKey.text }, ...body })
         return `${status} ${bytes.toString().replaceAll(name, '*')}`
       }

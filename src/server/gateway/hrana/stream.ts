@@ -3,7 +3,7 @@
  * and a baton can carry it. Callers run one request at a time.
  */
 
-import { isTransactionOver, type TransactionHandle } from '../../../api/index.ts'
+import { isTransactionOver, ROLLED_BACK_SUFFIX, type TransactionHandle } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
@@ -56,7 +56,11 @@ export class Stream {
     const { type } = request
     const { session, lost } = this.state
     const transaction = this.#openTransaction
-    if (type === 'get_autocommit') return { type, is_autocommit: transaction === undefined }
+    if (type === 'get_autocommit') {
+      // A client that learns of the rollback by its own statement need not be protected from it.
+      if (transaction?.endsWith(ROLLED_BACK_SUFFIX) && lost === undefined) this.state = { session }
+      return { type, is_autocommit: this.#openTransaction === undefined }
+    }
     if (type === 'describe') {
       if (lost !== undefined) throw toError(lost)
       const described = await call.services.batches.describe({ sql: request.sql, transaction }, call.options)
