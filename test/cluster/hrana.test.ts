@@ -370,7 +370,7 @@ describe('hrana elsewhere', () => {
       }
       return pool(data, { ...listener, onMessage })
     }
-    const gateway = await startGateway(node, { threads: 1, ioWorkers })
+    const gateway = await startGateway(node, { threads: 2, ioWorkers })
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })
     onTestFinished(() => agent.destroy())
     const ask = async (method, path, { headers, body }) => {
