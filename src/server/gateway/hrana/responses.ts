@@ -22,7 +22,7 @@ const CODES: ReadonlyMap<string, string> = new Map([
   ['TRANSACTION_EXPIRED', 'STREAM_EXPIRED'],
 ])
 
-export function toError({ code, message }: HranaError): DebrosError {
+export function asThrown({ code, message }: HranaError): DebrosError {
   return new DebrosError(code, message)
 }
 
@@ -34,7 +34,7 @@ function errorToJson({ code, message }: HranaError): HranaError {
  * The error of a whole request. Clients and ORMs retry after certain codes and phrases, so an unknown outcome keeps
  * neither the code nor the message of its cause.
  */
-export function failureOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
+export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
   if (error instanceof DebrosError && error.outcome === 'not-applied') {
     // Callers must not learn the addresses of nodes.
     const message = error.code === 'PEER_UNREACHABLE' ? 'no node is responding' : error.message
@@ -78,7 +78,7 @@ export function responseOf(type: 'execute' | 'batch' | 'sequence', results: read
   const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
   const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
-  for (const error of errors) if (error !== null) throw toError(error)
+  for (const error of errors) if (error !== null) throw asThrown(error)
   return type === 'execute' ? { type, result: done[0] } : { type }
 }
 
@@ -87,7 +87,7 @@ export function descriptionToJson(of: StatementDescription): object {
   return { params, cols: columnsToJson(of.columns), is_explain: of.isExplain, is_readonly: of.isReadOnly }
 }
 
-export function entriesOf(results: readonly StepResult[]): object[] {
+export function cursorEntries(results: readonly StepResult[]): object[] {
   return results.flatMap((result, step): object[] => {
     if (result.kind === 'skipped') return []
     if (result.kind === 'error') return [{ type: 'step_error', step, error: errorToJson(result) }]

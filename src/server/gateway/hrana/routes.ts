@@ -11,7 +11,7 @@ import { HRANA_RESPONSE_CHARS } from '../limits.ts'
 import { type Call, get, json, OK, post, type Route } from '../route.ts'
 import { fromBaton, toBaton } from './baton.ts'
 import { CURSOR, PIPELINE } from './requests.ts'
-import { failureOf } from './responses.ts'
+import { hranaErrorOf } from './responses.ts'
 
 export const HRANA_ROUTES: readonly Route[] = [
   ...['/v2', '/v3'].flatMap((version) => [
@@ -67,7 +67,7 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
     try {
       results += comma + JSON.stringify({ type: 'ok', response: await respond(request, i) })
     } catch (error) {
-      results += comma + JSON.stringify({ type: 'error', error: failureOf(error, call.gateway) })
+      results += comma + JSON.stringify({ type: 'error', error: hranaErrorOf(error, call.gateway) })
     }
   }
   const next = isClosed ? null : toBaton({ stream, texts }, call.caller)

@@ -9,7 +9,7 @@ import { invalidRequest } from '../errors.ts'
 import { HRANA_SOCKET_LIMITS as LIMITS } from '../limits.ts'
 import type { OpenedSocket, SocketCall, SocketConnection } from '../sockets/connection.ts'
 import { SOCKET_MESSAGE, type SocketRequest } from './requests.ts'
-import { failureOf } from './responses.ts'
+import { hranaErrorOf } from './responses.ts'
 import { StoredTexts } from './stored-texts.ts'
 import { Stream, type StreamCall } from './stream.ts'
 
@@ -94,7 +94,7 @@ class HranaSocket {
       this.#send({ type: 'hello_ok' })
       await this.#connection.hasRoom()
     } catch (error) {
-      this.#send({ type: 'hello_error', error: failureOf(error, this.#call.gateway) })
+      this.#send({ type: 'hello_error', error: hranaErrorOf(error, this.#call.gateway) })
       this.#connection.closeFor(error)
     }
   }
@@ -104,7 +104,7 @@ class HranaSocket {
     try {
       this.#send({ type: 'response_ok', request_id: id, response: await this.#handle(request) })
     } catch (error) {
-      this.#send({ type: 'response_error', request_id: id, error: failureOf(error, this.#call.gateway) })
+      this.#send({ type: 'response_error', request_id: id, error: hranaErrorOf(error, this.#call.gateway) })
     }
   }
 

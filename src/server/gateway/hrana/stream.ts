@@ -13,7 +13,7 @@ import {
   transactionStepOf,
 } from '../../../sql/portable/index.ts'
 import type { Call } from '../route.ts'
-import { descriptionToJson, entriesOf, failureOf, type HranaError, responseOf, toError } from './responses.ts'
+import { descriptionToJson, cursorEntries, hranaErrorOf, type HranaError, responseOf, asThrown } from './responses.ts'
 import type { ResolvedRequest } from './stored-texts.ts'
 
 export interface StreamState {
@@ -62,9 +62,9 @@ export class Stream {
       return { type, is_autocommit: this.#openTransaction === undefined }
     }
     if (type === 'describe') {
-      if (lost !== undefined) throw toError(lost)
+      if (lost !== undefined) throw asThrown(lost)
       const described = await call.services.batches.describe({ sql: request.sql, transaction }, call.options)
-      if (described.kind === 'error') throw toError(described)
+      if (described.kind === 'error') throw asThrown(described)
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
@@ -77,8 +77,8 @@ export class Stream {
 
   /** Runs a batch, and returns the entries of its cursor. */
   cursor(steps: readonly BatchStep[], call: StreamCall): Promise<object[]> {
-    return this.#run(steps, call).then(entriesOf, (error) => [
-      { type: 'error', error: failureOf(error, call.gateway) },
+    return this.#run(steps, call).then(cursorEntries, (error) => [
+      { type: 'error', error: hranaErrorOf(error, call.gateway) },
     ])
   }
 
@@ -88,7 +88,7 @@ export class Stream {
     const isRollback = steps.length === 1 && transactionStepOf(steps[0]?.sql ?? '').kind === 'rollback'
     const transaction = isRollback ? this.state.transaction : this.#openTransaction
     if (lost !== undefined) {
-      if (!isRollback) throw toError(lost)
+      if (!isRollback) throw asThrown(lost)
       await this.close(call)
       this.state = { session }
       return [{ kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }]
@@ -107,7 +107,7 @@ export class Stream {
     } catch (error) {
       this.hasEffects = true
       if (transaction === undefined) throw error
-      this.state = { session, transaction, lost: failureOf(error, call.gateway) }
+      this.state = { session, transaction, lost: hranaErrorOf(error, call.gateway) }
       return await this.#run(steps, call)
     }
   }
