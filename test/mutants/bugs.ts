@@ -12,6 +12,7 @@ import { DEVICES } from './devices.ts'
 import { DRAFTS } from './drafts.ts'
 import { ELECTIONS } from './elections.ts'
 import { FOLLOWING } from './following.ts'
+import { HRANA_BUGS } from './hrana.ts'
 import { LOCK_BUGS } from './locks.ts'
 import { MACHINES } from './machines.ts'
 import { MEMBERSHIP } from './membership.ts'
@@ -64,6 +65,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...CHECKPOINTS,
   ...DELETION,
   ...DRAFTS,
+  ...HRANA_BUGS,
 ]
 
 function numberOf(id: BugId): number {

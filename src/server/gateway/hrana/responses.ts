@@ -27,7 +27,11 @@ export function asThrown({ code, message }: HranaError): DebrosError {
 }
 
 function errorToJson({ code, message }: HranaError): HranaError {
-  return { message, code: CODES.get(code) ?? code }
+  // Callers must not learn the addresses of nodes.
+  return {
+    message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : message,
+    code: CODES.get(code) ?? code,
+  }
 }
 
 /**
@@ -35,15 +39,11 @@ function errorToJson({ code, message }: HranaError): HranaError {
  * neither the code nor the message of its cause.
  */
 export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
-  if (error instanceof DebrosError && error.outcome === 'not-applied') {
-    // Callers must not learn the addresses of nodes.
-    const message = error.code === 'PEER_UNREACHABLE' ? 'no node is responding' : error.message
-    return errorToJson({ code: error.code, message })
-  }
+  if (error instanceof DebrosError && error.outcome === 'not-applied') return errorToJson(error)
   const level = error instanceof DebrosError ? 'debug' : 'error'
   logger[level]({ error: errorMessage(error) }, 'a libSQL request has an unknown outcome')
   const message = 'the request may have been applied; check its effects before you send it again'
-  return { message, code: 'OUTCOME_UNKNOWN' }
+  return errorToJson(new DebrosError('OUTCOME_UNKNOWN', message, { outcome: 'unknown' }))
 }
 
 function valueToJson(value: TypedValue): object {

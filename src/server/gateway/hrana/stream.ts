@@ -13,7 +13,14 @@ import {
   transactionStepOf,
 } from '../../../sql/portable/index.ts'
 import type { Call } from '../route.ts'
-import { descriptionToJson, cursorEntries, hranaErrorOf, type HranaError, responseOf, asThrown } from './responses.ts'
+import {
+  asThrown,
+  cursorEntries,
+  descriptionToJson,
+  type HranaError,
+  hranaErrorOf,
+  responseOf,
+} from './responses.ts'
 import type { ResolvedRequest } from './stored-texts.ts'
 
 export interface StreamState {
