@@ -144,6 +144,29 @@ test('point reads in an I/O worker apply row-level security, also to a query tha
   await expect(read(ANONYMOUS)).rejects.toMatchObject(DENIED)
 }, 30_000)
 
+test('an I/O worker runs a batch with a point read as the main thread does, with row-level security', async () => {
+  const counters = new Counters()
+  const { batches } = inWorker(counters)
+  const step = { sql: 'SELECT text FROM notes WHERE id = ?', positional: [2], named: {} }
+  const state = { lastInsertId: 7n, changes: 1n, totalChanges: 2n, settings: { foreign_keys: 1 } }
+  const compare = async (changed: object, principal: Principal = NODE) => {
+    const batch = { steps: [{ ...step, ...changed }], state }
+    const response = await batches.run(batch, { principal })
+    expect(response).toEqual(await leader.services.batches.run(batch, { principal }))
+    return response.results[0]
+  }
+  await vi.waitUntil(async () => (await compare({})) && counters.toJSON().http?.lookups > 0, {
+    timeout: 20_000,
+    interval: 5,
+  })
+  expect(await compare({})).toMatchObject({ values: [['hers']] })
+  expect(await compare({}, restricted)).toMatchObject({ values: [] })
+  expect(await compare({ positional: [] })).toMatchObject({ code: 'ARGS_INVALID' })
+  expect(await compare({ wantsRows: false })).toMatchObject({ values: [] })
+  expect(await compare({ condition: { type: 'or', conds: [] } })).toEqual({ kind: 'skipped' })
+  await expect(compare({}, ANONYMOUS)).rejects.toMatchObject(DENIED)
+}, 30_000)
+
 test('streamed rows are restricted, too', async () => {
   const parts = await Array.fromAsync(
     leader.services.database.parts(SELECT, undefined, { principal: restricted }),

@@ -1,4 +1,5 @@
 /** The cost of a read in memory and in time. */
+import type { StepResult } from './batch.ts'
 
 /** Roughly the memory that a value takes besides its text or bytes. */
 const VALUE_BYTES = 8
@@ -28,6 +29,12 @@ export interface ReadCost {
 type Result =
   | { readonly kind: 'rows'; readonly time: number; readonly values: readonly unknown[] }
   | { readonly kind: 'write' | 'empty' | 'error' }
+
+/** The same for a batch. It is not timed, so only its rows and its query plan tell whether it is a point read. */
+export function batchCostOf([result, ...others]: readonly StepResult[]): ReadCost | undefined {
+  if (result?.kind !== 'done' || result.lastInsertId !== undefined || others.length > 0) return undefined
+  return result.columns.length === 0 ? undefined : { seconds: 0, rows: result.values.length }
+}
 
 /** Undefined unless the only result has rows. */
 export function readCostOf([result, ...others]: readonly Result[]): ReadCost | undefined {

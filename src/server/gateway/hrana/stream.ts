@@ -7,7 +7,9 @@ import { isTransactionOver, ROLLED_BACK_SUFFIX, type TransactionHandle } from '.
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
+  batchCostOf,
   NEW_SESSION,
+  type ReadCost,
   type SessionState,
   type StepResult,
   transactionStepOf,
@@ -46,6 +48,8 @@ export class Stream {
   state: StreamState
   /** Whether a request may have changed data or a transaction, so that its response must not be dropped. */
   hasEffects = false
+  /** Of the last read outside of a transaction. Tells the server when I/O workers would help. */
+  took: ReadCost | undefined
   #batches = 0
 
   constructor(state = NEW_STREAM) {
@@ -109,6 +113,7 @@ export class Stream {
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
+      this.took = this.hasEffects ? undefined : batchCostOf(response.results)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results
     } catch (error) {

@@ -5,10 +5,12 @@
 
 import { authorizeSql, requirePrincipal, type SqlAccessOptions } from '../../../api/access/index.ts'
 import {
+  type BatchResponse,
   type CallOptions,
   type CountOptions,
   type DatabaseResponse,
   type EncodedWrite,
+  type InTransaction,
   type LookupLevel,
   type MessageOptions,
   type ReadOptions,
@@ -18,6 +20,8 @@ import {
 } from '../../../api/index.ts'
 import { type Counters, checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
 import {
+  batchOutcomeOf,
+  batchRequest,
   beginsAsWrite,
   encodePlainWrite,
   isScript,
@@ -25,7 +29,7 @@ import {
   type SqlStatement,
   withOwnCounts,
 } from '../../../sql/index.ts'
-import { checkParameters, readCostOf } from '../../../sql/portable/index.ts'
+import { batchCostOf, checkParameters, readCostOf, type SqlBatch } from '../../../sql/portable/index.ts'
 import type { ServiceCall } from './bridge.ts'
 import type { CallerCache } from './caller-cache.ts'
 import type { BridgedPointReads } from './point-reads.ts'
@@ -65,18 +69,12 @@ export class WorkerDatabase {
     inputs: readonly StatementInput[],
     options: SqlOptions,
   ): Promise<DatabaseResponse> {
-    const { use, callers, lookups } = this.#components
-    const principal = requirePrincipal(options)
-    const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    // Point reads never reach the main thread, so they are authorized here. It checks everything else again.
-    const decider =
-      callers.cachedDecider(principal, namespace) ?? (await callers.deciderFor(principal, namespace))
-    const access = authorizeSql(decider, mode, options, namespace)
+    const { use, lookups } = this.#components
+    const { namespace, access, caller } = await this.#authorize(mode, options)
     const statements = toStatements(inputs)
     const written = access === 'full' ? this.write(mode, statements, options) : undefined
     if (written !== undefined) return await written
     const { level = 'weak', qualifyColumns = false } = options
-    const caller = typeof access === 'string' ? options.caller : access
     const read = { namespace, statements, options: { caller, qualifyColumns } }
     const mayLookUp =
       mode !== 'execute' &&
@@ -89,6 +87,34 @@ export class WorkerDatabase {
     const took = mayLookUp && response.raftIndex === undefined ? readCostOf(response.results) : undefined
     if (took !== undefined) lookups?.answered(read, took)
     return response
+  }
+
+  /** See `BatchService.run`. */
+  async batch(batch: SqlBatch & InTransaction, options: SqlOptions): Promise<BatchResponse> {
+    const { use, lookups } = this.#components
+    const forward = () => use<BatchResponse>('batches', 'run', [batch], options)
+    if (batch.transaction !== undefined || batch.steps.length !== 1) return await forward()
+    const { namespace, caller } = await this.#authorize('request', options)
+    const { statements, batch: plan } = batchRequest(batch)
+    checkParameters(statements)
+    const read = { namespace, statements, options: { caller, batch: plan } }
+    const results = await lookups?.lookUp('linearizable', read)
+    if (results !== undefined) return batchOutcomeOf(results, batch)
+    const response = await forward()
+    const took = batchCostOf(response.results)
+    if (took !== undefined) lookups?.answered(read, took)
+    return response
+  }
+
+  /** Point reads never reach the main thread, so they are authorized here. It checks everything else again. */
+  async #authorize(mode: SqlMode, options: SqlOptions) {
+    const { callers } = this.#components
+    const principal = requirePrincipal(options)
+    const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
+    const decider =
+      callers.cachedDecider(principal, namespace) ?? (await callers.deciderFor(principal, namespace))
+    const access = authorizeSql(decider, mode, options, namespace)
+    return { namespace, access, caller: typeof access === 'string' ? options.caller : access }
   }
 
   /** Undefined unless it is a write that this thread can encode. Then nothing was done. The main thread authorizes it. */

@@ -53,7 +53,7 @@ export function servicesOf(
       live: (statement, options) => follow('database', 'live', [statement], options),
     },
     batches: {
-      run: (batch, options) => use('batches', 'run', [batch], options),
+      run: (batch, options) => sql.batch(batch, options),
       describe: (request, options) => use('batches', 'describe', [request], options),
       abandon: (transaction, options) => use('batches', 'abandon', [transaction], options),
     },
