@@ -4,6 +4,7 @@ import { Agent, request } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import { OVER_SUFFIX } from '../../src/api/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
@@ -273,6 +274,19 @@ describe('hrana over HTTP', () => {
       expect(commits).toEqual(Array(2).fill({ type: 'error', error }))
     },
   )
+
+  test('after a failed COMMIT, the stream is in autocommit mode, and only ROLLBACK uses the handle', async () => {
+    const handles = []
+    const { started } = serveThrough(async ({ steps, state, transaction }) => {
+      handles.push(transaction)
+      const results = [{ kind: 'error', code: 'SQLITE_BUSY', message: 'database is locked' }]
+      return { results, state, transaction: steps[0].sql === 'COMMIT' ? `a${OVER_SUFFIX}` : undefined }
+    })
+    const stream = httpStream(await started, await issue())
+    expect(await stream.run('COMMIT', AUTOCOMMIT)).toEqual(['SQLITE_BUSY', true])
+    await stream.run('ROLLBACK', 'COMMIT', 'SELECT 1')
+    expect(handles).toEqual([undefined, `a${OVER_SUFFIX}`, undefined, undefined])
+  })
 
   test('after OR ROLLBACK, only a client that knows of it can go on without ROLLBACK', async () => {
     const stream = httpStream(await serve(), await issue())

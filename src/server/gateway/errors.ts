@@ -115,9 +115,9 @@ function reply(
   return { status, type: 'json', body, headers: { ...retry, ...headers } }
 }
 
-/** For errors that the HTTP server detects itself. */
+/** For errors that the HTTP server detects itself, on any route. libSQL's clients read `message`. */
 export function errorBody(status: number, message: string): string {
-  return JSON.stringify({ error: message, code: codeOf(status) })
+  return JSON.stringify({ error: message, message, code: codeOf(status) })
 }
 
 const HTTP_ERRORS = [
