@@ -1,5 +1,11 @@
 /** Batches of SQL statements, and interactive transactions, which span several of them. */
-import type { BatchOutcome, SqlBatch, StatementDescription, StepError } from '../sql/portable/index.ts'
+import type {
+  BatchOutcome,
+  SqlBatch,
+  StatementDescription,
+  StepError,
+  StepResult,
+} from '../sql/portable/index.ts'
 import type { Guarded, SqlAccessOptions } from './access/index.ts'
 import type { CallOptions, RequestOptions } from './options.ts'
 
@@ -9,13 +15,34 @@ import type { CallOptions, RequestOptions } from './options.ts'
  */
 export type TransactionHandle = string
 
-/** Ends the handle after a failed COMMIT. No transaction is open then, but one ROLLBACK still succeeds. */
-export const OVER_SUFFIX = '.over'
-/** Ends the handle after a constraint has rolled the transaction back. Every step fails until ROLLBACK. */
-export const ROLLED_BACK_SUFFIX = '.rolled-back'
+// The handles of ended transactions contain their whole state, so they never expire.
 
-export function isTransactionOver(handle: TransactionHandle): boolean {
-  return handle.endsWith(OVER_SUFFIX)
+/** The handle after a failed COMMIT. Drivers send ROLLBACK then, which succeeds: its error would hide the real one. */
+export const COMMIT_FAILED: TransactionHandle = 'commit-failed'
+
+/** The handle after a rollback that the caller did not ask for. Its further steps must not be applied one by one. */
+export function abortedHandle({ code, message }: Pick<StepError, 'code' | 'message'>): TransactionHandle {
+  return `aborted ${code} ${message.slice(0, 1000)}`
+}
+
+/** The error of an {@link abortedHandle}. Its length is limited, because every step repeats it. */
+export function abortOf(handle: TransactionHandle = ''): StepError | undefined {
+  const [, code, message = ''] = /^aborted (\w{1,64}) (.{0,1000})$/s.exec(handle) ?? []
+  return code === undefined ? undefined : { kind: 'error', code, message }
+}
+
+/** Whether the handle refers to a draft at some node. */
+export function hasDraft(handle: TransactionHandle | undefined): boolean {
+  return handle !== undefined && handle !== COMMIT_FAILED && abortOf(handle) === undefined
+}
+
+/** The result of ROLLBACK for a transaction that has ended. */
+export const ROLLED_BACK: StepResult = {
+  kind: 'done',
+  columns: [],
+  values: [],
+  rowsAffected: 0,
+  lastInsertId: undefined,
 }
 
 export interface InTransaction {
@@ -30,7 +57,7 @@ export interface BatchService {
   /**
    * Runs the steps, linearizably. If they leave a transaction open, the response has its handle. A transaction that
    * has expired, or whose node is gone, rejects with `TRANSACTION_EXPIRED`. A retry with the same handle gets the first
-   * response. Once an error has rolled the transaction back, every step fails until ROLLBACK.
+   * response. Once an error has rolled the transaction back, steps fail up to ROLLBACK or COMMIT, which fails too.
    */
   run(batch: SqlBatch & InTransaction, options?: CallOptions & RequestOptions): Promise<BatchResponse>
   /** Compiles one statement without running it. The handle stays valid. */

@@ -10,6 +10,7 @@ export {
 } from './changes/change-events.ts'
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
+export { draftConflict } from './drafts/draft-session.ts'
 export type { Draft, DraftOutcome } from './drafts/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
 export { isDatabaseFull } from './engine/database.ts'

@@ -2,8 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { isTransactionOver, ROLLED_BACK_SUFFIX } from '../../src/api/index.ts'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { COMMIT_FAILED } from '../../src/api/index.ts'
+import { FeatureLevel, MemoryDataDir } from '../../src/cluster/index.ts'
+import { createNode } from '../../src/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -220,7 +222,7 @@ describe('transactions', () => {
     expect(await second.run('UPDATE t SET n = n + 1 RETURNING n', 'COMMIT')).toEqual([[8], []])
     await connect({ namespace }).run('INSERT INTO t VALUES (2, 2)')
     expect(await third.run('COMMIT')).toEqual(['SQLITE_BUSY'])
-    expect(isTransactionOver(third.transaction)).toBe(true)
+    expect(third.transaction).toBe(COMMIT_FAILED)
     expect(await third.run('ROLLBACK', 'ROLLBACK')).toEqual([[], 'SQLITE_ERROR'])
     expect(await rows()).toEqual([8, 2])
   })
@@ -232,7 +234,6 @@ describe('transactions', () => {
       [],
       'SQLITE_CONSTRAINT',
     ])
-    expect(one.transaction.endsWith(ROLLED_BACK_SUFFIX)).toBe(true)
     expect(await one.run('DELETE FROM t', 'COMMIT', 'ROLLBACK')).toEqual(['SQLITE_ABORT', 'SQLITE_ABORT', []])
     expect([one.transaction, await rows()]).toEqual([undefined, [0]])
   })
@@ -287,6 +288,47 @@ describe('transactions', () => {
     const rowsIn = async (name: string) =>
       (await connect({ namespace: name }).run('SELECT n FROM t ORDER BY id'))[0]
     expect([await rowsIn('earlier'), await rowsIn('later')]).toEqual([[0], await rowsIn(namespace)])
+  })
+
+  test('a read replica has transactions, and forwards those of others', async () => {
+    const { namespace, rows } = await database()
+    const init = { joinAddresses: [nodeAt(0).raftAddress], clusterSecret: cluster.secret, voter: false }
+    const replica = await createNode({ ...init, dataDir: new MemoryDataDir() })
+    onTestFinished(() => replica.kill())
+    await expect.poll(() => replica.cluster.ready, { timeout: 60_000 }).toBe(true)
+    const atReplica = (transaction, ...steps) =>
+      replica.batches.run({ steps: stepsOf(steps), state: NEW_SESSION, transaction }, { namespace })
+    const one = connect({ namespace })
+    await one.run('BEGIN', 'UPDATE t SET n = 1')
+    expect(brief(await atReplica(one.transaction, 'COMMIT'))).toEqual([[]])
+    one.transaction = (await atReplica(undefined, 'BEGIN', 'UPDATE t SET n = n + 1')).transaction
+    expect([await one.run('COMMIT'), await rows()]).toEqual([[[]], [2]])
+  })
+
+  test('a commit beyond the quota applies nothing, and a full namespace can still delete', async () => {
+    const { namespace, rows } = await database()
+    await nodeAt(0).namespaces.limit(namespace, { storedBytes: 200_000 })
+    const one = connect({ namespace })
+    const large = 'INSERT INTO t (n) VALUES (zeroblob(300000))'
+    expect(await one.run('BEGIN', large)).toEqual([[], []])
+    expect(await one.run('COMMIT', 'ROLLBACK')).toEqual(['LIMIT_EXCEEDED', []])
+    await one.run('BEGIN', 'INSERT INTO t (n) VALUES (zeroblob(100000))')
+    await nodeAt(0).namespaces.limit(namespace, { storedBytes: 1_000 })
+    await cluster.converged()
+    expect([await one.run('COMMIT'), await rows()]).toEqual([['LIMIT_EXCEEDED'], [0]])
+    await one.run('BEGIN', 'DELETE FROM t')
+    expect([await one.run('COMMIT'), await rows()]).toEqual([[[]], []])
+  })
+
+  test('before feature level 5, batches only read', async () => {
+    const { namespace, rows } = await database()
+    const level = vi.spyOn(FeatureLevel.prototype, 'inForce', 'get').mockReturnValue(4)
+    onTestFinished(() => level.mockRestore())
+    for (const sql of ['DELETE FROM t', 'BEGIN']) {
+      const mixed = { code: 'CLUSTER_VERSION_MIXED', outcome: 'not-applied' }
+      await expect(connect({ namespace }).run(sql)).rejects.toMatchObject(mixed)
+    }
+    expect(await rows()).toEqual([0])
   })
 
   test("a transaction survives the leader's death, unless its draft was there", async () => {

@@ -251,13 +251,86 @@ describe('hrana over HTTP', () => {
       'ok',
       'STREAM_EXPIRED',
     ])
-    expect(await stream.run(insert, 'COMMIT', AUTOCOMMIT)).toEqual([
-      'STREAM_EXPIRED',
-      'STREAM_EXPIRED',
-      false,
-    ])
+    expect(await stream.run(insert, AUTOCOMMIT)).toEqual(['STREAM_EXPIRED', false])
     expect(await stream.run('ROLLBACK', 'SELECT count(*) FROM t')).toEqual(['ok', '0'])
     expect(abandon).toHaveBeenCalledOnce()
+  })
+
+  test('a failed COMMIT ends a lost transaction, because Knex sends no ROLLBACK after it', async () => {
+    const { started } = serveThrough(({ steps }, run) => {
+      if (steps[0].sql.endsWith('lost')) throw new DebrosError('TRANSACTION_EXPIRED', 'gone')
+      return run()
+    })
+    const stream = httpStream(await started, await issue())
+    for (const last of [['COMMIT -- lost'], ['SELECT 1 -- lost', 'COMMIT']]) {
+      for (const next of ['SELECT NULL', 'ROLLBACK']) {
+        const expired = last.map(() => 'STREAM_EXPIRED')
+        expect(await stream.run('BEGIN', ...last, AUTOCOMMIT, next)).toEqual(['ok', ...expired, true, 'ok'])
+      }
+    }
+  })
+
+  test('requests that were sent before a BEGIN failed are not applied one by one', async () => {
+    const { started } = serveThrough(async ({ steps, state }, run) => {
+      if (steps[0].sql !== 'BEGIN') return await run()
+      await arrived.promise
+      return { results: [{ kind: 'error', code: 'SQLITE_BUSY', message: 'database is locked' }], state }
+    })
+    const [arrived, key] = [Promise.withResolvers<void>(), await issue()]
+    const stream = httpStream(await started, key)
+    await stream.run('CREATE TABLE t (a)')
+    const [requests, count] = [['BEGIN', 'INSERT INTO t VALUES (1)', 'COMMIT'], 'SELECT count(*) FROM t']
+    const failed = ['SQLITE_BUSY', 'SQLITE_ABORT', 'SQLITE_ABORT']
+    const { stream: open } = await openSocket(await started, key.text)
+    const one = open(1)
+    const overSocket = Promise.all(requests.map(one))
+    await open(2)(AUTOCOMMIT)
+    arrived.resolve()
+    expect([await overSocket, await stream.run(...requests)]).toEqual([failed, failed])
+    expect([await one('BEGIN'), await one(count)]).toEqual(['SQLITE_BUSY', '0'])
+    expect([...(await stream.run('BEGIN')), ...(await stream.run(count))]).toEqual(['SQLITE_BUSY', '0'])
+  })
+
+  test('a repeated pipeline neither commits twice, nor denies its commit', async () => {
+    const stream = httpStream(await serve(), await issue())
+    const requests = ['BEGIN', 'INSERT INTO t VALUES (1)', 'COMMIT'].map((sql) => execute(sql))
+    const send = async (body, headers?) =>
+      (await stream.post('/v2/pipeline', body, headers)).json.results.map(brief)
+    await stream.run('CREATE TABLE t (a)')
+    expect(await send({ requests }, { 'idempotency-key': 'once' })).toEqual([
+      'ok',
+      'ok',
+      'GATEWAY_REQUEST_INVALID',
+    ])
+    await stream.run('BEGIN')
+    const rest = { baton: stream.baton, requests: requests.slice(1) }
+    expect([...(await send(rest)), ...(await send(rest))]).toEqual([
+      'ok',
+      'ok',
+      'OUTCOME_UNKNOWN',
+      'OUTCOME_UNKNOWN',
+    ])
+    stream.baton = null
+    expect(await stream.run('SELECT count(*) FROM t')).toEqual(['1'])
+  })
+
+  test('requests that refer to a long stored text let other callers run', async () => {
+    const turns = new Set()
+    let turn: object | undefined
+    const { started } = serveThrough(() => {
+      if (turn === undefined) setImmediate(() => (turn = undefined))
+      turn ??= {}
+      turns.add(turn)
+      throw new DebrosError('LIMIT_EXCEEDED', 'too many requests')
+    })
+    const key = await issue()
+    const store = { type: 'store_sql', sql_id: 1, sql: 'SELECT 1'.padEnd(HRANA_STORED_CHARS) }
+    const scripts = Array(10).fill({ type: 'sequence', sql_id: 1 })
+    await httpStream(await started, key).run(store, ...scripts)
+    const { stream, send } = await openSocket(await started, key.text)
+    await send(store)
+    await Promise.all(scripts.map(stream(1)))
+    expect(turns.size).toBeGreaterThanOrEqual(10)
   })
 
   test.each(['SQLITE_BUSY', 'TRANSACTION_EXPIRED'])(
@@ -269,9 +342,9 @@ describe('hrana over HTTP', () => {
         throw new DebrosError(code, 'database is locked', { outcome: 'unknown', retryable: true })
       })
       const stream = httpStream(await started, await issue())
-      const [, , ...commits] = await stream.send('BEGIN', 'CREATE TABLE t (a)', 'COMMIT', 'COMMIT')
+      const [, , commit] = await stream.send('BEGIN', 'CREATE TABLE t (a)', 'COMMIT')
       const error = { code: 'OUTCOME_UNKNOWN', message: expect.not.stringContaining('locked') }
-      expect(commits).toEqual(Array(2).fill({ type: 'error', error }))
+      expect(commit).toEqual({ type: 'error', error })
     },
   )
 

@@ -10,7 +10,7 @@ export const HRANA_BUGS: readonly Bug[] = [
     mutants: [
       {
         what: 'a stream forgets that its transaction was lost',
-        edits: [edit(`${HRANA}/stream.ts`, 'if (!isRollback) throw asThrown(lost)', '')],
+        edits: [edit(`${HRANA}/stream.ts`, '? abortedHandle(error) :', '? undefined :')],
         caughtBy: [unit(TESTS, 'after a transaction was lost, nothing runs until ROLLBACK')],
       },
       {

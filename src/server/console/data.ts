@@ -5,6 +5,7 @@
 
 import { z } from 'zod'
 import {
+  COMMIT_FAILED,
   type FeedEvent,
   queryResultOfStep,
   type RowChange,
@@ -17,7 +18,7 @@ import { DebrosError, type Events } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvExpectation } from '../../kv/operations/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
-import { countsRows, NEW_SESSION, type StepResult, transactionStepOf } from '../../sql/portable/index.ts'
+import { countsRows, NEW_SESSION, type StepResult } from '../../sql/portable/index.ts'
 import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts'
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
@@ -163,10 +164,7 @@ async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>)
   const response = await batches.run({ steps, state: NEW_SESSION, transaction }, options)
   const ms = performance.now() - began
   const ran = response.results.filter((result) => result.kind !== 'skipped')
-  const last = ran.at(-1)
-  // A failed COMMIT ends the transaction, unless a deferred foreign key has caused it.
-  const isCommit = transactionStepOf(statements[ran.length - 1] ?? '').kind === 'commit'
-  const isOver = last?.kind === 'error' && (!transaction || (isCommit && last.code !== 'SQLITE_CONSTRAINT'))
+  const isOver = response.transaction === COMMIT_FAILED || (!transaction && ran.at(-1)?.kind === 'error')
   if (isOver && response.transaction) await batches.abandon(response.transaction, options)
   const results = ran.map((result, i) => sqlResultOf(result, statements[i] ?? '', ms / 1_000))
   const answer: SqlAnswer = { results: results.map((one) => toResult(one, undefined)), servedBy: id, ms }

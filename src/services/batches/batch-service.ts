@@ -1,6 +1,7 @@
 /** Authorizes and validates batches. Those of a transaction go to the node that has its draft, the others run here. */
 import { requirePrincipal } from '../../api/access/index.ts'
 import {
+  abortOf,
   decodeBatchCall,
   decodeBatchResponse,
   decodeDescription,
@@ -8,6 +9,7 @@ import {
   encodeBatchResponse,
   encodeDescription,
   type GuardedBatches,
+  hasDraft,
 } from '../../api/index.ts'
 import { BATCH_LEVEL, DEFAULT_NAMESPACE, hasErrorCode, withinLimits } from '../../base/index.ts'
 import {
@@ -57,7 +59,7 @@ export class Batches implements GuardedBatches {
     // Validates the state and all conditions before any part runs.
     batchRequest(batch)
     const limits = limitsOf(options)
-    if (transaction !== undefined)
+    if (transaction !== undefined && hasDraft(transaction))
       return decodeBatchResponse(
         await this.#send({ transaction, run: encodeBatchCall(batch) }, caller, limits),
       )
@@ -68,9 +70,15 @@ export class Batches implements GuardedBatches {
   }
 
   describe: GuardedBatches['describe'] = async ({ sql, transaction }, options) => {
-    const caller = this.#components.database.authorizeBatch([{ sql }], options)
-    if (transaction === undefined) return await this.#describe(sql, caller, limitsOf(options))
-    return decodeDescription(await this.#send({ transaction, describe: sql }, caller, limitsOf(options)))
+    const { database } = this.#components
+    const caller = database.authorizeBatch([{ sql }], options)
+    const limits = limitsOf(options)
+    if (transaction !== undefined && hasDraft(transaction))
+      return decodeDescription(await this.#send({ transaction, describe: sql }, caller, limits))
+    const read = { ...describeRequest(sql), mode: 'query' } as const
+    return (
+      abortOf(transaction) ?? descriptionOf(await database.runBatch(read, caller, freshRequestId(), limits))
+    )
   }
 
   /** Needs no rights, so that a caller who has lost them can still release the lease. */
@@ -85,11 +93,6 @@ export class Batches implements GuardedBatches {
   /** Rolls back the transactions of this node. */
   stop(): void {
     this.#coordinator.stop()
-  }
-
-  async #describe(sql: string, caller: BatchCaller, limits: CallLimits) {
-    const read = { ...describeRequest(sql), mode: 'query' } as const
-    return descriptionOf(await this.#components.database.runBatch(read, caller, freshRequestId(), limits))
   }
 
   /** Sends a call to the node that has the transaction. It continues there if its caller gives up. */
@@ -124,22 +127,16 @@ export class Batches implements GuardedBatches {
     const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']
     if ((call.run ?? call.describe) !== undefined)
       await checkClient(this.#components, call, permissions, what)
-    return await this.#answer(
-      call,
-      { namespace, principal: principalFromWire(call), mayWrite },
-      { timeoutMs },
-    )
+    const caller = { namespace, principal: principalFromWire(call), mayWrite }
+    return await this.#answer(call, caller, { timeoutMs })
   }
 
   async #answer({ transaction, run, describe: sql }: Call, caller: BatchCaller, limits: CallLimits) {
     const coordinator = this.#coordinator
     if (run !== undefined)
       return encodeBatchResponse(await coordinator.run(decodeBatchCall(run), caller, limits))
-    if (sql === undefined) {
-      coordinator.abandon(transaction, caller)
-      return new Uint8Array()
-    }
-    const found = await coordinator.describe(sql, transaction, caller)
-    return encodeDescription(found ?? (await this.#describe(sql, caller, limits)))
+    if (sql !== undefined) return encodeDescription(await coordinator.describe(sql, transaction, caller))
+    coordinator.abandon(transaction, caller)
+    return new Uint8Array()
   }
 }

@@ -3,7 +3,13 @@
  * run together, as one read or one entry. The others run on a draft. The text only suggests where a transaction stays
  * open: if SQLite finds one in a part, it rolls that back and reports where it began.
  */
-import { OVER_SUFFIX, ROLLED_BACK_SUFFIX } from '../../api/index.ts'
+import {
+  abortedHandle,
+  abortOf,
+  COMMIT_FAILED,
+  ROLLED_BACK,
+  type TransactionHandle,
+} from '../../api/index.ts'
 import { DebrosError, type FairSlots } from '../../base/index.ts'
 import { namedRequestId } from '../../cluster/index.ts'
 import {
@@ -21,14 +27,6 @@ import {
 import type { BatchBackend, RunningCall } from './backend.ts'
 import { OpenTransaction } from './transaction.ts'
 
-type Phase =
-  | { readonly kind: 'autocommit' }
-  | { readonly kind: 'open'; readonly transaction: OpenTransaction }
-  /** Rolled back without the caller's request. Its further steps must not be applied one by one. */
-  | { readonly kind: 'aborted'; readonly error: StepError; readonly cause?: string }
-  /** Drivers send ROLLBACK after a failed COMMIT, and its error would hide the real one. */
-  | { readonly kind: 'commit-failed' }
-
 /** A batch in progress. */
 interface Progress {
   readonly steps: readonly BatchStep[]
@@ -41,14 +39,6 @@ interface Progress {
   failure?: StepError
 }
 
-const AUTOCOMMIT: Phase = { kind: 'autocommit' }
-const ROLLED_BACK: StepResult = {
-  kind: 'done',
-  columns: [],
-  values: [],
-  rowsAffected: 0,
-  lastInsertId: undefined,
-}
 /** Why a transaction could not begin. These are results of its first step, as in SQLite. */
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
@@ -56,28 +46,26 @@ const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
-  #phase = AUTOCOMMIT
+  /** The open transaction, or the handle of one that has ended without the caller's ROLLBACK. */
+  #transaction: OpenTransaction | TransactionHandle | undefined
 
-  constructor(backend: BatchBackend, slots: FairSlots) {
+  constructor(backend: BatchBackend, slots: FairSlots, ended?: TransactionHandle) {
     this.#backend = backend
     this.#slots = slots
+    this.#transaction = ended
   }
 
-  /** `autocommit`: it has no state that the next batch needs. */
-  get phase(): Phase['kind'] {
-    return this.#phase.kind
+  get open(): OpenTransaction | undefined {
+    return typeof this.#transaction === 'object' ? this.#transaction : undefined
   }
 
-  /** What its handle tells the caller about the phase. */
-  get suffix(): string {
-    const phase = this.#phase
-    if (phase.kind === 'commit-failed') return OVER_SUFFIX
-    return phase.kind === 'aborted' && phase.cause === 'SQLITE_CONSTRAINT' ? ROLLED_BACK_SUFFIX : ''
+  get ended(): TransactionHandle | undefined {
+    return typeof this.#transaction === 'string' ? this.#transaction : undefined
   }
 
   /** After a rejection, no transaction is open. */
   async run({ steps, state }: SqlBatch, call: RunningCall): Promise<BatchOutcome> {
-    const isNew = this.#phase === AUTOCOMMIT
+    const isNew = this.open === undefined
     const progress: Progress = { steps, results: [], call, state, opensAt: isNew ? openingStep(steps) : -1 }
     const { results } = progress
     for (let step = steps[0]; step !== undefined; step = steps[results.length]) {
@@ -88,12 +76,12 @@ export class BatchConnection {
         const isKnown = error instanceof DebrosError && error.outcome === 'not-applied'
         if (isKnown && (!isFirst || BEGIN_ERRORS.has(error.code))) {
           // Earlier steps may have been applied, so their results must reach the caller.
-          if (this.#phase.kind !== 'open') progress.failure = stepErrorOf(error)
+          if (this.open === undefined) progress.failure = stepErrorOf(error)
           this.abort(error)
           continue
         }
-        if (this.#phase.kind === 'open') this.#phase.transaction.close()
-        this.#phase = AUTOCOMMIT
+        this.open?.close()
+        this.#transaction = undefined
         if (isKnown || !(error instanceof DebrosError)) throw error
         // Even if this part was applied, later ones were not.
         throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
@@ -104,47 +92,41 @@ export class BatchConnection {
 
   /** Undefined outside of a transaction. */
   async describe(sql: string): Promise<StatementDescription | StepError | undefined> {
-    const phase = this.#phase
-    if (phase.kind !== 'open') return phase.kind === 'aborted' ? phase.error : undefined
-    try {
-      return await phase.transaction.draft.describe(sql)
-    } catch (error) {
+    const described = await this.open?.draft.describe(sql).catch((error: unknown) => {
       if (!(error instanceof DebrosError)) throw error
       this.abort(error)
-      return stepErrorOf(error)
-    }
+    })
+    return described ?? abortOf(this.ended)
   }
 
   /** Rolls back. Not during a call. */
   abort(reason: Pick<StepError, 'code' | 'message'>): void {
-    if (this.#phase.kind !== 'open') return
-    this.#phase.transaction.close()
-    this.#phase = { kind: 'aborted', error: stepErrorOf(reason) }
-  }
-
-  /** Makes a call in progress fail at the draft. A commit continues. */
-  interrupt(): void {
-    if (this.#phase.kind === 'open') this.#phase.transaction.draft.close()
+    if (this.open === undefined) return
+    this.open.close()
+    this.#transaction = abortedHandle(reason)
   }
 
   /** Runs `step`, which is the next one, and the steps that can run with it. */
   async #advance(step: BatchStep, progress: Progress): Promise<void> {
     const { results, failure } = progress
-    const phase = this.#phase
-    if (phase.kind === 'open') return await this.#runOnDraft(phase.transaction, progress)
-    const rollsBack = phase !== AUTOCOMMIT && transactionStepOf(step.sql).kind === 'rollback'
-    if (!isMet(step.condition, results, phase.kind !== 'aborted')) {
+    const { open, ended } = this
+    if (open !== undefined) return await this.#runOnDraft(open, progress)
+    const aborted = abortOf(ended)
+    const kind = ended && transactionStepOf(step.sql).kind
+    if (!isMet(step.condition, results, aborted === undefined)) {
       results.push({ kind: 'skipped' })
-    } else if (rollsBack) {
+    } else if (kind === 'rollback') {
       results.push(ROLLED_BACK)
-      this.#phase = AUTOCOMMIT
-    } else if (phase.kind === 'aborted') {
-      results.push(phase.error)
+      this.#transaction = undefined
+    } else if (aborted !== undefined) {
+      results.push(aborted)
+      // Knex sends no ROLLBACK after a failed COMMIT, and returns the connection to its pool.
+      if (kind === 'commit') this.#transaction = COMMIT_FAILED
     } else {
-      this.#phase = AUTOCOMMIT
+      this.#transaction = undefined
       if (failure !== undefined) results.push(failure)
-      else
-        await (results.length === progress.opensAt ? this.#begin(step, progress) : this.#runWhole(progress))
+      else if (results.length === progress.opensAt) await this.#begin(step, progress)
+      else await this.#runWhole(progress)
     }
   }
 
@@ -163,7 +145,7 @@ export class BatchConnection {
       await transaction.open(progress.state, progress.call, this.#slots)
       await this.#runOnDraft(transaction, progress)
     } finally {
-      if (this.#phase.kind !== 'open') transaction.close()
+      if (this.open === undefined) transaction.close()
     }
   }
 
@@ -172,14 +154,14 @@ export class BatchConnection {
     const outcome = await transaction.run(remaining(progress), call)
     record(progress, outcome)
     if (outcome.isOpen) {
-      this.#phase = { kind: 'open', transaction }
+      this.#transaction = transaction
       if (results.length < steps.length) await transaction.prepareWrite(call)
       return
     }
     const at = results.length - 1
     if (outcome.commit !== undefined) {
       const batch = { steps: steps.slice(at, at + 1), state: outcome.state }
-      this.#phase = { kind: 'commit-failed' }
+      this.#transaction = COMMIT_FAILED
       results[at] = await transaction
         .commit(outcome.commit, batch, call, partId(call, `${at} commit`))
         .catch((error: unknown) => {
@@ -187,13 +169,13 @@ export class BatchConnection {
           throw error
         })
         .finally(() => transaction.close())
-      if (results[at].kind === 'done') this.#phase = AUTOCOMMIT
+      if (results[at].kind === 'done') this.#transaction = undefined
       return
     }
     transaction.close()
     const result = results[at]
-    const hadBegun = this.#phase.kind === 'open' || outcome.results.length > 1
-    this.#phase = result?.kind === 'error' && hadBegun ? abortedBy(result) : AUTOCOMMIT
+    const hadBegun = this.open !== undefined || outcome.results.length > 1
+    this.#transaction = result?.kind === 'error' && hadBegun ? abortedBy(result) : undefined
   }
 }
 
@@ -244,7 +226,7 @@ function stepErrorOf({ code, message }: Pick<StepError, 'code' | 'message'>): St
   return { kind: 'error', code, message }
 }
 
-function abortedBy({ code: cause, message }: StepError): Phase {
-  const text = `an earlier error has rolled back the transaction, so send ROLLBACK: ${message}`
-  return { kind: 'aborted', cause, error: { kind: 'error', code: 'SQLITE_ABORT', message: text } }
+function abortedBy(cause: StepError): TransactionHandle {
+  const message = `an earlier error has rolled back the transaction, so send ROLLBACK: ${cause.message}`
+  return abortedHandle({ code: 'SQLITE_ABORT', message })
 }

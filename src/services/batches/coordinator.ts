@@ -8,12 +8,13 @@ import { ownerName } from '../../api/access/index.ts'
 import {
   type BatchResponse,
   encodeBatchCall,
+  hasDraft,
   type InTransaction,
   type TransactionHandle,
 } from '../../api/index.ts'
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { type CallLimits, callTimeout } from '../../cluster/index.ts'
-import type { SqlBatch, StatementDescription, StepError } from '../../sql/portable/index.ts'
+import type { SqlBatch } from '../../sql/portable/index.ts'
 import type { BatchBackend, BatchCaller, RunningCall } from './backend.ts'
 import { BatchConnection } from './connection.ts'
 
@@ -62,18 +63,20 @@ export class Coordinator {
     this.#node = Buffer.from(selfId).toString('base64url')
   }
 
-  /** The batch must be valid, and a handle must be one of this node. */
+  /** The batch must be valid, and a handle's draft must be at this node. */
   async run(
     batch: SqlBatch & InTransaction,
     caller: BatchCaller,
     limits: CallLimits,
   ): Promise<BatchResponse> {
-    if (batch.transaction === undefined) return await this.#runFirst(batch, caller, limits)
+    const { transaction = '' } = batch
+    if (!hasDraft(batch.transaction)) return await this.#runFirst(batch, caller, limits)
     // Interactive tools keep a transaction alive by describing a statement in the background.
-    await this.#find(batch.transaction, caller).entry?.describing?.catch(() => {})
-    const { entry, position } = this.#find(batch.transaction, caller)
-    if (entry === undefined) throw expired()
+    await this.#find(transaction, caller).entry.describing?.catch(() => {})
+    const { entry, position } = this.#find(transaction, caller)
     const digest = hash('sha256', encodeBatchCall(batch))
+    // A retry of several requests begins with an old handle, and must not learn that its COMMIT was not applied.
+    if (position < entry.position - 1) throw responseLost()
     if (position === entry.position - 1 && entry.last?.digest === digest)
       return await (entry.last.response ?? Promise.reject(responseLost()))
     this.#occupy(entry, position)
@@ -92,28 +95,21 @@ export class Coordinator {
     }
   }
 
-  /** Undefined if the transaction has ended, so that the statement is compiled outside of it. */
-  async describe(
-    sql: string,
-    handle: TransactionHandle,
-    caller: BatchCaller,
-  ): Promise<StatementDescription | StepError | undefined> {
+  async describe(sql: string, handle: TransactionHandle, caller: BatchCaller) {
     const { entry, position } = this.#find(handle, caller)
-    if (entry === undefined) throw expired()
     this.#occupy(entry, position)
     const describing = entry.connection.describe(sql).finally(() => this.#rest(entry))
     entry.describing = describing
-    return await describing
+    return (await describing) ?? Promise.reject(expired())
   }
 
   /** Takes any handle of the transaction, because the caller may have missed the last response. */
   abandon(handle: TransactionHandle, caller: BatchCaller): void {
     const { entry } = this.#find(handle, caller)
-    if (entry === undefined || entry.connection.phase === 'autocommit') return
     entry.endsMs = 0
-    // The request may be a commit, whose response must be retained.
-    if (entry.isBusy) entry.connection.interrupt()
-    else this.#remove(entry)
+    // The last request may be a commit, which continues, and whose response must be retained.
+    if (entry.isBusy) entry.connection.open?.draft.close()
+    else if (entry.connection.open) this.#remove(entry)
   }
 
   /** Rolls back all transactions. Commits in progress continue. */
@@ -122,12 +118,17 @@ export class Coordinator {
     for (const entry of this.#entries.values()) this.#remove(entry)
   }
 
-  async #runFirst(batch: SqlBatch, caller: BatchCaller, limits: CallLimits): Promise<BatchResponse> {
-    const connection = new BatchConnection(this.#backend, this.#slots)
+  async #runFirst(
+    batch: SqlBatch & InTransaction,
+    caller: BatchCaller,
+    limits: CallLimits,
+  ): Promise<BatchResponse> {
+    const connection = new BatchConnection(this.#backend, this.#slots, batch.transaction)
     const outcome = await connection.run(batch, this.#callOf(caller, limits))
-    if (connection.phase === 'autocommit') return outcome
+    if (connection.open === undefined) return { ...outcome, transaction: connection.ended }
     const id = Buffer.from(this.#backend.newId(), 'latin1').toString('base64url')
-    const endsMs = this.#backend.clock.now() + ageMs
+    // A caller who has left never gets the handle, so nobody else could end the transaction.
+    const endsMs = limits.signal?.aborted ? 0 : this.#backend.clock.now() + ageMs
     const entry = { id, owner: ownerOf(caller), connection, endsMs, position: 0, isBusy: false }
     this.#entries.set(id, entry)
     this.#rest(entry)
@@ -146,15 +147,14 @@ export class Coordinator {
   }
 
   #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {
-    return connection.phase === 'autocommit'
-      ? undefined
-      : `${this.#node}.${id}.${position}${connection.suffix}`
+    return connection.open ? `${this.#node}.${id}.${position}` : connection.ended
   }
 
   #find(handle: TransactionHandle, caller: BatchCaller) {
     const [, id = '', position] = handle.split('.', 3)
     const entry = this.#entries.get(id)
-    return { entry: entry?.owner === ownerOf(caller) ? entry : undefined, position: Number(position) }
+    if (entry?.owner !== ownerOf(caller)) throw expired()
+    return { entry, position: Number(position) }
   }
 
   #occupy(entry: Entry, position: number): void {
@@ -163,7 +163,7 @@ export class Coordinator {
         "a transaction takes one request at a time, with the handle from the previous one's response"
       throw new DebrosError('REQUEST_INVALID', message)
     }
-    if (entry.connection.phase === 'autocommit') throw expired()
+    if ((entry.connection.open ?? entry.connection.ended) === undefined) throw expired()
     entry.isBusy = true
     this.#unschedule(entry)
   }
@@ -175,7 +175,7 @@ export class Coordinator {
     const leftMs = isIdle ? 0 : Math.min(idleMs, entry.endsMs - clock.now())
     if (leftMs <= 0 || this.#isStopped) entry.connection.abort(TIMED_OUT)
     if (this.#isStopped) return
-    if (entry.connection.phase === 'open') {
+    if (entry.connection.open) {
       entry.timer = clock.after(leftMs, () => this.#rest(entry, true))
       return
     }
@@ -197,7 +197,7 @@ export class Coordinator {
 
   #remove(entry: Entry): void {
     this.#unschedule(entry)
-    if (entry.isBusy) entry.connection.interrupt()
+    if (entry.isBusy) entry.connection.open?.draft.close()
     else entry.connection.abort(TIMED_OUT)
     this.#entries.delete(entry.id)
   }
@@ -222,7 +222,7 @@ const TIMED_OUT = {
 }
 
 function responseLost(): DebrosError {
-  const message = 'an earlier attempt has run the batch, but its response was too large to retain'
+  const message = 'an earlier attempt may have run the batch, but its response is too large or too old'
   return new DebrosError('REQUEST_ANSWER_LOST', message, { outcome: 'unknown' })
 }
 

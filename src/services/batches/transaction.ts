@@ -3,7 +3,7 @@
  * continues after losing it. Before its next write, it acquires the lease again and rebases the draft.
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
-import { beginsReadOnly, type Draft, type DraftOutcome } from '../../sql/index.ts'
+import { beginsReadOnly, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
 import type { BatchStep, SessionState, SqlBatch, StepResult } from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
@@ -58,7 +58,7 @@ export class OpenTransaction {
     await this.#acquire(call)
     await this.#busy(() => this.#backend.readIndex(call.namespace, call.left()))
     if (!(await this.#busy(() => this.draft.rebase())))
-      throw locked('another write has changed what the transaction has read')
+      throw draftConflict('another write has changed what the transaction has read')
     this.#isFresh = true
   }
 
@@ -95,18 +95,13 @@ export class OpenTransaction {
     const limits = { timeoutMs: Math.ceil(timeoutMs * LEASE_WAIT_SHARE), signal }
     this.#lease = await this.#backend.acquire(namespace, this.#commitId, limits).catch((error: unknown) => {
       const isContended = hasErrorCode(error, 'CALL_TIMEOUT') || hasErrorCode(error, 'RAFT_BUSY')
-      throw isContended ? locked('other transactions are writing to the namespace') : error
+      throw isContended ? draftConflict('other transactions are writing to the namespace') : error
     })
   }
 
   #busy<T>(work: () => Promise<T>): Promise<T> {
     return this.#lease?.during(work) ?? work()
   }
-}
-
-function locked(reason: string): DebrosError {
-  const message = `database is locked: ${reason}; retry the transaction`
-  return new DebrosError('SQLITE_BUSY', message, { retryable: true })
 }
 
 function checkMayWrite({ mayWrite }: RunningCall): void {

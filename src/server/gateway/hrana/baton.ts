@@ -27,7 +27,6 @@ const CONTENT = z.object({
     settings: z.record(z.string(), z.number()),
   }),
   transaction: z.string().optional(),
-  lost: z.object({ message: z.string(), code: z.string() }).optional(),
   texts: z.array(z.tuple([z.int32(), z.string()])),
 })
 
@@ -37,6 +36,7 @@ function signatureOf(content: string, { namespace, credential, principal }: Gate
 }
 
 export function toBaton({ stream, texts }: HttpStream, caller: GatewayCaller): string {
+  stream.answered()
   const all = { nonce: randomUUID(), ...stream.state, texts: texts.entries }
   const json = JSON.stringify(all, (_, value) => (typeof value === 'bigint' ? String(value) : value))
   const content = Buffer.from(json).toString('base64url')

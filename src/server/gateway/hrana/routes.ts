@@ -63,6 +63,7 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
     return await stream.handle(texts.resolve(request), call, async () => requests[i + 1]?.type === 'close')
   }
   for (const [i, request] of requests.entries()) {
+    await texts.pace()
     const comma = i === 0 ? '' : ','
     try {
       results += comma + JSON.stringify({ type: 'ok', response: await respond(request, i) })

@@ -67,11 +67,13 @@ class HranaSocket {
     if (message?.type === 'hello') return await this.#hello(message.jwt)
     if (message === undefined || this.#namespace === undefined) return this.#connection.close(MALFORMED)
     const pending = this.#pending
+    const responding = this.#respond(message.request_id, message.request)
+    const bytes = data.length + (await this.#texts.pace())
     pending.requests++
-    pending.bytes += data.length
-    void this.#respond(message.request_id, message.request).then(() => {
+    pending.bytes += bytes
+    void responding.then(() => {
       pending.requests--
-      pending.bytes -= data.length
+      pending.bytes -= bytes
       pending.onDone()
     })
     while (pending.requests >= LIMITS.pendingRequestsMax || pending.bytes > LIMITS.pendingBytesMax) {
@@ -161,7 +163,11 @@ class HranaSocket {
       if (!this.#connection.isOpen) throw invalidRequest('the socket is closed')
       return await run(call)
     })
-    queue.tail = response.catch(() => {}).then(() => {}) // must not keep the response in memory
+    // It must not keep the response in memory.
+    const tail = Promise.allSettled([response]).then(() => {
+      if (queue.tail === tail) queue.stream.answered()
+    })
+    queue.tail = tail
     return response
   }
 

@@ -1,5 +1,6 @@
 /** The SQL texts that a client has stored under ids, and the resolution of requests that refer to them. */
 
+import { setImmediate } from 'node:timers/promises'
 import { DebrosError } from '../../../base/index.ts'
 import { type BatchStep, headOf, splitStatements } from '../../../sql/portable/index.ts'
 import { invalidRequest } from '../errors.ts'
@@ -12,9 +13,12 @@ export type ResolvedRequest =
   | { readonly type: 'describe'; readonly sql: string }
   | { readonly type: 'get_autocommit' }
 
+const PACED_CHARS = 4 * 1024
+
 export class StoredTexts {
   readonly #texts = new Map<number, string>()
   #chars = 0
+  #usedChars = 0
 
   constructor(entries: readonly (readonly [number, string])[] = []) {
     for (const [id, sql] of entries) this.#store(id, sql)
@@ -22,6 +26,16 @@ export class StoredTexts {
 
   get entries(): [number, string][] {
     return [...this.#texts]
+  }
+
+  /**
+   * How much stored text the requests since the last call have used. A small request can refer to a long text, and one
+   * that is rejected waits for no I/O, so this lets other callers run.
+   */
+  async pace(): Promise<number> {
+    const chars = this.#usedChars
+    this.#usedChars = 0
+    return chars > PACED_CHARS ? await setImmediate(chars) : chars
   }
 
   /** Returns the response. */
@@ -78,6 +92,7 @@ export class StoredTexts {
     if ((sql == null) === (id == null)) throw invalidRequest('send either sql or sql_id')
     const text = id == null ? sql : this.#texts.get(id)
     if (text == null) throw invalidRequest(`no SQL text is stored under sql_id ${id}`)
+    if (id != null) this.#usedChars += text.length
     return text
   }
 }

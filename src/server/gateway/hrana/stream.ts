@@ -3,7 +3,14 @@
  * and a baton can carry it. Callers run one request at a time.
  */
 
-import { isTransactionOver, ROLLED_BACK_SUFFIX, type TransactionHandle } from '../../../api/index.ts'
+import {
+  abortedHandle,
+  abortOf,
+  COMMIT_FAILED,
+  hasDraft,
+  ROLLED_BACK,
+  type TransactionHandle,
+} from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
@@ -14,25 +21,14 @@ import {
   type StepResult,
   transactionStepOf,
 } from '../../../sql/portable/index.ts'
+import { invalidRequest } from '../errors.ts'
 import type { Call } from '../route.ts'
-import {
-  asThrown,
-  cursorEntries,
-  descriptionToJson,
-  type HranaError,
-  hranaErrorOf,
-  responseOf,
-} from './responses.ts'
+import { asThrown, cursorEntries, descriptionToJson, hranaErrorOf, responseOf } from './responses.ts'
 import type { ResolvedRequest } from './stored-texts.ts'
 
 export interface StreamState {
   readonly session: SessionState
   readonly transaction?: TransactionHandle | undefined
-  /**
-   * Why the transaction is unusable. Requests fail with this until ROLLBACK, because the client may not have noticed, and
-   * its remaining statements would be applied one by one.
-   */
-  readonly lost?: HranaError | undefined
 }
 
 /** Foreign keys are on, as in libSQL. Prisma's cascades rely on that. */
@@ -41,6 +37,8 @@ const NEW_STREAM: StreamState = { session: { ...NEW_SESSION, settings: { foreign
 const POINTLESS_PRAGMA =
   'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +
   "use the client's migrate(), or drizzle-kit's dialect turso"
+
+const BEGIN_FAILED = abortedHandle({ code: 'SQLITE_ABORT', message: 'not run, because BEGIN has failed' })
 
 export type StreamCall = Pick<Call, 'gateway' | 'services' | 'options'>
 
@@ -51,29 +49,32 @@ export class Stream {
   /** Of the last read outside of a transaction. Tells the server when I/O workers would help. */
   took: ReadCost | undefined
   #batches = 0
+  /** Whether a transaction began in the same HTTP request. */
+  #hasBegun = false
 
   constructor(state = NEW_STREAM) {
     this.state = state
   }
 
-  /** After a failed COMMIT, only ROLLBACK needs the handle. Other requests must not fail when it expires. */
-  get #openTransaction(): TransactionHandle | undefined {
-    const { transaction } = this.state
-    return transaction === undefined || isTransactionOver(transaction) ? undefined : transaction
+  get #isAutocommit(): boolean {
+    return (this.state.transaction ?? COMMIT_FAILED) === COMMIT_FAILED
+  }
+
+  /** Call this when all requests are answered. From then on, the client knows whether its BEGIN has failed. */
+  answered(): void {
+    if (this.state.transaction === BEGIN_FAILED) this.state = { session: this.state.session }
   }
 
   /** Returns the response. `isLast`: whether the client's next request closes the stream. */
   async handle(request: ResolvedRequest, call: StreamCall, isLast: () => Promise<boolean>): Promise<object> {
     const { type } = request
-    const { session, lost } = this.state
-    const transaction = this.#openTransaction
+    const { session, transaction } = this.state
     if (type === 'get_autocommit') {
       // A client that learns of the rollback by its own statement need not be protected from it.
-      if (transaction?.endsWith(ROLLED_BACK_SUFFIX) && lost === undefined) this.state = { session }
-      return { type, is_autocommit: this.#openTransaction === undefined }
+      if (abortOf(transaction)?.code === 'SQLITE_ABORT') this.state = { session }
+      return { type, is_autocommit: this.#isAutocommit }
     }
     if (type === 'describe') {
-      if (lost !== undefined) throw asThrown(lost)
       const described = await call.services.batches.describe({ sql: request.sql, transaction }, call.options)
       if (described.kind === 'error') throw asThrown(described)
       return { type, result: descriptionToJson(described) }
@@ -94,33 +95,40 @@ export class Stream {
   }
 
   async #run(steps: readonly BatchStep[], call: StreamCall): Promise<readonly StepResult[]> {
-    const { session, lost } = this.state
+    const { session, transaction } = this.state
+    const kinds = steps.map(({ sql }) => transactionStepOf(sql).kind)
+    const only = kinds.length === 1 ? kinds[0] : undefined
     if (steps.length === 0) return []
-    const isRollback = steps.length === 1 && transactionStepOf(steps[0]?.sql ?? '').kind === 'rollback'
-    const transaction = isRollback ? this.state.transaction : this.#openTransaction
-    if (lost !== undefined) {
-      if (!isRollback) throw asThrown(lost)
-      await this.close(call)
-      this.state = { session }
-      return [{ kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }]
-    }
     // Each batch of a pipeline is deduplicated separately, so it needs an idempotency key of its own.
     const { requestId } = call.options
     const options = requestId
       ? { ...call.options, requestId: `${requestId}/${this.#batches++}` }
       : call.options
     try {
+      // A retry would begin another transaction, which the key does not cover.
+      if (requestId && this.#hasBegun && kinds.some((kind) => kind === 'commit' || kind === 'release'))
+        throw invalidRequest('with an Idempotency-Key, send BEGIN and COMMIT in one batch')
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
       this.took = this.hasEffects ? undefined : batchCostOf(response.results)
+      this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results
-    } catch (error) {
+    } catch (cause) {
       this.hasEffects = true
-      if (transaction === undefined) throw error
-      this.state = { session, transaction, lost: hranaErrorOf(error, call.gateway) }
-      return await this.#run(steps, call)
+      if (transaction === undefined || (this.#isAutocommit && only !== 'rollback')) throw cause
+      // A client that has left may retry with the same baton.
+      if (!call.options.signal?.aborted) void this.close(call)
+      this.state = { session }
+      if (only === 'rollback') return [ROLLED_BACK]
+      const error = hranaErrorOf(cause, call.gateway)
+      const aborted = hasDraft(transaction) ? abortedHandle(error) : transaction
+      this.state = { session, transaction: only === 'commit' ? COMMIT_FAILED : aborted }
+      throw asThrown(error)
+    } finally {
+      // Requests that are already on their way would be applied one by one.
+      if (only === 'begin' && this.#isAutocommit) this.state = { session, transaction: BEGIN_FAILED }
     }
   }
 
@@ -129,7 +137,7 @@ export class Stream {
     const { transaction } = this.state
     this.state = NEW_STREAM
     // Without the request's signal, because the client may have left.
-    if (transaction !== undefined)
+    if (transaction !== undefined && hasDraft(transaction))
       await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }
 }

@@ -80,11 +80,30 @@ describe('time', () => {
     const handle = await begin()
     await clock.advance(TRANSACTION_LIMITS.idleMs)
     expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
-    const response = await run(['INSERT', 'COMMIT', 'ROLLBACK TO a', 'ROLLBACK', 'INSERT'], handle)
+    const response = await run(['INSERT', 'INSERT', 'ROLLBACK TO a', 'ROLLBACK', 'INSERT'], handle)
     expect(brief(response)).toEqual([...Array(3).fill('TRANSACTION_TIMEOUT'), 'done', 'done'])
     expect([response.transaction, backend.run.mock.calls.length]).toEqual([undefined, 1])
     await clock.advance(TRANSACTION_LIMITS.retainedMs)
     await expect(run(['INSERT'], handle)).rejects.toMatchObject({ code: 'TRANSACTION_EXPIRED' })
+  })
+
+  test('COMMIT of a rolled back transaction fails and ends it, however late it is', async () => {
+    const { clock, run, begin } = setUp()
+    const handle = await begin()
+    await clock.advance(TRANSACTION_LIMITS.idleMs)
+    const { transaction } = await run(['INSERT'], handle)
+    await clock.advance(TRANSACTION_LIMITS.retainedMs)
+    const failed = await run(['INSERT', 'COMMIT'], transaction)
+    expect(brief(failed)).toEqual(['TRANSACTION_TIMEOUT', 'TRANSACTION_TIMEOUT'])
+    for (const next of ['ROLLBACK', 'BEGIN'])
+      expect(brief(await run([next], failed.transaction))).toEqual(['done'])
+  })
+
+  test('a transaction ends if its caller has left before it got the handle', async () => {
+    const { node, coordinator, caller } = setUp()
+    const batch = { steps: [{ sql: 'BEGIN', positional: [], named: {} }], state: NEW_SESSION }
+    await coordinator.run(batch, caller, { timeoutMs: 1_000, signal: AbortSignal.abort() })
+    expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
   })
 
   test('describing keeps a transaction open up to its maximum age, and lets a batch wait', async () => {
@@ -169,6 +188,13 @@ describe('failures', () => {
     const handle = await begin()
     await run(['LARGE'], handle)
     await expect(run(['LARGE'], handle)).rejects.toMatchObject({ code: 'REQUEST_ANSWER_LOST' })
+  })
+
+  test('a retry of a request before the last one has an unknown outcome', async () => {
+    const { run, begin } = setUp()
+    const handle = await begin()
+    await run(['COMMIT'], (await run(['INSERT'], handle)).transaction)
+    await expect(run(['INSERT'], handle)).rejects.toMatchObject({ outcome: 'unknown' })
   })
 
   test('a named request that commits on a draft has the same request id when it is retried', async () => {
