@@ -269,10 +269,27 @@ export const MACHINES: readonly Bug[] = [
       },
       {
         what: 'the commit of an interactive transaction does not compare digests',
-        edits: [edit('src/sql/batches/recording.ts', 'step.digest !== stepDigest(this.lastResult)', 'false')],
+        edits: [edit('src/sql/batches/recording.ts', 'step.digest !== this.#digest.end(result)', 'false')],
         caughtBy: [
           unit('unit/sql/batches/recording', 'a commit is rolled back if a result differs'),
           unit('sim/transactions', 'simulation - interactive transactions are strictly serializable'),
+        ],
+      },
+      {
+        what: 'a commit that reports a conflict keeps what it has committed',
+        edits: [edit('src/sql/engine/database.ts', 'isStopped || isUndone', 'isStopped')],
+        caughtBy: [
+          unit(
+            'unit/sql/batches/recording',
+            'a COMMIT that failed on the draft commits nothing if it would now succeed',
+          ),
+        ],
+      },
+      {
+        what: 'a batch continues after an error in a shared transaction',
+        edits: [edit('src/sql/batches/step-runner.ts', 'this.#init.isShared || ', '')],
+        caughtBy: [
+          unit('unit/sql/batches/run-batch', 'a step that rolls back a shared transaction leaves no trace'),
         ],
       },
       {

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readResultValue, writeResultValue } from '../bytes/values.ts'
-import { DATABASE_FULL } from '../errors.ts'
+import { CONFLICT, DATABASE_FULL, RESULTS_TOO_LARGE, TIMEOUT } from '../errors.ts'
 import type {
   BatchOutcome,
   SqlBatch,
@@ -27,6 +27,14 @@ export interface AppliedBatch extends BatchOutcome {
 
 const KINDS = ['skipped', 'error', 'done'] as const
 const DIGEST_BYTES = 16
+/** Not the first byte of a step. */
+const ROW = Uint8Array.of(KINDS.length)
+/** Of the errors that undo a whole request. */
+const CODES = [
+  [DATABASE_FULL, 'SQLITE_FULL'],
+  [CONFLICT, 'SQLITE_BUSY'],
+  [RESULTS_TOO_LARGE, 'RESPONSE_TOO_LARGE'],
+] as const
 
 const writer = new ByteWriter()
 
@@ -71,14 +79,28 @@ export function descriptionOf([result]: readonly SqlResult[]): StatementDescript
 
 function errorOf(result: SqlResult | undefined): StepError {
   const message = result?.kind === 'error' ? result.message : 'the batch has no result'
-  return { kind: 'error', code: message.startsWith(DATABASE_FULL) ? 'SQLITE_FULL' : 'SQL_FAILED', message }
+  const code = CODES.find(([start]) => message.startsWith(start))?.[1] ?? 'SQL_FAILED'
+  return { kind: 'error', code: TIMEOUT.test(message) ? 'SQL_TIMEOUT' : code, message }
 }
 
-/** Covers everything that a caller can learn from the result. */
-export function stepDigest(result: StepResult): string {
-  writer.begin()
-  writeStep(result)
-  return createHash('sha256').update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
+/** Covers everything that a caller can learn from the result of a step. Takes its rows one by one, so none is kept. */
+export class StepDigest {
+  #hash = createHash('sha256')
+
+  add(row: readonly TypedValue[]): void {
+    writer.begin()
+    for (const value of row) writeResultValue(writer, value)
+    this.#hash.update(ROW).update(writer.take())
+  }
+
+  /** Starts the next step. */
+  end(result: StepResult): string {
+    const hash = result.kind === 'done' ? this.#hash : createHash('sha256') // nobody sees the rows before an error
+    this.#hash = createHash('sha256')
+    writer.begin()
+    writeStep(result.kind === 'done' ? { ...result, values: [] } : result)
+    return hash.update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
+  }
 }
 
 function writeStep(result: StepResult): void {

@@ -7,10 +7,9 @@ import type { BatchStep, StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
-import { ResultBudget } from '../statements/statement-runner.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import { pragmaTableUse } from '../text/pragmas.ts'
-import { stepDigest } from './outcome.ts'
+import { StepDigest } from './outcome.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
 import { pragmaOf } from './step-text.ts'
@@ -20,26 +19,27 @@ type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Partial<Omit<StepRunnerInit, 'seed'>>
 
 export class Recording extends StepRunner {
-  /** Of the last step that {@link repeat} ran. */
-  lastResult: StepResult | undefined
   readonly #session: SqliteSession
   readonly #analyses: Texts
   readonly #start: Omit<RecordedTransaction, 'steps'>
+  readonly #digest: StepDigest
   readonly #steps: RecordedStep[] = []
 
   /** Throws `REQUEST_INVALID` for an invalid state. */
   constructor(session: SqliteSession, { state, seed, salt, ...init }: RecordingInit) {
     checkState(state)
+    const digest = new StepDigest()
     super(session, state, {
       keepStatements: false,
-      budget: new ResultBudget(),
       ...init,
       mode: 'request',
       keeper: new RowKeeper({ isWanted: true }), // digests cover all rows
+      onRow: (row) => digest.add(row),
       seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
       elapsedMs: () => 0,
     })
     this.#session = session
+    this.#digest = digest
     this.#analyses = init.analyses
     this.#start = { state, seed, salt }
   }
@@ -51,29 +51,30 @@ export class Recording extends StepRunner {
   /** Ignores the step's condition. */
   run({ sql, positional, named, wantsRows }: BatchStep, timeMs: number): StepResult {
     const step = { sql, positional, named, timeMs }
-    const result = this.#run(step)
+    const result = this.#run(step, wantsRows)
+    const digest = this.#digest.end(result)
     const [segment] = this.#analyses.get(sql).segments
     // EXPLAIN shows memory addresses, and these PRAGMAs report on the connection.
     const isPragma = segment?.verb === 'pragma' && segment.effect === 'read'
     const isLocal = segment?.explain || (isPragma && pragmaTableUse(pragmaOf(sql)) === 'refused')
     if (!isLocal || segment?.session === 'setting')
-      this.#steps.push({ ...step, digest: isLocal ? '' : stepDigest(result) })
-    return wantsRows === false && result.kind === 'done' ? { ...result, values: [] } : result
+      this.#steps.push({ ...step, digest: isLocal ? '' : digest })
+    return result
   }
 
   /** Runs the steps of another recording, up to the first with another result. Returns false if there is one. */
   repeat(steps: readonly RecordedStep[]): boolean {
     return steps.every((step, i) => {
-      this.lastResult = this.#run(step)
+      const result = this.#run(step, false)
       this.#steps.push(step)
-      if (step.digest !== '' && step.digest !== stepDigest(this.lastResult)) return false
+      if (step.digest !== this.#digest.end(result) && step.digest !== '') return false
       // After a schema change, the same error may end the transaction. Later steps must not run outside of it.
-      return this.isInTransaction || (i === steps.length - 1 && this.lastResult.kind === 'done')
+      return this.isInTransaction || (i === steps.length - 1 && result.kind === 'done')
     })
   }
 
-  #run(step: Omit<RecordedStep, 'digest'>): StepResult {
+  #run(step: Omit<RecordedStep, 'digest'>, wantsRows?: boolean): StepResult {
     this.#session.vfs.timeMs = step.timeMs
-    return this.runAt(step, this.#steps.length)
+    return this.runAt(step, this.#steps.length, wantsRows)
   }
 }

@@ -1,82 +1,74 @@
 /** Runs the batch of an entry or a read. It leaves no transaction open, and the connection's counters as they were. */
-import { isMet, type SessionState, type StepError, type StepResult } from '../portable/index.ts'
+import { CONFLICT } from '../errors.ts'
+import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlResult, SqlStatement } from '../types.ts'
 import { type AppliedBatch, packBatchOutcome } from './outcome.ts'
 import { type BatchPlan, type BatchRequest, planOf } from './plan.ts'
 import { Recording } from './recording.ts'
-import { StepRunner, type StepRunnerInit } from './step-runner.ts'
+import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
 
-const CONFLICT: StepError = {
-  kind: 'error',
-  code: 'SQLITE_BUSY',
-  message: 'database is locked: another write has changed what the transaction saw; retry the transaction',
-}
-
-interface Ran extends AppliedBatch {
-  readonly failure: string | undefined
-}
-
-/** Returns the results in the form of `outcome.ts`. */
+/**
+ * Returns the results in the form of `outcome.ts`. If they are only an error, the caller must restore the file, because
+ * steps may have been committed.
+ */
 export function runBatch(
   session: SqliteSession,
   { statements, batch }: BatchRequest,
   init: StepRunnerInit,
 ): SqlResult[] {
-  const plan = planOf(batch)
-  const { sticky } = session.connection
+  const { state, steps, replay, describes } = planOf(batch)
+  const { connection } = session
+  const { sticky } = connection
   const startedMs = init.elapsedMs()
-  if (plan.describes === true) {
-    const description = new StepRunner(session, plan.state, init).describe(statements[0]?.sql ?? '')
-    session.connection.sticky = sticky
-    return [{ kind: 'rows', columns: [''], types: [''], values: [[JSON.stringify(description)]], time: 0 }]
+  const runner = replay
+    ? new Recording(session, { ...init, ...replay, state })
+    : new StepRunner(session, state, init)
+  try {
+    if (describes) {
+      const description = JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
+      return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
+    }
+    const outcome =
+      runner instanceof Recording
+        ? commit(runner, statements, replay?.steps ?? [])
+        : runSteps(runner, statements, steps)
+    if (runner.isInTransaction && !connection.ranOutOfMemory) runner.rollBack()
+    if (typeof outcome === 'string') return [{ kind: 'error', message: outcome }]
+    return packBatchOutcome(outcome, (init.elapsedMs() - startedMs) / 1000, runner.failure)
+  } finally {
+    connection.sticky = sticky
   }
-  const ran = plan.replay
-    ? replay(session, statements, { ...plan.replay, state: plan.state }, init)
-    : runSteps(session, statements, plan, init)
-  session.connection.sticky = sticky
-  return packBatchOutcome(ran, (init.elapsedMs() - startedMs) / 1000, ran.failure)
 }
 
+/** Returns the outcome, or why the whole batch must be undone. */
 function runSteps(
-  session: SqliteSession,
+  runner: StepRunner,
   statements: readonly SqlStatement[],
-  { state, steps }: BatchPlan,
-  init: StepRunnerInit,
-): Ran {
-  const runner = new StepRunner(session, state, init)
+  steps: BatchPlan['steps'],
+): AppliedBatch | string {
   const results: StepResult[] = []
-  let before = { openAt: 0, state }
+  let before = { openAt: 0, state: runner.state }
   for (const [at, statement] of statements.entries()) {
-    const isAutocommit = !runner.isInTransaction
-    if (isAutocommit && init.analyses.get(statement.sql).usesSession)
-      before = { openAt: at, state: runner.state }
-    const runs = isMet(steps?.[at]?.condition, results, isAutocommit)
+    const runs = isMet(steps?.[at]?.condition, results, !runner.isInTransaction)
     results.push(runs ? runner.runAt(statement, at, steps?.[at]?.wantsRows) : { kind: 'skipped' })
-    if (session.connection.ranOutOfMemory) return { results, state, failure: 'out of memory' } // all is undone
+    if (runner.fatal !== undefined) return runner.fatal
+    if (!runner.isInTransaction) before = { openAt: at + 1, state: runner.state }
   }
-  if (!runner.isInTransaction) return { results, state: runner.state, failure: runner.failure }
-  runner.rollBack()
-  return { ...before, results: results.slice(0, before.openAt), failure: runner.failure }
+  if (!runner.isInTransaction) return { results, state: before.state }
+  return { ...before, results: results.slice(0, before.openAt) }
 }
 
-function replay(
-  session: SqliteSession,
+/** The same for a commit. Even one that fails may have committed: a COMMIT that the draft saw fail can succeed now. */
+function commit(
+  runner: Recording,
   statements: readonly SqlStatement[],
-  { steps, ...start }: NonNullable<BatchPlan['replay']> & { readonly state: SessionState },
-  init: StepRunnerInit,
-): Ran {
-  const runner = new Recording(session, { ...init, ...start })
+  steps: readonly [number, string][],
+): AppliedBatch | string {
   const recorded = statements.map(({ sql, positional, named }, at) => {
     const [timeMs, digest] = steps[at] as [number, string] // one for each
     return { sql, positional, named, timeMs, digest }
   })
-  const isSame = runner.repeat(recorded)
-  const { lastResult = CONFLICT } = runner
-  if (isSame && !runner.isInTransaction)
-    return { results: [lastResult], state: runner.state, failure: runner.failure }
-  if (runner.isInTransaction) runner.rollBack()
-  // A retry would exceed the budget again.
-  const error = lastResult.kind === 'error' && lastResult.code === 'SQL_TIMEOUT' ? lastResult : CONFLICT
-  return { results: [error], state: start.state, failure: error.message }
+  if (runner.repeat(recorded) && !runner.isInTransaction) return { results: [NO_ROWS], state: runner.state }
+  return runner.timeout ?? CONFLICT // a retry would exceed the budget again
 }

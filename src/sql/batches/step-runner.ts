@@ -5,9 +5,9 @@
 
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
-import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
+import { GRAMMAR_ERROR, RESULTS_TOO_LARGE, StatementError } from '../errors.ts'
+import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type {
-  BatchStep,
   ResultColumn,
   SessionState,
   StatementDescription,
@@ -22,42 +22,49 @@ import type { Statement } from '../sqlite/statement.ts'
 import {
   actsOnConnection,
   isReadOnly,
+  ResultBudget,
   StatementRunner,
   type StatementRunnerInit,
 } from '../statements/statement-runner.ts'
 import { rollback } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
-import type { SqlParameter, SqlStatement } from '../types.ts'
+import type { SqlMode, SqlParameter, SqlStatement } from '../types.ts'
 import { SESSION_SETTINGS } from './plan.ts'
 import { beginningOf, pragmaOf } from './step-text.ts'
 
-export interface StepRunnerInit extends StatementRunnerInit {
+export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
   /** The analyses for a restricted caller, see `SqliteSession.limit`. */
   readonly restricted?: Texts | undefined
   /** The connection's transaction is a shared one, which the steps must not notice. */
   readonly isShared?: boolean
+  /** Sees every row, even if the step's result leaves it out. */
+  readonly onRow?: (row: readonly TypedValue[]) => void
 }
 
 type Done = Extract<StepResult, { kind: 'done' }>
 
-const NOTHING: Done = { kind: 'done', columns: [], values: [], rowsAffected: 0, lastInsertId: undefined }
+export const NO_ROWS: Done = {
+  kind: 'done',
+  columns: [],
+  values: [],
+  rowsAffected: 0,
+  lastInsertId: undefined,
+}
 const NO_ARGUMENTS = { positional: [], named: {} }
 const ROW_VERBS = new Set(['insert', 'replace', 'update', 'delete', 'with'])
 
 export class StepRunner {
-  /** Whether a step may have changed the database. */
-  hasWritten = false
-  /** The message of the last error, or of a timeout, which decides about trials. */
-  failure: string | undefined
+  /** The message of the step that has spent the budget. */
+  timeout: string | undefined
+  #lastError: string | undefined
   readonly #connection: Connection
   readonly #init: StepRunnerInit
   readonly #runner: StatementRunner
-  /** The same for a transaction that began with READONLY. */
-  #reader: StatementRunner | undefined
-  #isReadOnly = false
-  #isSpent = false
+  /** Those of `#runner`. The mode is `query` in a transaction that began with READONLY. */
+  readonly #options: StatementRunnerInit & { mode: SqlMode }
+  #resultBytes = 0
   readonly #settings: Record<string, number>
   /** Of the current step. */
   #wantsRows = true
@@ -75,7 +82,26 @@ export class StepRunner {
       for (const name in others) connection.run(`PRAGMA ${name} = ${others[name]}`)
     }
     connection.sticky = state
-    this.#runner = this.#runnerFor(init.mode)
+    this.#options = {
+      ...init,
+      budget: new ResultBudget(), // unused, see `fatal`
+      execute: (segment, compiled, statement) => this.#execute(segment, compiled, statement),
+      onError: (error) => (this.#error = error),
+    }
+    this.#runner = new StatementRunner(connection, { get: (sql) => this.#textOf(sql) }, this.#options)
+  }
+
+  /** The message of the last error, or of a timeout, which decides about trials. */
+  get failure(): string | undefined {
+    return this.timeout ?? this.#lastError
+  }
+
+  /** Why no further step may run, and all must be undone. */
+  get fatal(): string | undefined {
+    // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
+    if (this.#resultBytes > SQL_RESULT_BYTES_MAX) return RESULTS_TOO_LARGE
+    // An error may have ended a shared transaction, and the next step would commit by itself.
+    return this.#init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
   }
 
   get isInTransaction(): boolean {
@@ -88,11 +114,15 @@ export class StepRunner {
   }
 
   /** `at` selects its random numbers. Throws only errors that are not the statement's fault. */
-  runAt(step: SqlStatement, at: number, wantsRows: BatchStep['wantsRows'] = true): StepResult {
+  runAt(step: SqlStatement, at: number, wantsRows = true): StepResult {
     const text = this.#textOf(step.sql)
-    const result = problemOf(text) ?? this.#run(step, at, text, wantsRows)
-    if (result.kind === 'error' && !this.#isSpent) this.failure = result.message
-    this.#isReadOnly &&= this.isInTransaction
+    this.#wantsRows = wantsRows
+    const result = problemOf(text) ?? this.#run(step, at, text)
+    if (result.kind === 'error') {
+      this.#lastError = result.message
+      this.#resultBytes += result.message.length
+    }
+    if (!this.isInTransaction) this.#options.mode = this.#init.mode
     return result
   }
 
@@ -106,12 +136,10 @@ export class StepRunner {
     const problem = problemOf(text)
     if (problem !== undefined) return problem
     const segment = text.segments[0] as SqlSegment // there is one
-    const isRead = segment.effect === 'read' || actsOnConnection(segment)
     const bare = { kind: 'description', parameters: [], columns: [], isExplain: segment.explain } as const
-    // A PRAGMA may take effect while it is compiled.
-    if (segment.session !== undefined && segment.session !== 'temporary')
-      return { ...bare, isReadOnly: isRead }
-    if (alterColumnOf(this.#connection, segment)) return { ...bare, isReadOnly: false } // SQLite cannot compile it
+    // A PRAGMA may take effect while it is compiled, and SQLite cannot compile ALTER COLUMN.
+    if ((segment.session && segment.session !== 'temporary') || alterColumnOf(this.#connection, segment))
+      return { ...bare, isReadOnly: actsOnConnection(segment) }
     let compiled: Statement | undefined
     try {
       compiled = this.#connection.prepare(segment.sql, this.#init.guard?.meter) as Statement // it is not empty
@@ -125,52 +153,34 @@ export class StepRunner {
     }
   }
 
-  #run(step: SqlStatement, at: number, text: SqlText, wantsRows: boolean): StepResult {
+  #run(step: SqlStatement, at: number, text: SqlText): StepResult {
     const segment = text.segments[0] as SqlSegment // there is one
     const { analyses, restricted } = this.#init
-    if (restricted !== undefined && segment.verb === 'pragma') return NOTHING // see `foreignKeysOf`
+    if (restricted !== undefined && segment.verb === 'pragma') return NO_ROWS // see `foreignKeysOf`
     if (text.writesRules && restricted === undefined && addsRules({ statements: [step] }, analyses)) {
       const created = this.#attempt({ ...NO_ARGUMENTS, sql: CREATE_RULES_TABLE }, at)
       if (created !== undefined) return created
     }
     // Nobody competes for locks, and IMMEDIATE would write the first page of an empty database.
     const beginning = segment.verb === 'begin' ? beginningOf(segment.sql) : undefined
-    const isWrite = segment.effect === 'write' && !actsOnConnection(segment)
     const counters = segment.explain ? this.#connection.sticky : undefined
-    this.hasWritten ||= isWrite && !this.#isReadOnly
-    this.#wantsRows = wantsRows
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
     if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write sets them
     if (segment.session === 'setting') this.#readSetting(pragmaOf(segment.sql))
-    this.#isReadOnly ||= error === undefined && beginning === 'read-only'
-    return error ?? this.#done ?? NOTHING
+    if (error === undefined && beginning === 'read-only') this.#options.mode = 'query'
+    return error ?? this.#done ?? NO_ROWS
   }
 
   #attempt(statement: SqlStatement, at: number): StepError | undefined {
     this.#done = undefined
     this.#error = undefined
-    if (this.#isReadOnly) this.#reader ??= this.#runnerFor('query')
-    const result = ((this.#isReadOnly && this.#reader) || this.#runner).run(statement, at)
+    const result = this.#runner.run(statement, at)
     if (result?.kind !== 'error') return undefined
     if (this.#error !== undefined) return errorOf(this.#error)
     // The budget is spent, so no later step could end the transaction.
     if (this.isInTransaction) this.rollBack()
-    this.#isSpent = true
-    this.failure = result.message
+    this.timeout = result.message
     return { kind: 'error', code: 'SQL_TIMEOUT', message: result.message }
-  }
-
-  #runnerFor(mode: StepRunnerInit['mode']): StatementRunner {
-    return new StatementRunner(
-      this.#connection,
-      { get: (sql) => this.#textOf(sql) },
-      {
-        ...this.#init,
-        mode,
-        execute: (segment, compiled, statement) => this.#execute(segment, compiled, statement),
-        onError: (error) => (this.#error = error),
-      },
-    )
   }
 
   /** In a batch, restricted callers may also send what libSQL's clients put around their statements. */
@@ -193,32 +203,28 @@ export class StepRunner {
   }
 
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
-    const { budget, keeper } = this.#init
-    const guard = segment.verb === 'vacuum' ? this.#init.guard?.meter : this.#init.guard
-    const isRead = isReadOnly(segment, compiled)
+    const { keeper, onRow } = this.#init
+    const guard = this.#runner.guardFor(segment)
     bind(compiled, statement)
-    this.hasWritten ||= !isRead
     let isRow = compiled.step(guard)
     const columns = columnsOf(segment, compiled)
+    for (const { name, declaredType = '' } of columns) this.#resultBytes += name.length + declaredType.length
     const values: TypedValue[][] = []
     for (; isRow; isRow = compiled.step(guard)) {
-      if (!this.#wantsRows) continue
-      const bytes = compiled.measureRow()
-      if (isRead) budget.take(bytes)
-      keeper.count(bytes)
-      const row = keeper.readsAll || keeper.isGathering ? compiled.exactRow() : undefined
-      if (row !== undefined && keeper.isGathering) values.push(row)
+      if (!this.#wantsRows && onRow === undefined) continue
+      this.#resultBytes += compiled.measureRow()
+      if (this.#resultBytes > SQL_RESULT_BYTES_MAX) break
+      keeper.count(compiled.rowBytes)
+      if (!keeper.readsAll && !keeper.isGathering) continue
+      const row = compiled.exactRow()
+      onRow?.(row)
+      if (this.#wantsRows && keeper.isGathering) values.push(row)
     }
-    const last = isRead ? undefined : this.#connection.lastWrite
+    const last = isReadOnly(segment, compiled) ? undefined : this.#connection.lastWrite
     // Other statements leave the count of an earlier one.
     const rowsAffected = last !== undefined && ROW_VERBS.has(segment.verb) ? last.rowsAffected : 0
-    this.#done = {
-      kind: 'done',
-      columns,
-      values,
-      rowsAffected,
-      lastInsertId: last && BigInt(last.lastInsertId),
-    }
+    const lastInsertId = last && BigInt(last.lastInsertId)
+    this.#done = { kind: 'done', columns, values, rowsAffected, lastInsertId }
   }
 }
 

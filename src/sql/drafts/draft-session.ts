@@ -7,7 +7,7 @@ import { commitRequest, type RecordedStep, type RecordedTransaction } from '../b
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
-import { DRAFT_WRITTEN_BYTES_MAX, type SqlLimits } from '../limits.ts'
+import { DRAFT_WRITTEN_BYTES_MAX, SQL_RESULT_BYTES_MAX, type SqlLimits } from '../limits.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { type BatchStep, isMet, type StepResult } from '../portable/index.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
@@ -56,7 +56,6 @@ export class DraftSession {
   readonly #session: SqliteSession
   readonly #recording: Recording
   readonly #databaseBytesMax: number
-  readonly #memoryAtStart: number
   #recordedCount = 0
   #recordedBytes = 0
   #isReusable = true
@@ -72,7 +71,6 @@ export class DraftSession {
       if (bytes > writtenBytesMax) throw tooLarge(`${writtenBytesMax} bytes of written pages`)
     })
     this.#session = components.sessions.open(this.#file, replay.state)
-    this.#memoryAtStart = this.#session.memoryBytes
     this.#session.vfs.begin(components.now(), 'write')
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
@@ -86,11 +84,10 @@ export class DraftSession {
     return this.#recording.replay.steps
   }
 
-  /** The memory and disk space that it holds beyond those of a new draft. Two threads have the records. */
+  /** The memory and disk space that it holds, also from earlier drafts in its instance. Two threads have the records. */
   get heldBytes(): number {
     const { memoryBytes, vfs } = this.#session
-    const files = this.#file.writtenBytes + vfs.temporaryBytes
-    return memoryBytes - this.#memoryAtStart + files + 2 * this.#recordedBytes
+    return memoryBytes + this.#file.writtenBytes + vfs.temporaryBytes + 2 * this.#recordedBytes
   }
 
   /** See `Draft.run`. */
@@ -142,6 +139,7 @@ export class DraftSession {
       throw vfs.failure ?? (error instanceof OutOfMemory ? tooLarge("SQLite's memory") : error)
     }
     if (limits.stepsMax && guard.isSpent) throw tooLarge('its time (database.write_timeout, or writeTimeMs)')
+    if (this.#recording.fatal !== undefined) throw tooLarge(`${SQL_RESULT_BYTES_MAX} bytes of results`)
     for (const step of this.recorded.slice(this.#recordedCount)) this.#recordedBytes += bytesOf(step)
     this.#recordedCount = this.recorded.length
     if (this.#recordedCount > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)

@@ -1,5 +1,4 @@
 /** Reads a database. Nothing changes, whatever the statements are. */
-
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { type BatchRequest, foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
@@ -217,7 +216,6 @@ export class DatabaseReads {
         restricted,
         keepStatements: !usesSession && !reshapes,
         keeper: new RowKeeper({ isWanted: true }),
-        budget: new ResultBudget(),
         guard: limit && session.guard,
         seed,
         elapsedMs,

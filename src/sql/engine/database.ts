@@ -3,7 +3,7 @@ import { FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../..
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { DATABASE_FULL, EngineFailure, OutOfMemory, StepsInDoubt } from '../errors.ts'
+import { DATABASE_FULL, EngineFailure, OutOfMemory, StepsInDoubt, TIMEOUT } from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
@@ -26,7 +26,8 @@ import { canShare, SharedTransaction } from './shared-transaction.ts'
 
 /** The error of a statement, whose changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
-/** Whether these are the results of such a command. */
+
+/** Whether these are the results of a command that exceeds its `databaseBytesMax`. */
 export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
   return result?.kind === 'error' && result.message.startsWith(DATABASE_FULL)
 }
@@ -121,13 +122,14 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
     const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
+    const isUndone = command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
     const isStopped = command.isTrial === true && results.some(isTimeout)
-    if (problem !== undefined || isStopped) {
+    if (problem !== undefined || isStopped || isUndone) {
       this.#putBack(before, false)
       recorder?.rewind(mark)
-      results = isStopped
-        ? TRIAL_STOPPED
-        : [{ kind: 'error', message: `${problem}; nothing of the request was done` }]
+      if (isStopped) results = TRIAL_STOPPED
+      else if (!isUndone)
+        results = [{ kind: 'error', message: `${problem}; nothing of the request was done` }]
     }
     this.file.settle()
     this.#traits = undefined // it may be large
@@ -378,7 +380,7 @@ function mayHaveUndone(connection: Connection, mayRollBack: boolean): boolean {
 }
 
 function isTimeout(result: SqlResult): boolean {
-  return result.kind === 'error' && /^(?:execute|query) timeout/.test(result.message)
+  return result.kind === 'error' && TIMEOUT.test(result.message)
 }
 
 function hasError(results: readonly SqlResult[]): boolean {

@@ -13,7 +13,7 @@
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { CorruptionReport, Interrupted, StatementError, StepsInDoubt } from '../errors.ts'
+import { CorruptionReport, Interrupted, RESULTS_TOO_LARGE, StatementError, StepsInDoubt } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import { KEPT } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
@@ -109,10 +109,7 @@ export class ResultBudget {
 
   take(bytes: number): void {
     this.#bytesLeft -= bytes
-    if (this.#bytesLeft < 0) {
-      const message = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
-      throw new StatementError(message, undefined, 'RESPONSE_TOO_LARGE')
-    }
+    if (this.#bytesLeft < 0) throw new StatementError(RESULTS_TOO_LARGE)
   }
 }
 
@@ -360,9 +357,16 @@ export class StatementRunner {
   }
 
   /**
-   * A statement may be stopped after it has done everything, including the commit. So if it stands alone and
-   * can be stopped, the commit is done here. VACUUM cannot run in a transaction, so only the meter stops it.
+   * Only the meter knows not to stop a statement that has committed. So nothing else stops VACUUM, which cannot run in a
+   * transaction, nor COMMIT and RELEASE from feature level 5 on.
    */
+  guardFor(segment: SqlSegment): ExecutionGuard | undefined {
+    const commits =
+      segment.verb === 'vacuum' || (actsOnConnection(segment) && this.#connection.hasRowSecurity)
+    return commits ? this.#init.guard?.meter : this.#init.guard
+  }
+
+  /** A statement may be stopped after its commit. So if it stands alone and can be stopped, the commit is done here. */
   #isContained(segment: SqlSegment): boolean {
     const { guard, mode, isTransaction } = this.#init
     if (guard === undefined || guard.isEstimate || isTransaction || mode === 'query') return false
@@ -372,7 +376,7 @@ export class StatementRunner {
 
   #step(segment: SqlSegment, compiled: Statement, isLast: boolean): Outcome {
     const { mode } = this.#init
-    const guard = segment.verb === 'vacuum' ? this.#init.guard?.meter : this.#init.guard
+    const guard = this.guardFor(segment)
     let isRow = compiled.step(guard)
     if (compiled.columnCount === 0) {
       if (mode === 'query' || segment.effect === 'read') return { kind: 'empty' }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
 import { commitRequest } from '../../../../src/sql/batches/plan.ts'
 import { Recording } from '../../../../src/sql/batches/recording.ts'
@@ -13,6 +13,7 @@ const SCHEMA = [
   'CREATE TABLE t (id INTEGER PRIMARY KEY, v)',
   'INSERT INTO t VALUES (1, 10)',
   'CREATE TABLE u (a UNIQUE)',
+  'CREATE TABLE late (t REFERENCES t DEFERRABLE INITIALLY DEFERRED)',
 ]
 
 /** Records a transaction, with one second for each step, and commits it after `meanwhile` was applied. */
@@ -26,7 +27,7 @@ function commit(texts: readonly string[], ...meanwhile: string[]) {
   const db = new BatchEngine()
   db.execute(...SCHEMA, ...meanwhile)
   const [outcome] = db.engine.apply([db.item(commitRequest(recording.replay))])
-  const committed = batchOutcomeOf(resultsOf(outcome), batchOf(['COMMIT']))
+  const committed = batchOutcomeOf(resultsOf(outcome), batchOf(['COMMIT'], WITH_KEYS))
   return { db, recording, seen: brief({ results }), committed }
 }
 
@@ -72,4 +73,20 @@ test('nothing runs after an equal error has ended the transaction', () => {
   )
   expect(brief(committed)).toEqual(['SQLITE_BUSY'])
   expect(db.value('SELECT count(*) FROM t')).toBe(1)
+})
+
+test('a COMMIT that failed on the draft commits nothing if it would now succeed', () => {
+  const { db, seen, committed } = commit(
+    ['INSERT INTO late VALUES (2)', 'COMMIT', 'UPDATE late SET t = 1'],
+    'INSERT INTO t VALUES (2, 20)',
+  )
+  expect(seen).toEqual([0, 1, 'SQLITE_CONSTRAINT', 1, 0])
+  expect(brief(committed)).toEqual(['SQLITE_BUSY'])
+  expect(db.rows('SELECT * FROM late')).toEqual([])
+})
+
+test('a commit keeps none of the rows that it reads', () => {
+  const runAt = vi.spyOn(Recording.prototype, 'runAt')
+  expect(brief(commit(['SELECT v FROM t', 'DELETE FROM t']).committed)).toEqual([0])
+  expect(runAt.mock.results.map(({ value }) => value.values).filter(({ length }) => length)).toEqual([[[10]]])
 })

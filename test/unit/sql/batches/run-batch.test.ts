@@ -206,6 +206,53 @@ describe('entries', () => {
     expect(db.rows('SELECT v FROM t')).toEqual([['a']])
   })
 
+  test.each([false, true])('a commit is done exactly if it was applied (countsWork: %s)', (countsWork) => {
+    for (const [begin, end] of [
+      ['BEGIN', 'COMMIT'],
+      ['SAVEPOINT s', 'RELEASE s'],
+    ] as const) {
+      // Bisects to the smallest budget that is reported to suffice. The one below it runs out at the very end.
+      for (let [low, high] = [0, 2 ** 17]; high - low > 1; ) {
+        const stepsMax = (low + high) / 2
+        const isDone = brief(db.batch([begin, insert('a'), end], { stepsMax, countsWork }))[2] === 0
+        expect(db.execute('DELETE FROM t'), `${end} ${stepsMax}`).toMatchObject([{ rowsAffected: +isDone }])
+        if (isDone) high = stepsMax
+        else low = stepsMax
+      }
+    }
+  })
+
+  test("the same holds for a COMMIT in rqlite's API", () => {
+    for (let stepsMax = 15; stepsMax < 35; stepsMax++) {
+      const isDone = db.apply(['BEGIN', insert('a'), 'COMMIT'], { stepsMax })[2]?.kind !== 'error'
+      expect(db.execute('DELETE FROM t'), `${stepsMax}`).toMatchObject([{ rowsAffected: +isDone }])
+    }
+  })
+
+  const LONG = 'n'.repeat(1_000_000)
+  test.each([
+    ['RETURNING', [insert('b'), 'DELETE FROM t RETURNING zeroblob(7e7)']],
+    ['column names', Array(140).fill('SELECT * FROM long')],
+    ['errors', Array(140).fill('INSERT INTO long VALUES (0)')],
+  ])('too many bytes of %s undo the batch', (_, texts) => {
+    db.execute(`CREATE TABLE long (${LONG} CHECK (${LONG}))`)
+    const outcome = db.batch([insert('a'), 'BEGIN', ...texts, 'COMMIT'])
+    expect(new Set(outcome.results.map((result) => result.code))).toEqual(new Set(['RESPONSE_TOO_LARGE']))
+    expect(db.execute(insert('b'), 'DELETE FROM t')).toEqual([write(1, 1), write(1, 1)])
+  })
+
+  test('a step that rolls back a shared transaction leaves no trace', () => {
+    const batches = [
+      [insert('a')],
+      ["INSERT OR ROLLBACK INTO t (v) VALUES ('a')", insert('b')],
+      [insert('c')],
+    ]
+    const outcomes = db.engine.apply(batches.map((steps) => db.item(batchRequest(batchOf(steps)))))
+    const results = outcomes.map((outcome) => brief(batchOutcomeOf(resultsOf(outcome), batchOf([]))))
+    expect(results).toEqual([[1], ['SQLITE_CONSTRAINT', 1], [1]])
+    expect(db.rows('SELECT * FROM t').join(' ')).toBe('1,a 2,b 3,c')
+  })
+
   test('the plan survives pieces', () => {
     const large = stmt('SELECT ?', ['x'.repeat(600_000)])
     const item = db.item(batchRequest(batchOf([large, large], WITH_KEYS)))

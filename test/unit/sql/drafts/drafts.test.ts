@@ -5,10 +5,14 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { NEWEST_LEVEL, silentLogger } from '../../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
+import { DraftSession } from '../../../../src/sql/drafts/draft-session.ts'
 import type { Draft, DraftInit, DraftOutcome } from '../../../../src/sql/drafts/types.ts'
-import { createSqlMachine, type SqlCommand } from '../../../../src/sql/index.ts'
+import { createSqlMachine, DEFAULT_SQL_LIMITS, type SqlCommand } from '../../../../src/sql/index.ts'
+import { BlockFile } from '../../../../src/sql/pages/block-file.ts'
 import { NEW_SESSION } from '../../../../src/sql/portable/index.ts'
-import { NAMESPACE, resultsOf, statementsOf, stmt, TestEngine } from '../support.ts'
+import { SessionFactory } from '../../../../src/sql/session/session.ts'
+import { AnalysisCache } from '../../../../src/sql/text/analysis-cache.ts'
+import { binary, NAMESPACE, resultsOf, statementsOf, stmt, TestEngine } from '../support.ts'
 import { localDraft } from './local-draft.ts'
 
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT max(x) FROM r'
@@ -210,6 +214,18 @@ describe('limits', () => {
     for (const one of opened) if (one.status === 'fulfilled') one.value.close()
   })
 
+  it('counts the memory of a reused instance of SQLite', () => {
+    const sessions = new SessionFactory(binary, false)
+    const components = { sessions, analyses: new AnalysisCache(), now: Date.now }
+    const replay = { state: NEW_SESSION, seed: 1, salt: '', steps: [] }
+    const open = () =>
+      new DraftSession(components, new BlockFile(), { limits: {}, replay, sizes: DEFAULT_SQL_LIMITS })
+    const first = open()
+    first.run(statementsOf(['BEGIN', 'SELECT length(randomblob(3e7))']))
+    first.close()
+    expect(open().heldBytes).toBeGreaterThan(3e7)
+  })
+
   it('leaves room for other shares when one opens too many drafts', async () => {
     const [greedy, other] = [await database(), await database()]
     const opened = await Promise.allSettled(Array.from({ length: 300 }, () => greedy.draft()))
@@ -250,6 +266,7 @@ describe('limits', () => {
 
   it.each([
     ['written pages', [stmt(fill(2000))]],
+    ['bytes of results', [stmt('INSERT INTO t VALUES (1), (2) RETURNING zeroblob(7e7)')]],
     ['3 statements', statementsOf(['SELECT 1', 'SELECT 2', 'SELECT 3'])],
     ['bytes of statements', [stmt('SELECT :a', [], { a: new Uint8Array(1000) })]],
   ])('ends a transaction at the limit of %s', async (limit, steps) => {
