@@ -1,6 +1,6 @@
 export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
 export { batchRequest, describeRequest } from './batches/plan.ts'
-export { beginsReadOnly, onlyReads } from './batches/step-text.ts'
+export { beginningOf, onlyReads } from './batches/step-text.ts'
 export {
   byColumn,
   type CopiedEvent,

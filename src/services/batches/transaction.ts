@@ -3,7 +3,7 @@
  * continues after losing it. Before its next write, it acquires the lease again and rebases the draft.
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
-import { beginsReadOnly, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
+import { beginningOf, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
 import type { BatchStep, SessionState, SqlBatch, StepResult } from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
@@ -25,7 +25,7 @@ export class OpenTransaction {
   constructor(backend: BatchBackend, { sql }: BatchStep) {
     this.#backend = backend
     this.#commitId = backend.newId()
-    this.#isReadOnly = beginsReadOnly(sql)
+    this.#isReadOnly = beginningOf(sql) === 'read-only'
   }
 
   /** Opens the draft. Transactions that wait for the lease take no slot, because the lease's queue bounds them. */

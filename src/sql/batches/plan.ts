@@ -7,7 +7,7 @@ import { CONDITION_DEPTH_MAX } from '../limits.ts'
 import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
-/** The PRAGMAs that outlast a batch, with their defaults. All are 0 or 1. */
+/** The settings that outlast a batch, with their defaults. All are 0 or 1. */
 export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
   ['automatic_index', 1],
   ['case_sensitive_like', 0],
@@ -17,6 +17,7 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['legacy_alter_table', 0],
   ['recursive_triggers', 0],
   ['reverse_unordered_selects', 0],
+  ['strict_quotes', 0], // the only one that is no PRAGMA
 ])
 
 export interface RecordedStep extends SqlStatement {
@@ -38,9 +39,8 @@ export interface BatchPlan {
   readonly state: SessionState
   /** By position. Absent if no step has a condition or drops its rows. */
   readonly steps?: readonly { readonly condition?: StepCondition; readonly wantsRows?: boolean }[]
-  readonly replay?: Pick<RecordedTransaction, 'seed' | 'salt'> & {
-    readonly steps: readonly [number, string][]
-  }
+  /** For a commit. `steps`: the time and the digest of each. */
+  readonly replay?: { readonly seed: number; readonly salt: string; readonly steps: [number, string][] }
   /** The only statement is compiled, but does not run. */
   readonly describes?: boolean
 }
@@ -122,9 +122,13 @@ export function planOf(batch: string): BatchPlan {
   return last.plan
 }
 
-/** Whether a request has settings that only a connection of its own can have: any but `foreign_keys`. */
+/** The settings that only a connection of its own can have. */
+export function pragmasOf({ settings }: SessionState): string[] {
+  return Object.keys(settings).filter((name) => name !== 'foreign_keys' && name !== 'strict_quotes')
+}
+
 export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {
-  return batch !== undefined && Object.keys(planOf(batch).state.settings).some((it) => it !== 'foreign_keys')
+  return batch !== undefined && pragmasOf(planOf(batch).state).length > 0
 }
 
 /**

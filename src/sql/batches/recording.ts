@@ -12,7 +12,6 @@ import { pragmaTableUse } from '../text/pragmas.ts'
 import { StepDigest } from './outcome.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
-import { pragmaOf } from './step-text.ts'
 
 type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
@@ -55,8 +54,8 @@ export class Recording extends StepRunner {
     const digest = this.#digest.end(result)
     const [segment] = this.#analyses.get(sql).segments
     // EXPLAIN shows memory addresses, and these PRAGMAs report on the connection.
-    const isPragma = segment?.verb === 'pragma' && segment.effect === 'read'
-    const isLocal = segment?.explain || (isPragma && pragmaTableUse(pragmaOf(sql)) === 'refused')
+    const reports = segment?.effect === 'read' && pragmaTableUse(segment.pragma ?? '') === 'refused'
+    const isLocal = segment?.explain || reports
     if (!isLocal || segment?.session === 'setting')
       this.#steps.push({ ...step, digest: isLocal ? '' : digest })
     return result

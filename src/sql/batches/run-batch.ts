@@ -24,21 +24,16 @@ export function runBatch(
   const runner = replay
     ? new Recording(session, { ...init, ...replay, state })
     : new StepRunner(session, state, init)
-  try {
-    if (describes) {
-      const description = JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
-      return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
-    }
-    const outcome =
-      runner instanceof Recording
-        ? commit(runner, statements, replay?.steps ?? [])
-        : runSteps(runner, statements, steps)
-    if (runner.isInTransaction && !connection.ranOutOfMemory) runner.rollBack()
-    if (typeof outcome === 'string') return [{ kind: 'error', message: outcome }]
-    return packBatchOutcome(outcome, (init.elapsedMs() - startedMs) / 1000, runner.failure)
-  } finally {
-    connection.sticky = sticky
-  }
+  const description = describes && JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
+  const outcome =
+    runner instanceof Recording
+      ? commit(runner, statements, replay?.steps ?? [])
+      : runSteps(runner, describes ? [] : statements, steps)
+  if (runner.isInTransaction && !connection.ranOutOfMemory) runner.rollBack()
+  connection.sticky = sticky
+  if (description) return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
+  if (typeof outcome === 'string') return [{ kind: 'error', message: outcome }]
+  return packBatchOutcome(outcome, (init.elapsedMs() - startedMs) / 1000, runner.failure)
 }
 
 /** Returns the outcome, or why the whole batch must be undone. */
@@ -60,11 +55,7 @@ function runSteps(
 }
 
 /** The same for a commit. Even one that fails may have committed: a COMMIT that the draft saw fail can succeed now. */
-function commit(
-  runner: Recording,
-  statements: readonly SqlStatement[],
-  steps: readonly [number, string][],
-): AppliedBatch | string {
+function commit(runner: Recording, statements: readonly SqlStatement[], steps: [number, string][]) {
   const recorded = statements.map(({ sql, positional, named }, at) => {
     const [timeMs, digest] = steps[at] as [number, string] // one for each
     return { sql, positional, named, timeMs, digest }

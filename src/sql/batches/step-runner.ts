@@ -2,7 +2,6 @@
  * Runs the steps of batches on a connection, for entries, reads and drafts alike. `StatementRunner` filters, seeds, limits
  * and records each statement. This adds strict arguments, typed results, error codes, and the state of the caller's session.
  */
-
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import { GRAMMAR_ERROR, RESULTS_TOO_LARGE, StatementError } from '../errors.ts'
@@ -30,8 +29,8 @@ import { rollback } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlMode, SqlParameter, SqlStatement } from '../types.ts'
-import { SESSION_SETTINGS } from './plan.ts'
-import { beginningOf, pragmaOf } from './step-text.ts'
+import { pragmasOf, SESSION_SETTINGS } from './plan.ts'
+import { beginningOf, withBackticks } from './step-text.ts'
 
 export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
@@ -43,17 +42,10 @@ export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly onRow?: (row: readonly TypedValue[]) => void
 }
 
-type Done = Extract<StepResult, { kind: 'done' }>
-
-export const NO_ROWS: Done = {
-  kind: 'done',
-  columns: [],
-  values: [],
-  rowsAffected: 0,
-  lastInsertId: undefined,
-}
+const NO_COUNTS = { rowsAffected: 0, lastInsertId: undefined }
+export const NO_ROWS: StepResult = { kind: 'done', columns: [], values: [], ...NO_COUNTS }
 const NO_ARGUMENTS = { positional: [], named: {} }
-const ROW_VERBS = new Set(['insert', 'replace', 'update', 'delete', 'with'])
+const DATA_VERBS = new Set(['select', 'values', 'insert', 'replace', 'update', 'delete', 'with'])
 
 export class StepRunner {
   /** The message of the step that has spent the budget. */
@@ -68,7 +60,7 @@ export class StepRunner {
   readonly #settings: Record<string, number>
   /** Of the current step. */
   #wantsRows = true
-  #done: Done | undefined
+  #done = NO_ROWS
   #error: Error | undefined
 
   /** Replaces the connection's counters. Settings other than `foreign_keys` remain until it is closed. */
@@ -76,10 +68,9 @@ export class StepRunner {
     this.#connection = connection
     this.#init = init
     this.#settings = { ...state.settings }
-    const { foreign_keys: enforces = Number(foreignKeys), ...others } = state.settings
     if (init.restricted === undefined) {
-      connection.enforceForeignKeys(enforces === 1)
-      for (const name in others) connection.run(`PRAGMA ${name} = ${others[name]}`)
+      connection.enforceForeignKeys((state.settings.foreign_keys ?? Number(foreignKeys)) === 1)
+      for (const name of pragmasOf(state)) connection.run(`PRAGMA ${name} = ${state.settings[name]}`)
     }
     connection.sticky = state
     this.#options = {
@@ -166,13 +157,13 @@ export class StepRunner {
     const counters = segment.explain ? this.#connection.sticky : undefined
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
     if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write sets them
-    if (segment.session === 'setting') this.#readSetting(pragmaOf(segment.sql))
+    if (segment.session === 'setting') this.#readSetting(segment.pragma)
     if (error === undefined && beginning === 'read-only') this.#options.mode = 'query'
-    return error ?? this.#done ?? NO_ROWS
+    return error ?? this.#done
   }
 
   #attempt(statement: SqlStatement, at: number): StepError | undefined {
-    this.#done = undefined
+    this.#done = NO_ROWS
     this.#error = undefined
     const result = this.#runner.run(statement, at)
     if (result?.kind !== 'error') return undefined
@@ -189,12 +180,12 @@ export class StepRunner {
     const text = analyses.get(sql)
     const [segment] = text.segments
     if (restricted === undefined || segment?.session === 'transaction') return text
-    const setsKeys = segment?.session === 'setting' && pragmaOf(segment.sql) === 'foreign_keys'
+    const setsKeys = segment?.session === 'setting' && segment.pragma === 'foreign_keys'
     return setsKeys ? text : restricted.get(sql)
   }
 
   /** Defaults are left out, because other settings cost every later batch a new connection. */
-  #readSetting(name: string): void {
+  #readSetting(name = ''): void {
     if (!SESSION_SETTINGS.has(name)) return
     const query = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : `PRAGMA ${name}`
     const value = Number(this.#connection.column(query)[0])
@@ -203,8 +194,11 @@ export class StepRunner {
   }
 
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
-    const { keeper, onRow } = this.#init
+    const { keeper, keepStatements, onRow } = this.#init
     const guard = this.#runner.guardFor(segment)
+    // SQLite's own switch would also affect views and triggers, and what it has cached about them.
+    if (this.#settings.strict_quotes === 1 && DATA_VERBS.has(segment.verb) && segment.sql.includes('"'))
+      this.#connection[keepStatements ? 'use' : 'useOnce'](withBackticks(segment), () => undefined)
     bind(compiled, statement)
     let isRow = compiled.step(guard)
     const columns = columnsOf(segment, compiled)
@@ -222,7 +216,7 @@ export class StepRunner {
     }
     const last = isReadOnly(segment, compiled) ? undefined : this.#connection.lastWrite
     // Other statements leave the count of an earlier one.
-    const rowsAffected = last !== undefined && ROW_VERBS.has(segment.verb) ? last.rowsAffected : 0
+    const rowsAffected = last !== undefined && DATA_VERBS.has(segment.verb) ? last.rowsAffected : 0
     const lastInsertId = last && BigInt(last.lastInsertId)
     this.#done = { kind: 'done', columns, values, rowsAffected, lastInsertId }
   }

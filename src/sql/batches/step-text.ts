@@ -1,8 +1,9 @@
 /** What follows from the text of a step alone. */
-import { headOf, tokenName } from '../portable/index.ts'
+import { headOf, unquote, wordsOf } from '../portable/index.ts'
 import { inspectCallerRequest } from '../row-security/caller-request.ts'
 import { actsOnConnection } from '../statements/statement-runner.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
+import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqlStatement } from '../types.ts'
 
 /** With libSQL's READONLY. */
@@ -10,6 +11,7 @@ const BEGIN =
   /^BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| (READONLY))?(?: TRANSACTION(?: (READONLY))?)?(?: ;)?$/
 
 const analyses = new AnalysisCache()
+const backticked = new WeakMap<SqlSegment, string>()
 
 /** Whether the steps can run as a read. If one writes after all, it fails there. */
 export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean {
@@ -27,12 +29,16 @@ export function beginningOf(sql: string): 'read-only' | 'read-write' | undefined
   return match === null ? undefined : (match[1] ?? match[2]) ? 'read-only' : 'read-write'
 }
 
-export function beginsReadOnly(sql: string): boolean {
-  return beginningOf(sql) === 'read-only'
-}
-
-/** The name in `PRAGMA [schema.]name`. */
-export function pragmaOf(sql: string): string {
-  const [, first, dot, second] = headOf(sql, 4)
-  return tokenName(dot === '.' ? second : first)
+/** The same statement with backticks for double quotes. SQLite never takes those for strings. */
+export function withBackticks(segment: SqlSegment): string {
+  const { sql } = segment
+  if (!backticked.has(segment)) {
+    const quoted = wordsOf(sql).filter(({ start }) => sql[start] === '"')
+    const parts = quoted.map(({ start, end }, i) => {
+      const name = unquote(sql.slice(start, end)).replaceAll('`', '``')
+      return `${sql.slice(quoted[i - 1]?.end, start)} \`${name}\` `
+    })
+    backticked.set(segment, parts.join('') + sql.slice(quoted.at(-1)?.end))
+  }
+  return backticked.get(segment) ?? sql
 }

@@ -7,58 +7,44 @@ import { deviceStatementSeed, statementSeed } from '../sqlite/random.ts'
 import type { AnalysisCache, Texts } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
+type Inspected = Pick<SqlCommand, 'statements' | 'batch' | 'caller' | 'featureLevel'>
+
 export interface CommandTraits {
-  readonly command: SqlCommand
-  /** Why no statement of it may run. The first feature level rejects single statements instead. */
+  readonly command: Inspected
+  /** Why no statement of it may run. Batches and the first feature level reject single statements instead. */
   readonly refusal: string | undefined
   /** Needs its own connection, from its first statement to its last. */
   readonly usesSession: boolean
   /** A batch that begins transactions or savepoints, which needs no connection of its own. */
-  readonly usesTransactions?: boolean
+  readonly usesTransactions: boolean
   readonly reshapes: boolean
   /** May change the rules of row-level security. */
   readonly writesRules: boolean
 }
 
-export function traitsOf(command: SqlCommand, analyses: Texts): CommandTraits {
-  if (command.batch !== undefined) return { command, refusal: undefined, ...batchTraits(command, analyses) }
-  const isFirstLevel = (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL
+export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
+  const isBatch = command.batch !== undefined
+  const isFirstLevel = (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL && !isBatch
   let refusal: string | undefined
-  let usesSession = false
+  let usesSession = hasSettings(command)
+  let usesTransactions = false
   let reshapes = false
   let writesRules = false
   for (const { sql } of command.statements) {
     const text = analyses.get(sql)
-    refusal ??= text.refusal
-    usesSession ||= text.usesSession
-    reshapes ||= text.segments.some((segment) => segment.reshapes)
+    const session = isBatch && text.segments[0]?.session
+    if (!isBatch) refusal ??= text.refusal
+    if (session === 'transaction' || session === 'savepoint') usesTransactions = true
+    else usesSession ||= text.usesSession
+    // In a batch, the step that adds the first rule creates their table.
+    reshapes ||= text.segments.some((segment) => segment.reshapes) || (isBatch && text.writesRules)
     writesRules ||= text.writesRules
   }
+  const traits = { command, refusal, usesSession, usesTransactions, reshapes, writesRules }
   // Restricted callers cannot use the session, nor change tables.
-  if (command.caller !== undefined) {
-    return { command, refusal, usesSession: false, reshapes: false, writesRules: false }
-  }
-  return isFirstLevel
-    ? { command, refusal: undefined, usesSession: false, reshapes, writesRules }
-    : { command, refusal, usesSession, reshapes, writesRules }
-}
-
-/** Its steps are rejected one by one. */
-export function batchTraits(
-  request: Pick<SqlCommand, 'statements' | 'batch' | 'caller'>,
-  analyses: Texts,
-): Omit<CommandTraits, 'command' | 'refusal'> {
-  const none = { usesSession: false, usesTransactions: false, reshapes: false, writesRules: false }
-  const traits = { ...none, usesSession: hasSettings(request) }
-  for (const { sql } of request.statements) {
-    const { segments, writesRules } = analyses.get(sql)
-    const session = segments[0]?.session
-    if (session === 'transaction' || session === 'savepoint') traits.usesTransactions = true
-    else traits.usesSession ||= session !== undefined
-    traits.writesRules ||= writesRules
-    traits.reshapes ||= writesRules || segments[0]?.reshapes === true // the first rule creates their table
-  }
-  return request.caller === undefined ? traits : { ...none, usesTransactions: traits.usesTransactions }
+  if (command.caller !== undefined)
+    return { ...traits, usesSession: false, reshapes: false, writesRules: false }
+  return isFirstLevel ? { ...traits, refusal: undefined, usesSession: false } : traits
 }
 
 /** Whether a statement only changes a setting of its connection. */

@@ -3,7 +3,6 @@ import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { type BatchRequest, foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
-import type { RowCaller } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
@@ -20,7 +19,7 @@ import { withOpenEnd } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqlCommand, SqlQueryOptions, SqlResult, SqlStatement, SqlValue } from '../types.ts'
-import { batchTraits, limitOf, onlySets, seedsOf } from './command-traits.ts'
+import { limitOf, onlySets, seedsOf, traitsOf } from './command-traits.ts'
 import type { DatabaseComponents, OpenDatabase } from './open-database.ts'
 
 export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
@@ -131,19 +130,25 @@ export class DatabaseReads {
     return this.#database.components.analyses.get(sql).segments.some(({ reshapes }) => reshapes)
   }
 
-  /** Runs all statements on one connection, which then ends. Transactions end with it, as in `runSession`. */
+  /**
+   * Runs all statements on one connection: a restricted one under row-level security, or one that then ends.
+   * Transactions end with it, as in `runSession`.
+   */
   #readSession(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
-    const { limit, timeMs, transaction = false } = reading
+    const { caller, limit, timeMs, transaction = false } = reading
+    const { analyses } = this.#database.components
     const results: SqlResult[] = []
     let isLeftOpen = false
-    const failure = this.#database.guarded(timeMs, (session) => {
-      session.reopen(this.#database.sticky)
+    const read = (session: SqliteSession): undefined => {
+      if (caller === undefined) session.reopen(this.#database.sticky)
+      const texts = caller ? session.limit(caller, statements, analyses) : analyses
       const { connection } = session
+      if (caller !== undefined) connection.sticky = NOTHING_STICKY // others must not show in the counters
       if (limit !== undefined) session.guard.begin(limit)
-      const runner = this.#readerOf(session, reading, results, { keepStatements: false })
-      let isBegun = !transaction
+      const runner = this.#readerOf(session, reading, results, { keepStatements: !!caller, texts })
+      let isBegun = !transaction || caller !== undefined
       for (const [at, statement] of statements.entries()) {
-        if (!isBegun && !onlySets(statement, this.#database.components.analyses)) {
+        if (!isBegun && !onlySets(statement, analyses)) {
           connection.control('BEGIN')
           isBegun = true
         }
@@ -154,9 +159,9 @@ export class DatabaseReads {
         connection.control('ROLLBACK') // there is nothing to undo
         isLeftOpen = !transaction
       }
-      return undefined
-    })
-    this.#database.session?.reopen(this.#database.sticky)
+    }
+    const failure = this.#database.guarded(timeMs, read, caller && 'by rules')
+    if (caller === undefined) this.#database.session?.reopen(this.#database.sticky)
     if (failure === undefined) return isLeftOpen ? withOpenEnd(results) : results
     // The connection is gone, and everything that depends on it.
     return withFailure(statements, results, failure)
@@ -185,27 +190,10 @@ export class DatabaseReads {
     })
   }
 
-  /** Reads as a restricted caller, under row-level security. */
-  #readRestricted(statements: readonly SqlStatement[], reading: Reading, caller: RowCaller): SqlResult[] {
-    const results: SqlResult[] = []
-    const read = (session: SqliteSession): undefined => {
-      const texts = session.limit(caller, statements, this.#database.components.analyses)
-      if (reading.limit !== undefined) session.guard.begin(reading.limit)
-      session.connection.sticky = NOTHING_STICKY // others must not show in the counters
-      const runner = this.#readerOf(session, reading, results, { keepStatements: true, texts })
-      for (const [at, statement] of statements.entries()) {
-        const result = runner.run(statement, at)
-        if (result !== undefined) results.push(result)
-      }
-    }
-    const failure = this.#database.guarded(reading.timeMs, read, 'by rules')
-    return failure === undefined ? results : withFailure(statements, results, failure)
-  }
-
   #readBatch(request: BatchRequest & Pick<Reading, 'caller'>, { limit, timeMs, seed }: Reading): SqlResult[] {
     const { analyses, elapsedMs } = this.#database.components
     const { caller, statements } = request
-    const { usesSession, reshapes } = batchTraits(request, analyses)
+    const { usesSession, reshapes } = traitsOf(request, analyses)
     const read = (session: SqliteSession): SqlResult[] => {
       if (usesSession) session.reopen(this.#database.sticky)
       const restricted = caller && session.limit(caller, statements, analyses)
@@ -229,10 +217,8 @@ export class DatabaseReads {
   #read(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
     const { batch, caller } = reading
     if (batch !== undefined) return this.#readBatch({ statements, batch, caller }, reading)
-    if (caller !== undefined) return this.#readRestricted(statements, reading, caller)
-    if (statements.some(({ sql }) => this.#database.components.analyses.get(sql).usesSession)) {
+    if (caller || statements.some(({ sql }) => this.#database.components.analyses.get(sql).usesSession))
       return this.#readSession(statements, reading)
-    }
     const { limit, timeMs } = reading
     const results: SqlResult[] = []
     const budget = new ResultBudget(reading.resultBytesMax)

@@ -51,6 +51,8 @@ interface DatabaseOptions {
 }
 
 interface SessionUse {
+  /** Not in an instance that has served another database. */
+  readonly isNew?: boolean
   /** What its next statements may do. @default 'all' */
   readonly access?: SessionAccess | undefined
   /** @default as configured */
@@ -79,12 +81,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     return this.#session
   }
 
-  /** `isNew`: not in an instance that has served another database. */
-  open({
-    isNew = false,
-    access = 'all',
-    foreignKeys,
-  }: SessionUse & { readonly isNew?: boolean } = {}): SqliteSession {
+  open({ isNew = false, access = 'all', foreignKeys }: SessionUse = {}): SqliteSession {
     const { openSessions, sessions } = this.components
     if (this.#session === undefined) {
       openSessions.makeRoom()

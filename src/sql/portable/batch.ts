@@ -24,7 +24,7 @@ export interface SessionState {
   readonly lastInsertId: bigint
   readonly changes: bigint
   readonly totalChanges: bigint
-  /** The PRAGMAs that were set, by lower-case name. The others are as in any request. */
+  /** The PRAGMAs that were set, by lower-case name. With `strict_quotes`, an unknown "name" is an error, not a string. */
   readonly settings: Readonly<Record<string, number>>
 }
 

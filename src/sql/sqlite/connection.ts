@@ -57,7 +57,7 @@ interface ConnectionInit {
 const PAGE_BYTES = 4096
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VIRTUAL%'"
 /** Also matches names and comments, which only costs speed. */
-const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%DEFERRED%'"
+const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE sql LIKE '%DEFERRED%'"
 
 const INTEGER_BYTES = 8
 /** last_insert_rowid(), changes(), total_changes(): where SQLite's helper writes them. */
@@ -94,10 +94,10 @@ const SETTINGS: readonly string[] = [
 
 export class Connection extends RawConnection {
   readonly #generator: RandomGenerator
-  #statements = statementCache()
+  readonly #statements = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
   /** Set while SQLite compiles statements differently, for a sync client. They are cached apart, under this prefix. */
   variant: string | undefined
-  #variants = statementCache()
+  readonly #variants = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
   /** Whether the database has virtual tables. The connection is closed when the schema changes. */
   #virtualTables: boolean | undefined
   #deferredKeys: boolean | undefined
@@ -161,7 +161,7 @@ export class Connection extends RawConnection {
     if (isOn === this.#foreignKeys || this.isInTransaction) return
     this.#foreignKeys = isOn
     // SQLite would compile them again when they run, so which error comes first would depend on what was kept.
-    this.#dropStatements()
+    for (const cache of [this.#statements, this.#variants]) cache.clear()
     this.run(`PRAGMA foreign_keys = ${Number(isOn)}`)
   }
 
@@ -277,14 +277,8 @@ export class Connection extends RawConnection {
 
   /** Rolls back the open transaction. The instance can open another connection afterwards. */
   override close(): void {
-    this.#dropStatements()
+    for (const cache of [this.#statements, this.#variants]) cache.clear()
     super.close()
-  }
-
-  #dropStatements(): void {
-    for (const statement of [...this.#statements.values(), ...this.#variants.values()]) statement.finalize()
-    this.#statements = statementCache()
-    this.#variants = statementCache()
   }
 
   /** A loaded file may have another page size than ours. */
@@ -307,10 +301,6 @@ export class Connection extends RawConnection {
   column(sql: string): string[] {
     return this.texts(sql).map(([value = '']) => value)
   }
-}
-
-function statementCache(): Recent<Statement> {
-  return new Recent(STATEMENTS, (statement) => statement.finalize())
 }
 
 function lent<T>(statement: Statement | undefined, run: (statement: Statement) => T): T | undefined {

@@ -34,8 +34,9 @@ export class Recent<V> {
     this.#young.set(key, value)
   }
 
-  *values(): IterableIterator<V> {
-    yield* this.#young.values()
-    yield* this.#old.values()
+  clear(): void {
+    for (const gone of [...this.#young.values(), ...this.#old.values()]) this.#onGone(gone)
+    this.#young.clear()
+    this.#old.clear()
   }
 }

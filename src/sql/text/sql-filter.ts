@@ -39,6 +39,7 @@ export interface SqlSegment {
    */
   readonly reshapes: boolean
   readonly session: SessionUse | undefined
+  readonly pragma?: string
 }
 
 /**
@@ -338,7 +339,7 @@ class SegmentScan {
       refusalAtFirstLevel: refusal,
       disallowedPragma: isDisallowedPragma(name, hasValue) ? name : undefined,
       // Also after EXPLAIN, because a PRAGMA takes effect while it is compiled.
-      traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session },
+      traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session, pragma: name },
     }
   }
 

@@ -32,7 +32,9 @@ export interface StreamState {
 }
 
 /** Foreign keys are on, as in libSQL. Prisma's cascades rely on that. */
-const NEW_STREAM: StreamState = { session: { ...NEW_SESSION, settings: { foreign_keys: 1 } } }
+const NEW_STREAM: StreamState = {
+  session: { ...NEW_SESSION, settings: { foreign_keys: 1, strict_quotes: 1 } },
+}
 
 const POINTLESS_PRAGMA =
   'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +

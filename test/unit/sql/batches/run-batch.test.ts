@@ -161,6 +161,19 @@ describe('sessions', () => {
     expect(outcome.state.settings).toEqual({ foreign_keys: 1 })
   })
 
+  test('with strict_quotes, an unknown name in double quotes is an error, except in the schema', () => {
+    db.execute('CREATE VIEW "a`""b" AS SELECT "text" AS x')
+    const state = { ...NEW_SESSION, settings: { strict_quotes: 1 } }
+    const steps = ['INSERT INTO t (v) SELECT "new"', 'SELECT "new"', 'SELECT max("x"), \'"\' FROM "a`""b"']
+    expect(brief(db.batch(steps))).toEqual([1, [['new']], [['text', '"']]])
+    const outcome = db.batch(steps, { state })
+    expect(brief(outcome)).toEqual(['SQLITE_ERROR', 'SQLITE_ERROR', [['text', '"']]])
+    expect(outcome).toMatchObject({
+      results: [{ message: 'no such column: new' }, {}, { columns: [{ name: 'max("x")' }, {}] }],
+      state: { settings: state.settings },
+    })
+  })
+
   test('invalid states and conditions never reach the log', () => {
     let deep: StepCondition = { type: 'is_autocommit' }
     for (let i = 0; i < 200; i++) deep = { type: 'not', cond: deep }

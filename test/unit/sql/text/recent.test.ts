@@ -13,7 +13,9 @@ describe('recent', () => {
     recent.set('f', 'f')
     expect(gone).toEqual(['b', 'c', 'd'])
     expect(recent.get('b')).toBeUndefined()
-    expect([...recent.values()].sort()).toEqual(['a', 'e', 'f'])
+    recent.clear()
+    expect(gone.slice(3).sort()).toEqual(['a', 'e', 'f'])
+    expect(recent.get('f')).toBeUndefined()
   })
 
   it('does not drop an item that was just requested', () => {
