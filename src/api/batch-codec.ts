@@ -1,22 +1,14 @@
 /** Encodes the calls of `BatchService` and their responses. The service validates what is decoded here. */
 import {
   NEW_SESSION,
-  type ResultColumn,
+  parseDescription,
   type SessionState,
   type SqlBatch,
   type StatementDescription,
   type StepError,
   type StepResult,
 } from '../sql/portable/index.ts'
-import {
-  BatchCall,
-  type BatchColumn,
-  BatchReply,
-  type BatchResult,
-  type BatchSession,
-  DescribeReply,
-  decodeFrame,
-} from '../wire/index.ts'
+import { BatchCall, BatchReply, type BatchResult, type BatchSession, decodeFrame } from '../wire/index.ts'
 import type { BatchResponse, InTransaction } from './batches.ts'
 import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
 
@@ -50,18 +42,11 @@ export function decodeBatchResponse(bytes: Uint8Array): BatchResponse {
 }
 
 export function encodeDescription(description: StatementDescription | StepError): Uint8Array {
-  if (description.kind === 'error') return DescribeReply.encode({ error: description })
-  return DescribeReply.encode({
-    ...description,
-    parameters: description.parameters.map((name) => name ?? ''),
-  })
+  return new TextEncoder().encode(JSON.stringify(description))
 }
 
 export function decodeDescription(bytes: Uint8Array): StatementDescription | StepError {
-  const { error, parameters, columns, ...flags } = DescribeReply.decode(bytes)
-  if (error !== undefined) return { kind: 'error', ...error }
-  const names = parameters.map((name) => name || undefined)
-  return { kind: 'description', parameters: names, columns: columns.map(columnFromWire), ...flags }
+  return parseDescription(new TextDecoder().decode(bytes))
 }
 
 function stateToWire(state: SessionState): BatchSession {
@@ -79,11 +64,8 @@ function resultToWire(result: StepResult): BatchResult {
 
 function resultFromWire({ error, done }: BatchResult): StepResult {
   if (done === undefined) return error === undefined ? { kind: 'skipped' } : { kind: 'error', ...error }
-  const { columns, rows, rowsAffected, lastInsertId } = done
+  const { rows, rowsAffected, lastInsertId } = done
+  const columns = done.columns.map(({ name, declaredType }) => ({ name, declaredType }))
   const values = rows.map((row) => row.values.map(parameterFromWire))
-  return { kind: 'done', columns: columns.map(columnFromWire), values, rowsAffected, lastInsertId }
-}
-
-function columnFromWire({ name, declaredType }: BatchColumn): ResultColumn {
-  return { name, declaredType }
+  return { kind: 'done', columns, values, rowsAffected, lastInsertId }
 }

@@ -159,6 +159,7 @@ class Scope implements SqlTransaction {
 
   transaction<T>(work: TransactionWork<T>): Promise<T> {
     return this.#enqueue(async () => {
+      if (typeof work !== 'function') throw misuse('tx.transaction takes a callback, not a list')
       await this.#attempt.send('SAVEPOINT debros_nested')
       if (this.#state === 'open') this.#state = 'nested'
       try {

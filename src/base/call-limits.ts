@@ -39,6 +39,12 @@ export function withinLimits<T>(
   })
 }
 
+/** Returns a function that gives what is left of the limits. */
+export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
+  const deadlineMs = performance.now() + timeoutMs
+  return () => ({ timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())), signal })
+}
+
 export function callTimeout(timeoutMs: number, outcome: 'unknown' | 'not-applied'): DebrosError {
   const what = outcome === 'unknown' ? 'it may still be applied' : 'nothing was done'
   return new DebrosError('CALL_TIMEOUT', `no answer within ${timeoutMs} ms; ${what}`, {

@@ -1,7 +1,7 @@
 export { permissionFor } from './api-permissions.ts'
 export { assert, assertNever } from './assert.ts'
 export { plainBytes, varintBytes, viewOf } from './bytes.ts'
-export { type CallLimits, callAborted, callTimeout, withinLimits } from './call-limits.ts'
+export { type CallLimits, callAborted, callTimeout, countdown, withinLimits } from './call-limits.ts'
 export {
   type ArgsOf,
   type CallAnswer,

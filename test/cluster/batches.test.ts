@@ -158,8 +158,8 @@ describe('callers', () => {
     await connect({ namespace }).run('UPDATE t SET n = 1')
     expect(await one.at(1, 'SELECT n FROM t', 'DELETE FROM t', 'COMMIT')).toEqual([
       [0],
-      'NOT_AUTHORIZED',
-      'NOT_AUTHORIZED',
+      'SQLITE_READONLY',
+      [],
     ])
     expect(await rows()).toEqual([1])
   })

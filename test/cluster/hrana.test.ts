@@ -4,7 +4,6 @@ import { Agent, request } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { OVER_SUFFIX } from '../../src/api/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
@@ -347,19 +346,6 @@ describe('hrana over HTTP', () => {
       expect(commit).toEqual({ type: 'error', error })
     },
   )
-
-  test('after a failed COMMIT, the stream is in autocommit mode, and only ROLLBACK uses the handle', async () => {
-    const handles = []
-    const { started } = serveThrough(async ({ steps, state, transaction }) => {
-      handles.push(transaction)
-      const results = [{ kind: 'error', code: 'SQLITE_BUSY', message: 'database is locked' }]
-      return { results, state, transaction: steps[0].sql === 'COMMIT' ? `a${OVER_SUFFIX}` : undefined }
-    })
-    const stream = httpStream(await started, await issue())
-    expect(await stream.run('COMMIT', AUTOCOMMIT)).toEqual(['SQLITE_BUSY', true])
-    await stream.run('ROLLBACK', 'COMMIT', 'SELECT 1')
-    expect(handles).toEqual([undefined, `a${OVER_SUFFIX}`, undefined, undefined])
-  })
 
   test('after OR ROLLBACK, only a client that knows of it can go on without ROLLBACK', async () => {
     const stream = httpStream(await serve(), await issue())

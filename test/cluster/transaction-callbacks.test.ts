@@ -62,9 +62,11 @@ describe.each([
     await failing((tx) => Promise.all([2, 1, 3].map((v) => tx.query(insert(v))))).toThrow('UNIQUE')
     await failing((tx) => void [2, 3].map((v) => tx.query(insert(v)))).toThrow('await them')
     await failing((tx) => tx.query('COMMIT')).toMatchObject(INVALID)
+    await failing((tx) => tx.query('/**/ ; ;COMMIT')).toMatchObject(INVALID)
     await failing((tx) => tx.query('SELECT 1; COMMIT')).toMatchObject({ code: 'SQL_FAILED' })
     await failing((tx) => tx.query('SELECT 1', [], { caller: { id: 'ann' } })).toMatchObject(INVALID)
     await failing(() => {}, { caller: { id: 'ann' } }).toMatchObject(INVALID)
+    await failing((tx) => tx.transaction(['SELECT 1'])).toMatchObject(INVALID)
     await failing(() => {}, { readOnly: true }).toMatchObject({ code: 'SQL_FAILED' })
     await failing(async (tx) => {
       await tx.query('INSERT OR ROLLBACK INTO t (v) VALUES (1)').catch(() => {})
@@ -112,6 +114,8 @@ test('the shell shows results as they are typed, and rolls back when it is left'
   await user.sees('1 row affected')
   await user.enters('SELECT * FROM missing; COMMIT;')
   await user.sees('no such table: missing\nthe rest of the line was not run')
+  await user.enters('.namespace other')
+  await user.sees('enter COMMIT or ROLLBACK first')
   const select = "SELECT *, 'a' LIKE 'A', 9007199254740993 FROM t;"
   const shown = /\| AQ== \| 2024-02-03T00:00:00Z \| 0 +\| 9007199254740993 /
   await user.enters(select)

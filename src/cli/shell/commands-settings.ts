@@ -53,9 +53,11 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
 
 /** Switches even if it then fails: a script continues after errors, and must not write to the previous namespace. */
 export async function useNamespace(
-  { endpoint, transaction, signal }: ShellSession,
+  { endpoint, transaction, signal, place }: ShellSession,
   name: string,
 ): Promise<void> {
+  if (transaction?.open && !transaction.isBuffered && place === undefined)
+    throw wrongUse('a transaction cannot span namespaces: enter COMMIT or ROLLBACK first')
   endpoint.namespace = name
   if (transaction?.open) {
     transaction.spoil()

@@ -70,7 +70,7 @@ export class ShellSession {
   /** Runs a file as if it were typed. Set by the interpreter, which is built on the session. */
   readFile: (path: string) => Promise<void> = async () => {}
   /** The transaction that is being gathered. Also set by the interpreter. */
-  transaction: { readonly open: boolean; spoil(): void } | undefined
+  transaction: { readonly open: boolean; readonly isBuffered: boolean; spoil(): void } | undefined
   /** Set by `.quit`. */
   quit = false
   /** The position of the running statement in a script. */

@@ -107,7 +107,10 @@ export class TransactionBuffer {
     } catch (error) {
       // A lost transaction stays open here, or pasted statements would each commit on their own.
       if (step.kind === 'commit') await this.drop()
-      else if (error instanceof DebrosError) error.message += ' (enter ROLLBACK to continue)'
+      else if (error instanceof DebrosError) {
+        const isLost = error.code === 'REQUEST_CONNECTION_LOST'
+        error.message = `${isLost ? 'no response; nothing was committed' : error.message} (enter ROLLBACK to continue)`
+      }
       throw error
     } finally {
       if (transaction.handle === undefined) await this.drop()

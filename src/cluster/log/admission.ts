@@ -10,6 +10,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type CallLimits,
+  countdown,
   DebrosError,
   FairScheduler,
   FairSlots,
@@ -136,12 +137,6 @@ export class Admission {
       return inTurn(workMs, false)
     })
   }
-}
-
-/** Returns a function that gives what is left of the limits. */
-export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
-  const deadlineMs = performance.now() + timeoutMs
-  return () => ({ timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())), signal })
 }
 
 export function overShare(): DebrosError {

@@ -2,12 +2,12 @@
  * The path into the log, for everything that services write. A write has an id, so it can be retried after a lost response
  * and is still applied once. Reads at the leader take the same path.
  */
-import type { Sharer } from '../../base/index.ts'
+import { countdown, type Sharer } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import type { PrincipalFields } from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
-import { type Admission, type Cost, countdown, type LogSharer, type Turn } from './admission.ts'
+import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
 import { Attempts, type Router } from './router.ts'

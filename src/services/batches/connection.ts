@@ -39,6 +39,7 @@ interface Progress {
   failure?: StepError
 }
 
+const READ_ONLY = stepErrorOf({ code: 'SQLITE_READONLY', message: 'attempt to write a readonly database' })
 /** Why a transaction could not begin. These are results of its first step, as in SQLite. */
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
@@ -155,7 +156,9 @@ export class BatchConnection {
     record(progress, outcome)
     if (outcome.isOpen) {
       this.#transaction = transaction
-      if (results.length < steps.length) await transaction.prepareWrite(call)
+      if (results.length === steps.length) return
+      if (call.mayWrite) await transaction.prepareWrite(call)
+      else results.push(READ_ONLY)
       return
     }
     const at = results.length - 1

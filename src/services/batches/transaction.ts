@@ -7,8 +7,8 @@ import { beginningOf, type Draft, type DraftOutcome, draftConflict } from '../..
 import type { BatchStep, SessionState, SqlBatch, StepResult } from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
-/** The part of a call's time that may be spent waiting for the lease. The caller must still get the `SQLITE_BUSY`. */
-const LEASE_WAIT_SHARE = 0.9
+/** The part of a call's time for the lease or the draft. The caller must still learn that nothing was applied. */
+const WAIT_SHARE = 0.9
 
 /** One call at a time. Close it after any rejection. */
 export class OpenTransaction {
@@ -46,15 +46,17 @@ export class OpenTransaction {
   }
 
   /** May stop early: after the step that ends the transaction, or before a write that needs {@link prepareWrite}. */
-  run(steps: readonly BatchStep[], { mayWrite }: RunningCall): Promise<DraftOutcome> {
+  run(steps: readonly BatchStep[], { mayWrite, left }: RunningCall): Promise<DraftOutcome> {
     const hasLease = this.#isFresh || this.#lease?.isHeld === true
     const stopsAtWrite = !this.#isReadOnly && !(mayWrite && hasLease)
     this.#isFresh = false
-    return this.#busy(() => this.draft.run(steps, { stopsAtWrite }))
+    const late = Promise.withResolvers<never>()
+    const timer = this.#backend.clock.after(left().timeoutMs * WAIT_SHARE, () => late.reject(tooSlow()))
+    const running = this.#busy(() => this.draft.run(steps, { stopsAtWrite }))
+    return Promise.race([running, late.promise]).finally(() => timer.cancel())
   }
 
   async prepareWrite(call: RunningCall): Promise<void> {
-    checkMayWrite(call)
     await this.#acquire(call)
     await this.#busy(() => this.#backend.readIndex(call.namespace, call.left()))
     if (!(await this.#busy(() => this.draft.rebase())))
@@ -69,7 +71,7 @@ export class OpenTransaction {
     call: RunningCall,
     requestId = this.#commitId,
   ): Promise<StepResult> {
-    checkMayWrite(call)
+    if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
     // Under another id, the commit would wait for its own lease.
     if (requestId !== this.#commitId) this.#lease?.release()
     const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
@@ -92,7 +94,7 @@ export class OpenTransaction {
 
   async #acquire({ namespace, left }: RunningCall): Promise<void> {
     const { timeoutMs, signal } = left()
-    const limits = { timeoutMs: Math.ceil(timeoutMs * LEASE_WAIT_SHARE), signal }
+    const limits = { timeoutMs: Math.ceil(timeoutMs * WAIT_SHARE), signal }
     this.#lease = await this.#backend.acquire(namespace, this.#commitId, limits).catch((error: unknown) => {
       const isContended = hasErrorCode(error, 'CALL_TIMEOUT') || hasErrorCode(error, 'RAFT_BUSY')
       throw isContended ? draftConflict('other transactions are writing to the namespace') : error
@@ -104,7 +106,7 @@ export class OpenTransaction {
   }
 }
 
-function checkMayWrite({ mayWrite }: RunningCall): void {
-  if (!mayWrite)
-    throw new DebrosError('NOT_AUTHORIZED', 'the caller may read the database, but not write to it')
+function tooSlow(): DebrosError {
+  const message = 'the transaction was rolled back, because a statement took longer than its request may'
+  return new DebrosError('TRANSACTION_TIMEOUT', message)
 }

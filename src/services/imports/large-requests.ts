@@ -6,7 +6,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
 import { payerFor } from '../../auth/index.ts'
-import { DebrosError, FairScheduler } from '../../base/index.ts'
+import { countdown, DebrosError, FairScheduler } from '../../base/index.ts'
 import {
   type CallLimits,
   callAborted,
@@ -80,8 +80,7 @@ export class LargeRequests {
     sharer?: LogSharer,
   ): Promise<DatabaseResponse | undefined> {
     const startedMs = performance.now()
-    const deadlineMs = startedMs + timeoutMs
-    const remaining = (): CallLimits => ({ timeoutMs: Math.max(1, deadlineMs - performance.now()), signal })
+    const remaining = countdown({ timeoutMs, signal })
     const end = sharer && (await this.#turns.take(sharer, remaining()))
     using _turn = { [Symbol.dispose]: () => end?.(performance.now() - startedMs) }
     const pieces = await this.#piecesOf(request, requestId)

@@ -35,6 +35,7 @@ import {
   BATCH_LEVEL,
   type Counters,
   checkNamespace,
+  countdown,
   DEFAULT_NAMESPACE,
   DebrosError,
   hasErrorCode,
@@ -311,9 +312,7 @@ export class SqlService implements GuardedDatabase {
 
   writeFromDevice: GuardedDatabase['writeFromDevice'] = async (writes, given) => {
     const options = { ...given, caller: callerFor(this.#authorize('execute', given), given) }
-    const { timeoutMs, signal } = limitsOf(options)
-    const deadlineMs = performance.now() + timeoutMs
-    const remaining = (): CallLimits => ({ timeoutMs: Math.max(1, deadlineMs - performance.now()), signal })
+    const remaining = countdown(limitsOf(options))
     const { featureLevel } = this.#components
     const first = classified(this.#components, prepareDeviceWrites(writes, options))
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())

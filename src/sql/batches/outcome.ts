@@ -7,14 +7,16 @@ import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readResultValue, writeResultValue } from '../bytes/values.ts'
 import { CONFLICT, DATABASE_FULL, RESULTS_TOO_LARGE, TIMEOUT } from '../errors.ts'
-import type {
-  BatchOutcome,
-  SqlBatch,
-  StatementDescription,
-  StepError,
-  StepResult,
-  TypedValue,
+import {
+  type BatchOutcome,
+  parseDescription,
+  type SqlBatch,
+  type StatementDescription,
+  type StepError,
+  type StepResult,
+  type TypedValue,
 } from '../portable/index.ts'
+
 import type { SqlResult } from '../types.ts'
 
 export interface AppliedBatch extends BatchOutcome {
@@ -69,12 +71,7 @@ export function batchOutcomeOf([result]: readonly SqlResult[], { steps, state }:
 
 /** For the results of a `describeRequest`. */
 export function descriptionOf([result]: readonly SqlResult[]): StatementDescription | StepError {
-  if (result?.kind !== 'rows') return errorOf(result)
-  // JSON has null for undefined parameter names, and leaves out undefined types.
-  const found: StatementDescription | StepError = JSON.parse(result.values[0]?.[0] as string)
-  if (found.kind === 'error') return found
-  const columns = found.columns.map(({ name, declaredType }) => ({ name, declaredType }))
-  return { ...found, columns, parameters: found.parameters.map((name) => name ?? undefined) }
+  return result?.kind === 'rows' ? parseDescription(result.values[0]?.[0] as string) : errorOf(result)
 }
 
 function errorOf(result: SqlResult | undefined): StepError {

@@ -82,6 +82,14 @@ export interface StatementDescription {
   readonly isReadOnly: boolean
 }
 
+export function parseDescription(json: string): StatementDescription | StepError {
+  // JSON has null for undefined parameter names, and leaves out undefined types.
+  const found: StatementDescription | StepError = JSON.parse(json)
+  if (found.kind === 'error') return found
+  const columns = found.columns.map(({ name, declaredType }) => ({ name, declaredType }))
+  return { ...found, columns, parameters: found.parameters.map((name) => name ?? undefined) }
+}
+
 /** `results`: those of the steps before. */
 export function isMet(
   condition: StepCondition | undefined,

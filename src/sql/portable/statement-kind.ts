@@ -58,7 +58,10 @@ export type TransactionStep =
   | { readonly kind: 'savepoint' | 'release'; readonly name: string }
 
 export function transactionStepOf(sql: string): TransactionStep {
-  const [verb, ...rest] = headOf(sql, 5)
+  // SQLite skips empty statements.
+  const head: string[] = []
+  for (const token of tokensOf(sql)) if ((token !== ';' || head.length > 0) && head.push(token) === 5) break
+  const [verb, ...rest] = head
   switch (verb) {
     case 'BEGIN':
       return { kind: 'begin' }

@@ -98,7 +98,7 @@ export class Database {
 
   /** Runs a script in `debros shell`. */
   async shell(script: string): Promise<void> {
-    await this.#debros(['shell', '--api', this.#node.url], script)
+    await this.#debros(['shell', '--bail', '--api', this.#node.url], script)
   }
 
   async restore(file: string): Promise<void> {

@@ -74,6 +74,12 @@ test('read-only transactions and callers take no lease', async () => {
   expect(backend.acquire).not.toHaveBeenCalled()
 })
 
+test('a caller that has lost the right to write cannot commit', async () => {
+  const { backend, run, begin } = setUp()
+  expect(brief(await run(['COMMIT'], await begin(), { mayWrite: false }))).toEqual(['NOT_AUTHORIZED'])
+  expect(backend.commit).not.toHaveBeenCalled()
+})
+
 describe('time', () => {
   test('an idle transaction is rolled back, and rejects every step until ROLLBACK', async () => {
     const { clock, node, backend, run, begin } = setUp()
@@ -104,6 +110,18 @@ describe('time', () => {
     const batch = { steps: [{ sql: 'BEGIN', positional: [], named: {} }], state: NEW_SESSION }
     await coordinator.run(batch, caller, { timeoutMs: 1_000, signal: AbortSignal.abort() })
     expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
+  })
+
+  test('a slow statement is rolled back before its request times out', async () => {
+    const { clock, node, run, begin } = setUp()
+    const handle = await begin()
+    const [draft] = node.drafts
+    draft.run = vi.fn(() => new Promise(() => {}))
+    const running = run(['INSERT'], handle)
+    await vi.waitFor(() => expect(draft.run).toHaveBeenCalled())
+    await clock.advance(999)
+    expect([node.drafts.size, node.leases.size]).toEqual([0, 0])
+    expect(brief(await running)).toEqual(['TRANSACTION_TIMEOUT'])
   })
 
   test('describing keeps a transaction open up to its maximum age, and lets a batch wait', async () => {
