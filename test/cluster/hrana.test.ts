@@ -271,7 +271,7 @@ describe('hrana over HTTP', () => {
 
   test('requests that were sent before a BEGIN failed are not applied one by one', async () => {
     const { started } = serveThrough(async ({ steps, state }, run) => {
-      if (steps[0].sql !== 'BEGIN') return await run()
+      if (!steps[0].sql.startsWith('BEGIN')) return await run()
       await arrived.promise
       return { results: [{ kind: 'error', code: 'SQLITE_BUSY', message: 'database is locked' }], state }
     })
@@ -286,6 +286,9 @@ describe('hrana over HTTP', () => {
     await open(2)(AUTOCOMMIT)
     arrived.resolve()
     expect([await overSocket, await stream.run(...requests)]).toEqual([failed, failed])
+    expect(await stream.run({ type: 'sequence', sql: 'BEGIN; SELECT 1' }, ...requests.slice(1))).toEqual(
+      failed,
+    )
     expect([await one('BEGIN'), await one(count)]).toEqual(['SQLITE_BUSY', '0'])
     expect([...(await stream.run('BEGIN')), ...(await stream.run(count))]).toEqual(['SQLITE_BUSY', '0'])
   })

@@ -130,7 +130,8 @@ export class Stream {
       throw asThrown(error)
     } finally {
       // Requests that are already on their way would be applied one by one.
-      if (only === 'begin' && this.#isAutocommit) this.state = { session, transaction: BEGIN_FAILED }
+      const opens = kinds.findLast((kind) => /begin|commit|rollback/.test(kind)) === 'begin'
+      if (opens && this.#isAutocommit) this.state = { ...this.state, transaction: BEGIN_FAILED }
     }
   }
 
