@@ -1,11 +1,9 @@
 import { DebrosError, errorMessage } from '../base/index.ts'
-import { SQL_RESULT_BYTES_MAX } from './limits.ts'
 
 /** The error of a command that exceeds its `databaseBytesMax`. */
 export const DATABASE_FULL =
   'the limit storedBytes or callerWrittenBytesPerDay was exceeded: delete data, or ask an operator to raise it with `debros namespace limit`'
 
-export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
 export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
 export const TIMEOUT = /^(?:execute|query) timeout/

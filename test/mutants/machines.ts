@@ -269,7 +269,7 @@ export const MACHINES: readonly Bug[] = [
       },
       {
         what: 'the commit of an interactive transaction does not compare digests',
-        edits: [edit('src/sql/batches/recording.ts', 'step.digest !== this.#digest.end(result)', 'false')],
+        edits: [edit('src/sql/batches/recording.ts', 'digest !== this.#digest.end(result)', 'false')],
         caughtBy: [
           unit('unit/sql/batches/recording', 'a commit is rolled back if a result differs'),
           unit('sim/transactions', 'simulation - interactive transactions are strictly serializable'),

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readResultValue, writeResultValue } from '../bytes/values.ts'
-import { CONFLICT, DATABASE_FULL, RESULTS_TOO_LARGE, TIMEOUT } from '../errors.ts'
+import { CONFLICT, DATABASE_FULL, TIMEOUT } from '../errors.ts'
 import {
   type BatchOutcome,
   parseDescription,
@@ -17,6 +17,7 @@ import {
   type TypedValue,
 } from '../portable/index.ts'
 
+import { RESULTS_TOO_LARGE } from '../statements/statement-runner.ts'
 import type { SqlResult } from '../types.ts'
 
 export interface AppliedBatch extends BatchOutcome {

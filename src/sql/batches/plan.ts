@@ -20,11 +20,9 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['strict_quotes', 0], // the only one that is no PRAGMA
 ])
 
-export interface RecordedStep extends SqlStatement {
-  readonly timeMs: number
-  /** Of its result. Empty if that may differ between replicas. */
-  readonly digest: string
-}
+/** The digest is that of the step's result, or empty if that may differ between replicas. */
+export type StepRecord = readonly [timeMs: number, digest: string]
+export type RecordedStep = SqlStatement & { readonly record: StepRecord }
 
 /** An interactive transaction as its draft has run it, from BEGIN on. */
 export interface RecordedTransaction {
@@ -39,8 +37,7 @@ export interface BatchPlan {
   readonly state: SessionState
   /** By position. Absent if no step has a condition or drops its rows. */
   readonly steps?: readonly { readonly condition?: StepCondition; readonly wantsRows?: boolean }[]
-  /** For a commit. `steps`: the time and the digest of each. */
-  readonly replay?: { readonly seed: number; readonly salt: string; readonly steps: [number, string][] }
+  readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
   /** The only statement is compiled, but does not run. */
   readonly describes?: boolean
 }
@@ -63,8 +60,7 @@ export function batchRequest({ steps, state }: SqlBatch): BatchRequest {
 
 /** Its outcome has only the result of the last step, which commits. */
 export function commitRequest({ state, seed, salt, steps }: RecordedTransaction): BatchRequest {
-  const replay = { seed, salt, steps: steps.map(({ timeMs, digest }) => [timeMs, digest]) }
-  return requestOf(steps, state, { replay })
+  return requestOf(steps, state, { replay: { seed, salt, records: steps.map(({ record }) => record) } })
 }
 
 export function describeRequest(sql: string): BatchRequest {

@@ -49,31 +49,32 @@ export class Recording extends StepRunner {
 
   /** Ignores the step's condition. */
   run({ sql, positional, named, wantsRows }: BatchStep, timeMs: number): StepResult {
-    const step = { sql, positional, named, timeMs }
-    const result = this.#run(step, wantsRows)
+    const step = { sql, positional, named }
+    const result = this.#run(step, timeMs, wantsRows)
     const digest = this.#digest.end(result)
     const [segment] = this.#analyses.get(sql).segments
-    // EXPLAIN shows memory addresses, and these PRAGMAs report on the connection.
+    // EXPLAIN and these PRAGMAs report on the connection, not on the data.
     const reports = segment?.effect === 'read' && pragmaTableUse(segment.pragma ?? '') === 'refused'
     const isLocal = segment?.explain || reports
     if (!isLocal || segment?.session === 'setting')
-      this.#steps.push({ ...step, digest: isLocal ? '' : digest })
+      this.#steps.push({ ...step, record: [timeMs, isLocal ? '' : digest] })
     return result
   }
 
   /** Runs the steps of another recording, up to the first with another result. Returns false if there is one. */
   repeat(steps: readonly RecordedStep[]): boolean {
     return steps.every((step, i) => {
-      const result = this.#run(step, false)
+      const [timeMs, digest] = step.record
+      const result = this.#run(step, timeMs, false)
       this.#steps.push(step)
-      if (step.digest !== this.#digest.end(result) && step.digest !== '') return false
+      if (digest !== this.#digest.end(result) && digest !== '') return false
       // After a schema change, the same error may end the transaction. Later steps must not run outside of it.
       return this.isInTransaction || (i === steps.length - 1 && result.kind === 'done')
     })
   }
 
-  #run(step: Omit<RecordedStep, 'digest'>, wantsRows?: boolean): StepResult {
-    this.#session.vfs.timeMs = step.timeMs
+  #run(step: BatchStep, timeMs: number, wantsRows?: boolean): StepResult {
+    this.#session.vfs.timeMs = timeMs
     return this.runAt(step, this.#steps.length, wantsRows)
   }
 }

@@ -4,7 +4,7 @@ import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlResult, SqlStatement } from '../types.ts'
 import { type AppliedBatch, packBatchOutcome } from './outcome.ts'
-import { type BatchPlan, type BatchRequest, planOf } from './plan.ts'
+import { type BatchPlan, type BatchRequest, planOf, type StepRecord } from './plan.ts'
 import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
 
@@ -24,14 +24,17 @@ export function runBatch(
   const runner = replay
     ? new Recording(session, { ...init, ...replay, state })
     : new StepRunner(session, state, init)
-  const description = describes && JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
+  if (describes) {
+    // This is always a read, which restores the counters itself.
+    const description = JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
+    return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
+  }
   const outcome =
     runner instanceof Recording
-      ? commit(runner, statements, replay?.steps ?? [])
-      : runSteps(runner, describes ? [] : statements, steps)
+      ? commit(runner, statements, replay?.records ?? [])
+      : runSteps(runner, statements, steps)
   if (runner.isInTransaction && !connection.ranOutOfMemory) runner.rollBack()
   connection.sticky = sticky
-  if (description) return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
   if (typeof outcome === 'string') return [{ kind: 'error', message: outcome }]
   return packBatchOutcome(outcome, (init.elapsedMs() - startedMs) / 1000, runner.failure)
 }
@@ -55,10 +58,9 @@ function runSteps(
 }
 
 /** The same for a commit. Even one that fails may have committed: a COMMIT that the draft saw fail can succeed now. */
-function commit(runner: Recording, statements: readonly SqlStatement[], steps: [number, string][]) {
+function commit(runner: Recording, statements: readonly SqlStatement[], records: readonly StepRecord[]) {
   const recorded = statements.map(({ sql, positional, named }, at) => {
-    const [timeMs, digest] = steps[at] as [number, string] // one for each
-    return { sql, positional, named, timeMs, digest }
+    return { sql, positional, named, record: records[at] as StepRecord } // one for each
   })
   if (runner.repeat(recorded) && !runner.isInTransaction) return { results: [NO_ROWS], state: runner.state }
   return runner.timeout ?? CONFLICT // a retry would exceed the budget again

@@ -4,7 +4,7 @@
  */
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
-import { GRAMMAR_ERROR, RESULTS_TOO_LARGE, StatementError } from '../errors.ts'
+import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type {
   ResultColumn,
@@ -21,6 +21,7 @@ import type { Statement } from '../sqlite/statement.ts'
 import {
   actsOnConnection,
   isReadOnly,
+  RESULTS_TOO_LARGE,
   ResultBudget,
   StatementRunner,
   type StatementRunnerInit,

@@ -1,5 +1,5 @@
 /** What follows from the text of a step alone. */
-import { headOf, unquote, wordsOf } from '../portable/index.ts'
+import { headOf, SqlTokens, unquote } from '../portable/index.ts'
 import { inspectCallerRequest } from '../row-security/caller-request.ts'
 import { actsOnConnection } from '../statements/statement-runner.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
@@ -31,14 +31,17 @@ export function beginningOf(sql: string): 'read-only' | 'read-write' | undefined
 
 /** The same statement with backticks for double quotes. SQLite never takes those for strings. */
 export function withBackticks(segment: SqlSegment): string {
+  const known = backticked.get(segment)
+  if (known !== undefined) return known
   const { sql } = segment
-  if (!backticked.has(segment)) {
-    const quoted = wordsOf(sql).filter(({ start }) => sql[start] === '"')
-    const parts = quoted.map(({ start, end }, i) => {
-      const name = unquote(sql.slice(start, end)).replaceAll('`', '``')
-      return `${sql.slice(quoted[i - 1]?.end, start)} \`${name}\` `
-    })
-    backticked.set(segment, parts.join('') + sql.slice(quoted.at(-1)?.end))
+  let [text, from] = ['', 0]
+  for (const tokens = new SqlTokens(sql); tokens.next(); ) {
+    if (sql[tokens.start] !== '"') continue
+    const name = unquote(sql.slice(tokens.start, tokens.end)).replaceAll('`', '``')
+    text += `${sql.slice(from, tokens.start)} \`${name}\` `
+    from = tokens.end
   }
-  return backticked.get(segment) ?? sql
+  text += sql.slice(from)
+  backticked.set(segment, text)
+  return text
 }

@@ -86,8 +86,9 @@ export class DraftSession {
 
   /** The memory and disk space that it holds, also from earlier drafts in its instance. Two threads have the records. */
   get heldBytes(): number {
-    const { memoryBytes, vfs } = this.#session
-    return memoryBytes + this.#file.writtenBytes + vfs.temporaryBytes + 2 * this.#recordedBytes
+    if (!this.#recording.isInTransaction) return 0 // it is about to be closed
+    const { initialBytes, memoryBytes, vfs } = this.#session
+    return memoryBytes - initialBytes + this.#file.writtenBytes + vfs.temporaryBytes + 2 * this.#recordedBytes
   }
 
   /** See `Draft.run`. */

@@ -95,6 +95,8 @@ export class SqliteSession {
   #rowsVersion: number | undefined
   readonly vfs: MemoryVfs
   readonly guard: ExecutionGuard
+  /** The {@link memoryBytes} of a new instance, most of which is an untouched stack. */
+  readonly initialBytes: number
   #connection: Connection
   #watch: ChangeWatch | undefined
   #changes: ChangeSource | undefined
@@ -114,6 +116,7 @@ export class SqliteSession {
     this.vfs.onJournal = (drawn) => this.#generator.takeBack(drawn)
     this.guard = new ExecutionGuard(instance)
     this.#connection = this.#connect(sticky)
+    this.initialBytes = this.memoryBytes
   }
 
   get connection(): Connection {

@@ -25,6 +25,8 @@ const INT64_MIN = -0x8000_0000_0000_0000n
 const VALUE_BYTES = 8
 
 export class Statement {
+  /** For EXPLAIN, which shows where virtual tables are in this replica's memory. */
+  hidesAddresses = false
   readonly #connection: RawConnection
   readonly #pointer: number
   #isKept = false
@@ -229,7 +231,8 @@ export class Statement {
   measureRow(): number {
     const { api } = this.#connection.instance
     this.#rowBytes = 0
-    const count = this.columnCount
+    if (this.hidesAddresses) this.row() // even their lengths differ
+    const count = this.hidesAddresses ? 0 : this.columnCount
     for (let column = 0; column < count; column++) {
       const type = api._sqlite3_column_type(this.#pointer, column)
       const length = type === TEXT || type === BLOB ? api._sqlite3_column_bytes(this.#pointer, column) : 0
@@ -283,8 +286,10 @@ export class Statement {
     const from = api._sqlite3_column_text(this.#pointer, column)
     if (from === 0) this.#connection.noMemory()
     const length = api._sqlite3_column_bytes(this.#pointer, column)
+    const text = memory.bytes.toString('utf8', from, from + length)
+    if (this.hidesAddresses && text.startsWith('vtab:')) return 'vtab:'
     this.#rowBytes += length
-    return memory.bytes.toString('utf8', from, from + length)
+    return text
   }
 
   /** `n` stands for `:n`, `@n` and `$n`, each of which may occur. */

@@ -13,7 +13,7 @@
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { CorruptionReport, Interrupted, RESULTS_TOO_LARGE, StatementError, StepsInDoubt } from '../errors.ts'
+import { CorruptionReport, Interrupted, StatementError, StepsInDoubt } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import { KEPT } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
@@ -41,6 +41,8 @@ const FOREIGN_KEYS = /\bforeign_keys\b/i
 
 /** How many rows are handed over together. Few enough for the receiver to do other work in between. */
 const HAND_OVER_BYTES = 128 * 1024
+
+export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
 
 export interface StatementRunnerInit {
   readonly mode: SqlMode
@@ -334,6 +336,8 @@ export class StatementRunner {
       ? this.#connection.prepareToKeep(segment.sql, guard?.meter)
       : this.#connection.prepare(segment.sql, guard?.meter)
     if (compiled === undefined) return undefined
+    // The results of an entry are replicated state. Before feature level 5, they are kept as they were.
+    compiled.hidesAddresses = segment.explain && mode !== 'query' && this.#connection.hasRowSecurity
     try {
       if (mode === 'query' && !isReadOnly(segment, compiled)) throw writeInQuery()
       if (execute !== undefined) return void execute(segment, compiled, parameters.statement)

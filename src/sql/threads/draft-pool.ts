@@ -82,16 +82,13 @@ export class DraftPool {
     this.#drafts.add(draft)
     return {
       run: async (...args) => {
-        const outcome = await this.#call(draft, async (connection) => {
-          const { outcome, recorded, heldBytes } = await connection.call('run', args)
-          for (const step of recorded) steps.push(step)
-          if (outcome.isOpen && this.#drafts.has(draft)) this.#reserve(draft, heldBytes)
-          return outcome
-        })
+        const { outcome, recorded } = await this.#call(draft, (connection) => connection.call('run', args))
+        for (const step of recorded) steps.push(step)
         if (!outcome.isOpen) this.#close(draft, CLOSED)
         return outcome
       },
-      describe: (sql) => this.#call(draft, (connection) => connection.call('describe', sql)),
+      describe: async (sql) =>
+        (await this.#call(draft, (connection) => connection.call('describe', sql))).found,
       rebase: () => this.#rebase(draft),
       close: () => this.#close(draft, CLOSED),
     }
@@ -125,14 +122,15 @@ export class DraftPool {
     if (view === draft.pin.view && view?.changeCounter === draft.pin.changeCounter) return true
     this.#disconnect(draft)
     draft.pin = pinOf(this.#readers, draft.namespace)
-    return this.#call(draft, async () => true).catch((error) => {
+    const reopened = this.#call(draft, (connection) => connection.call('run', [[]]))
+    return reopened.then(Boolean, (error) => {
       if (error instanceof DebrosError && error.code === 'SQLITE_BUSY') return false
       throw error
     })
   }
 
   /** Waits for the draft's turn and a thread, and opens its connection there if necessary. Any error closes the draft. */
-  async #call<T>(draft: OpenDraft, work: (connection: DraftConnection) => Promise<T>): Promise<T> {
+  async #call<T extends { heldBytes: number }>(draft: OpenDraft, work: (at: DraftConnection) => Promise<T>) {
     const { holder, namespace, init, pin } = draft
     const { signal } = draft.closed
     let endTurn: ((usedMs: number) => void) | undefined
@@ -157,6 +155,7 @@ export class DraftPool {
         }
       })
       signal.throwIfAborted()
+      this.#reserve(draft, result.heldBytes)
       return result
     } catch (error) {
       this.#close(draft, error)

@@ -34,7 +34,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
       const draft = new DraftSession(components, view, opening)
       return {
         close: () => draft.close(),
-        describe: (sql: string) => draft.describe(sql),
+        describe: (sql: string) => ({ found: draft.describe(sql), heldBytes: draft.heldBytes }),
         run(args: Parameters<DraftSession['run']>) {
           const known = draft.recorded.length
           const outcome = draft.run(...args)

@@ -8,7 +8,7 @@ import { encodeSqlParts } from '../../../../src/sql/index.ts'
 import { NEW_SESSION, type StepCondition } from '../../../../src/sql/portable/index.ts'
 import { SqliteSession } from '../../../../src/sql/session/session.ts'
 import { ANNA, rule } from '../rules-support.ts'
-import { NAMESPACE, resultsOf, stmt, TIME_MS, write } from '../support.ts'
+import { NAMESPACE, resultsOf, stmt, TIME_MS, tag, write } from '../support.ts'
 import { atomically, BatchEngine, batchOf, brief, WITH_KEYS } from './support.ts'
 
 const SCHEMA = [
@@ -240,6 +240,18 @@ describe('entries', () => {
       const isDone = db.apply(['BEGIN', insert('a'), 'COMMIT'], { stepsMax })[2]?.kind !== 'error'
       expect(db.execute('DELETE FROM t'), `${stepsMax}`).toMatchObject([{ rowsAffected: +isDone }])
     }
+  })
+
+  test('the remembered results of EXPLAIN do not depend on the memory of a replica', () => {
+    const digests = [0, 9].map((reads) => {
+      const each = new BatchEngine()
+      each.execute(...SCHEMA, 'CREATE VIRTUAL TABLE f USING fts5(a)')
+      for (let i = 0; i < reads; i++) each.query(`SELECT ${i}, * FROM t, json_each('[1]')`)
+      each.batch([insert('a'), 'EXPLAIN SELECT * FROM f'])
+      each.apply(['EXPLAIN SELECT * FROM f'], { mode: 'request', request: tag('plain'), wantResults: !reads })
+      return each.digest()
+    })
+    expect(digests[0]).toBe(digests[1])
   })
 
   const LONG = 'n'.repeat(1_000_000)

@@ -206,11 +206,14 @@ describe('limits', () => {
     draft.close()
   })
 
-  it('counts what a draft has written against its share', async () => {
+  it.each([
+    ['written', (draft: Draft) => run(draft, fill(3000))],
+    ['compiled', (draft: Draft) => draft.describe(`SELECT 1 IN (${'1, '.repeat(500_000)} 1)`)],
+  ])('counts what a draft has %s against its share', async (_, grow) => {
     const db = await database()
     const draft = await db.begin()
     const opened = await Promise.allSettled(Array.from({ length: 300 }, () => db.draft()))
-    await expect(run(draft, fill(3000))).rejects.toMatchObject({ code: 'SQL_BUSY' })
+    await expect(grow(draft)).rejects.toMatchObject({ code: 'SQL_BUSY' })
     for (const one of opened) if (one.status === 'fulfilled') one.value.close()
   })
 
@@ -221,9 +224,13 @@ describe('limits', () => {
     const open = () =>
       new DraftSession(components, new BlockFile(), { limits: {}, replay, sizes: DEFAULT_SQL_LIMITS })
     const first = open()
-    first.run(statementsOf(['BEGIN', 'SELECT length(randomblob(3e7))']))
+    first.run([stmt('BEGIN')])
+    expect(first.heldBytes).toBeLessThan(1e6)
+    first.run([stmt('SELECT length(randomblob(3e7))')])
     first.close()
-    expect(open().heldBytes).toBeGreaterThan(3e7)
+    const second = open()
+    second.run([stmt('BEGIN')])
+    expect(second.heldBytes).toBeGreaterThan(1e7)
   })
 
   it('leaves room for other shares when one opens too many drafts', async () => {
