@@ -287,7 +287,7 @@ export const MACHINES: readonly Bug[] = [
       },
       {
         what: 'a batch continues after an error in a shared transaction',
-        edits: [edit('src/sql/batches/step-runner.ts', 'this.#init.isShared || ', '')],
+        edits: [edit('src/sql/batches/step-runner.ts', 'this.init.isShared || ', '')],
         caughtBy: [
           unit('unit/sql/batches/run-batch', 'a step that rolls back a shared transaction leaves no trace'),
         ],

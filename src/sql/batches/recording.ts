@@ -7,7 +7,6 @@ import type { BatchStep, StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
-import type { Texts } from '../text/analysis-cache.ts'
 import { pragmaTableUse } from '../text/pragmas.ts'
 import { StepDigest } from './outcome.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
@@ -19,7 +18,6 @@ type RecordingInit = Omit<RecordedTransaction, 'steps'> &
 
 export class Recording extends StepRunner {
   readonly #session: SqliteSession
-  readonly #analyses: Texts
   readonly #start: Omit<RecordedTransaction, 'steps'>
   readonly #digest: StepDigest
   readonly #steps: RecordedStep[] = []
@@ -39,7 +37,6 @@ export class Recording extends StepRunner {
     })
     this.#session = session
     this.#digest = digest
-    this.#analyses = init.analyses
     this.#start = { state, seed, salt }
   }
 
@@ -52,7 +49,7 @@ export class Recording extends StepRunner {
     const step = { sql, positional, named }
     const result = this.#run(step, timeMs, wantsRows)
     const digest = this.#digest.end(result)
-    const [segment] = this.#analyses.get(sql).segments
+    const [segment] = this.init.analyses.get(sql).segments
     // EXPLAIN and these PRAGMAs report on the connection, not on the data.
     const reports = segment?.effect === 'read' && pragmaTableUse(segment.pragma ?? '') === 'refused'
     const isLocal = segment?.explain || reports

@@ -53,7 +53,7 @@ export class StepRunner {
   timeout: string | undefined
   #lastError: string | undefined
   readonly #connection: Connection
-  readonly #init: StepRunnerInit
+  protected readonly init: StepRunnerInit
   readonly #runner: StatementRunner
   /** Those of `#runner`. The mode is `query` in a transaction that began with READONLY. */
   readonly #options: StatementRunnerInit & { mode: SqlMode }
@@ -67,7 +67,7 @@ export class StepRunner {
   /** Replaces the connection's counters. Settings other than `foreign_keys` remain until it is closed. */
   constructor({ connection, foreignKeys }: SqliteSession, state: SessionState, init: StepRunnerInit) {
     this.#connection = connection
-    this.#init = init
+    this.init = init
     this.#settings = { ...state.settings }
     if (init.restricted === undefined) {
       connection.enforceForeignKeys((state.settings.foreign_keys ?? Number(foreignKeys)) === 1)
@@ -93,11 +93,11 @@ export class StepRunner {
     // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
     if (this.#resultBytes > SQL_RESULT_BYTES_MAX) return RESULTS_TOO_LARGE
     // An error may have ended a shared transaction, and the next step would commit by itself.
-    return this.#init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
+    return this.init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
   }
 
   get isInTransaction(): boolean {
-    return this.#init.isShared !== true && this.#connection.isInTransaction
+    return this.init.isShared !== true && this.#connection.isInTransaction
   }
 
   get state(): SessionState {
@@ -114,13 +114,13 @@ export class StepRunner {
       this.#lastError = result.message
       this.#resultBytes += result.message.length
     }
-    if (!this.isInTransaction) this.#options.mode = this.#init.mode
+    if (!this.isInTransaction) this.#options.mode = this.init.mode
     return result
   }
 
   rollBack(): void {
     rollback(this.#connection)
-    this.#init.transactionChanges?.rolledBack()
+    this.init.transactionChanges?.rolledBack()
   }
 
   describe(sql: string): StatementDescription | StepError {
@@ -134,7 +134,7 @@ export class StepRunner {
       return { ...bare, isReadOnly: actsOnConnection(segment) }
     let compiled: Statement | undefined
     try {
-      compiled = this.#connection.prepare(segment.sql, this.#init.guard?.meter) as Statement // it is not empty
+      compiled = this.#connection.prepare(segment.sql, this.init.guard?.meter) as Statement // it is not empty
       const [parameters, columns] = [compiled.parameterNames(), columnsOf(segment, compiled)]
       return { ...bare, parameters, columns, isReadOnly: isReadOnly(segment, compiled) }
     } catch (error) {
@@ -147,7 +147,7 @@ export class StepRunner {
 
   #run(step: SqlStatement, at: number, text: SqlText): StepResult {
     const segment = text.segments[0] as SqlSegment // there is one
-    const { analyses, restricted } = this.#init
+    const { analyses, restricted } = this.init
     if (restricted !== undefined && segment.verb === 'pragma') return NO_ROWS // see `foreignKeysOf`
     if (text.writesRules && restricted === undefined && addsRules({ statements: [step] }, analyses)) {
       const created = this.#attempt({ ...NO_ARGUMENTS, sql: CREATE_RULES_TABLE }, at)
@@ -177,7 +177,7 @@ export class StepRunner {
 
   /** In a batch, restricted callers may also send what libSQL's clients put around their statements. */
   #textOf(sql: string): SqlText {
-    const { analyses, restricted } = this.#init
+    const { analyses, restricted } = this.init
     const text = analyses.get(sql)
     const [segment] = text.segments
     if (restricted === undefined || segment?.session === 'transaction') return text
@@ -195,7 +195,7 @@ export class StepRunner {
   }
 
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
-    const { keeper, keepStatements, onRow } = this.#init
+    const { keeper, keepStatements, onRow } = this.init
     const guard = this.#runner.guardFor(segment)
     // SQLite's own switch would also affect views and triggers, and what it has cached about them.
     if (this.#settings.strict_quotes === 1 && DATA_VERBS.has(segment.verb) && segment.sql.includes('"'))

@@ -33,9 +33,7 @@ export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
   /** The transaction so far. */
   readonly replay: RecordedTransaction
   /** For all recorded statements together. Here, parameters count as text. */
-  readonly sizes: SqlLimits
-  /** @default DRAFT_WRITTEN_BYTES_MAX */
-  readonly writtenBytesMax?: number | undefined
+  readonly sizes: SqlLimits & { readonly writtenBytesMax?: number }
 }
 
 export function draftConflict(reason: string): DebrosError {
@@ -56,13 +54,13 @@ export class DraftSession {
   readonly #session: SqliteSession
   readonly #recording: Recording
   readonly #databaseBytesMax: number
-  #recordedCount = 0
   #recordedBytes = 0
   #isReusable = true
 
   /** Throws `SQLITE_BUSY` if a recorded step has another result on `base`. */
   constructor(components: DraftComponents, base: OverlayBase, init: DraftSessionInit) {
-    const { limits, replay, writtenBytesMax = DRAFT_WRITTEN_BYTES_MAX } = init
+    const { limits, replay } = init
+    const { writtenBytesMax = DRAFT_WRITTEN_BYTES_MAX } = init.sizes
     const { stepsMax = 0, countsWork, valueBytesMax, databaseBytesMax = Infinity } = limits
     this.#components = components
     this.#init = init
@@ -132,6 +130,7 @@ export class DraftSession {
   #limited<T>(run: () => T): T {
     const { guard, vfs } = this.#session
     const { limits, sizes } = this.#init
+    const known = this.recorded.length
     let result: T
     try {
       result = run()
@@ -141,9 +140,8 @@ export class DraftSession {
     }
     if (limits.stepsMax && guard.isSpent) throw tooLarge('its time (database.write_timeout, or writeTimeMs)')
     if (this.#recording.fatal !== undefined) throw tooLarge(`${SQL_RESULT_BYTES_MAX} bytes of results`)
-    for (const step of this.recorded.slice(this.#recordedCount)) this.#recordedBytes += bytesOf(step)
-    this.#recordedCount = this.recorded.length
-    if (this.#recordedCount > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
+    for (const step of this.recorded.slice(known)) this.#recordedBytes += bytesOf(step)
+    if (this.recorded.length > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
     if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)
     return result
   }

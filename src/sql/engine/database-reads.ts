@@ -1,6 +1,7 @@
 /** Reads a database. Nothing changes, whatever the statements are. */
+import { NEWEST_LEVEL } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
-import { type BatchRequest, foreignKeysOf } from '../batches/plan.ts'
+import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
 import type { SqliteSession } from '../session/session.ts'
@@ -131,22 +132,29 @@ export class DatabaseReads {
   }
 
   /**
-   * Runs all statements on one connection: a restricted one under row-level security, or one that then ends.
-   * Transactions end with it, as in `runSession`.
+   * Runs all statements on one connection, under row-level security for a restricted caller. If they use its session, it
+   * then ends. Transactions end in any case, as in `runSession`.
    */
-  #readSession(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
-    const { caller, limit, timeMs, transaction = false } = reading
-    const { analyses } = this.#database.components
+  #readTogether(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
+    const { batch, caller, limit, seed, timeMs, transaction = false } = reading
+    const { analyses, elapsedMs } = this.#database.components
+    const request = { statements, batch, caller, featureLevel: NEWEST_LEVEL }
+    const { usesSession, reshapes } = traitsOf(request, analyses)
+    const keepStatements = !usesSession && !reshapes
     const results: SqlResult[] = []
-    let isLeftOpen = false
-    const read = (session: SqliteSession): undefined => {
-      if (caller === undefined) session.reopen(this.#database.sticky)
-      const texts = caller ? session.limit(caller, statements, analyses) : analyses
+    const read = (session: SqliteSession): SqlResult[] => {
+      if (usesSession) session.reopen(this.#database.sticky)
+      const texts = caller && session.limit(caller, statements, analyses)
       const { connection } = session
-      if (caller !== undefined) connection.sticky = NOTHING_STICKY // others must not show in the counters
       if (limit !== undefined) session.guard.begin(limit)
-      const runner = this.#readerOf(session, reading, results, { keepStatements: !!caller, texts })
-      let isBegun = !transaction || caller !== undefined
+      if (batch !== undefined) {
+        const [keeper, guard] = [new RowKeeper({ isWanted: true }), limit && session.guard]
+        const init = { analyses, restricted: texts, keepStatements, keeper, guard, seed, elapsedMs }
+        return runBatch(session, { statements, batch }, { ...init, mode: 'query' })
+      }
+      if (caller !== undefined) connection.sticky = NOTHING_STICKY // others must not show in the counters
+      const runner = this.#readerOf(session, reading, results, { keepStatements, texts: texts ?? analyses })
+      let isBegun = !transaction || !usesSession
       for (const [at, statement] of statements.entries()) {
         if (!isBegun && !onlySets(statement, analyses)) {
           connection.control('BEGIN')
@@ -155,16 +163,15 @@ export class DatabaseReads {
         const result = runner.run(statement, at)
         if (result !== undefined) results.push(result)
       }
-      if (connection.isInTransaction) {
-        connection.control('ROLLBACK') // there is nothing to undo
-        isLeftOpen = !transaction
-      }
+      if (!connection.isInTransaction) return results
+      connection.control('ROLLBACK') // there is nothing to undo
+      return transaction ? results : withOpenEnd(results)
     }
-    const failure = this.#database.guarded(timeMs, read, caller && 'by rules')
-    if (caller === undefined) this.#database.session?.reopen(this.#database.sticky)
-    if (failure === undefined) return isLeftOpen ? withOpenEnd(results) : results
+    const outcome = this.#database.guarded(timeMs, read, caller && 'by rules', foreignKeysOf(request))
+    if (!keepStatements) this.#database.session?.reopen(this.#database.sticky)
+    if (Array.isArray(outcome)) return outcome
     // The connection is gone, and everything that depends on it.
-    return withFailure(statements, results, failure)
+    return batch === undefined ? withFailure(statements, results, outcome) : [outcome]
   }
 
   /** `results`: those of the request so far. */
@@ -190,36 +197,11 @@ export class DatabaseReads {
     })
   }
 
-  #readBatch(request: BatchRequest & Pick<Reading, 'caller'>, { limit, timeMs, seed }: Reading): SqlResult[] {
-    const { analyses, elapsedMs } = this.#database.components
-    const { caller, statements } = request
-    const { usesSession, reshapes } = traitsOf(request, analyses)
-    const read = (session: SqliteSession): SqlResult[] => {
-      if (usesSession) session.reopen(this.#database.sticky)
-      const restricted = caller && session.limit(caller, statements, analyses)
-      if (limit !== undefined) session.guard.begin(limit)
-      return runBatch(session, request, {
-        mode: 'query',
-        analyses,
-        restricted,
-        keepStatements: !usesSession && !reshapes,
-        keeper: new RowKeeper({ isWanted: true }),
-        guard: limit && session.guard,
-        seed,
-        elapsedMs,
-      })
-    }
-    const results = this.#database.guarded(timeMs, read, caller && 'by rules', foreignKeysOf(request))
-    if (usesSession || reshapes) this.#database.session?.reopen(this.#database.sticky)
-    return Array.isArray(results) ? results : [results]
-  }
-
   #read(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
-    const { batch, caller } = reading
-    if (batch !== undefined) return this.#readBatch({ statements, batch, caller }, reading)
-    if (caller || statements.some(({ sql }) => this.#database.components.analyses.get(sql).usesSession))
-      return this.#readSession(statements, reading)
-    const { limit, timeMs } = reading
+    const { batch, caller, limit, timeMs } = reading
+    const { analyses } = this.#database.components
+    if (batch !== undefined || caller || statements.some(({ sql }) => analyses.get(sql).usesSession))
+      return this.#readTogether(statements, reading)
     const results: SqlResult[] = []
     const budget = new ResultBudget(reading.resultBytesMax)
     let guarded: SqliteSession | undefined

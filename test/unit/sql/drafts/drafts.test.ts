@@ -279,8 +279,8 @@ describe('limits', () => {
   ])('ends a transaction at the limit of %s', async (limit, steps) => {
     const engine = new TestEngine()
     engine.execute('CREATE TABLE t (x)')
-    const sizes = { statementsMax: 3, textBytesMax: 1000 }
-    const options = { now: Date.now, seed: 1, sizes, writtenBytesMax: 100_000 }
+    const sizes = { statementsMax: 3, textBytesMax: 1000, writtenBytesMax: 100_000 }
+    const options = { now: Date.now, seed: 1, sizes }
     const draft = localDraft(engine.engine, NAMESPACE, { state: NEW_SESSION, limits: {} }, options)
     await expect(draft.run([stmt('BEGIN'), ...steps])).rejects.toThrow(limit)
   })

@@ -7,7 +7,7 @@ import { BlockFile } from '../../../../src/sql/pages/block-file.ts'
 import { SessionFactory } from '../../../../src/sql/session/session.ts'
 import { AnalysisCache } from '../../../../src/sql/text/analysis-cache.ts'
 
-interface LocalOptions extends Partial<Pick<DraftSessionInit, 'sizes' | 'writtenBytesMax'>> {
+interface LocalOptions extends Partial<Pick<DraftSessionInit, 'sizes'>> {
   readonly now: () => number
   readonly seed: number
 }
@@ -20,7 +20,7 @@ export function localDraft(
   engine: SqlEngine,
   namespace: string,
   { state, limits }: DraftInit,
-  { now, seed, sizes = DEFAULT_SQL_LIMITS, writtenBytesMax }: LocalOptions,
+  { now, seed, sizes = DEFAULT_SQL_LIMITS }: LocalOptions,
 ): Draft {
   const open = (steps: DraftSession['recorded']): DraftSession => {
     const file = new BlockFile()
@@ -29,7 +29,7 @@ export function localDraft(
     snapshot.release()
     sessions ??= new SessionFactory(compileSqlite(), false)
     const replay = { state, seed, salt: 'of a local draft', steps }
-    return new DraftSession({ sessions, analyses, now }, file, { limits, replay, sizes, writtenBytesMax })
+    return new DraftSession({ sessions, analyses, now }, file, { limits, replay, sizes })
   }
   let session: DraftSession | undefined = open([])
   const close = (): void => {
