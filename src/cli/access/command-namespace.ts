@@ -7,7 +7,7 @@ import {
   LIMITS,
   type LimitName,
   parseLimit,
-} from '../../api/index.ts'
+} from '../../api/namespaces/index.ts'
 import { formatDuration, hasErrorCode } from '../../base/index.ts'
 import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
