@@ -1,6 +1,7 @@
 /** Local replicas equal the cluster for unusual tables, and for any conditions and columns. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { convert } from '../../src/feeds/rows/column-comparison.ts'
 import { runs } from '../runs.ts'
 import { rowsIn, startReplica, startSource } from './fed-replica.ts'
 
@@ -84,4 +85,11 @@ test.each(TABLES.slice(0, 2))("removing 'a' keeps 'A' in %s", async (definition)
   source.apply("DELETE FROM t WHERE k = 'a' COLLATE BINARY")
   expect(rowsIn(await replica.sync())).toEqual([])
   expect(replica.query('SELECT k FROM t')).toEqual([['A']])
+})
+
+test('a REAL in a condition on a TEXT column becomes the text that SQLite stores', () => {
+  const reals = ['9e999', '-9e999', '1e21', '1e-7', '1e-4', '-1e-5', '0.5', '10.05', '1e16', '1e17', '1e100']
+  reals.push('0.30000000000000004', '9007199254740994e0', '123456789012345.5')
+  const [texts] = startSource([]).query(`SELECT ${reals.map((real) => `CAST(${real} AS TEXT)`)}`)
+  expect(reals.map((real) => convert(Number(real), { affinity: 'text' }))).toEqual(texts)
 })

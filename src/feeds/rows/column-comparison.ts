@@ -21,12 +21,25 @@ const INTEGER_MAX = 2n ** 63n - 1n
 
 /** Returns the value in the form in which a column stores it, if there is one. */
 export function convert(value: SqlValue, { affinity }: ColumnComparison): SqlValue {
-  if (affinity === 'text' && (typeof value === 'number' || typeof value === 'bigint')) return String(value)
+  if (affinity === 'text' && (typeof value === 'number' || typeof value === 'bigint')) return textOf(value)
   if (affinity !== 'number' || typeof value !== 'string' || !NUMBER.test(value)) return value
   const number = Number(value)
   if (!INTEGER.test(value) || Number.isSafeInteger(number)) return number
   const integer = BigInt(value.trim().replace('+', ''))
   return integer <= INTEGER_MAX && integer >= -INTEGER_MAX - 1n ? integer : number
+}
+
+/** As SQLite formats numbers, except that it may round a 17th digit differently. JavaScript would write `1e-7`. */
+function textOf(value: number | bigint): string {
+  if (typeof value === 'bigint' || Number.isSafeInteger(value)) return String(value)
+  if (!Number.isFinite(value)) return value < 0 ? '-Inf' : 'Inf'
+  const digits = Number(value.toPrecision(15)) === value ? 15 : 17
+  const [mantissa = '', power = ''] = value.toExponential(digits - 1).split('e')
+  const trimmed = (text: string): string =>
+    text.includes('.') ? text.replace(/(?<=\.\d+?)0+$/, '') : `${text}.0`
+  if (Number(power) >= -4 && Number(power) < 17)
+    return trimmed(value.toPrecision(Math.max(digits, Number(power) + 1)))
+  return `${trimmed(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
 }
 
 /** `value` has been converted. */
