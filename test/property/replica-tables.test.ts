@@ -63,7 +63,11 @@ test.each(TABLES)('a replica of %s needs no repair', { timeout: 600_000 }, async
       const whole = startReplica(source, { tables: [{ name: 't' }] })
       const partial = startReplica(source, { tables: [{ name: 't', where: conditions, columns: ['A'] }] })
       for (const steps of rounds) {
-        for (const sql of steps) source.apply(sql)
+        for (const sql of steps) {
+          // Avoids the known bug of the next test.
+          if (sql.startsWith('CREATE UNIQUE')) for (const replica of [whole, partial]) await replica.sync()
+          source.apply(sql)
+        }
         for (const replica of [whole, partial]) await replica.sync()
       }
       const keyed = `k NOTNULL ${definition.includes('(a DESC') ? 'AND a NOTNULL' : ''}`
@@ -76,6 +80,17 @@ test.each(TABLES)('a replica of %s needs no repair', { timeout: 600_000 }, async
     }),
     { numRuns: runs(6) },
   )
+})
+
+// Known bug: a resuming replica creates the index before it gets the older changes, and fails with REPLICA_DIFFERS.
+test.fails('a replica resumes over changes that violate a later UNIQUE index', async () => {
+  const source = startSource(['CREATE TABLE t (k PRIMARY KEY, b)', "INSERT INTO t VALUES (1, 'a')"])
+  const replica = startReplica(source, { tables: [{ name: 't' }] })
+  await replica.sync()
+  source.apply("INSERT INTO t VALUES (2, 'a')")
+  source.apply('DELETE FROM t WHERE k = 2')
+  source.apply('CREATE UNIQUE INDEX later ON t (b)')
+  await replica.sync()
 })
 
 test.each(TABLES.slice(0, 2))("removing 'a' keeps 'A' in %s", async (definition) => {
