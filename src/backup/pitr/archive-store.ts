@@ -116,7 +116,7 @@ export class ArchiveStore {
     return totalBytes(this.files)
   }
 
-  /** Skips entries that it already has. There may be a gap before the others. */
+  /** Skips entries that it already has, or that repeat, as after a restart. There may be gaps before the others. */
   async append(entries: readonly Entry[]): Promise<void> {
     assert(this.#init.isReadOnly !== true, 'a read-only archive gets no entries')
     const last = this.#log.last?.to ?? 0
@@ -125,8 +125,14 @@ export class ArchiveStore {
       this.resets++
       await this.#remove([...this.#bases, ...this.#log.files])
     }
-    const end = this.#log.last?.to ?? lastIndexIn(this.files)
-    await this.#log.append(end === 0 ? entries : entries.filter(({ index }) => index > end))
+    let end = this.#log.last?.to ?? lastIndexIn(this.files)
+    const added: Entry[] = []
+    for (const entry of entries) {
+      if (entry.index <= end) continue
+      added.push(entry)
+      end = entry.index
+    }
+    await this.#log.append(added)
   }
 
   /** Somebody has put another log into the data directory. Its terms may be the same. */

@@ -236,6 +236,16 @@ test('archive - gets all that the last process had applied, even if it cannot be
   expect([through({ index: 6, term: 1 }), through({ index: 6, term: 2 })]).toEqual([6, 0])
 })
 
+test('archive - entries that a restart applies again in the same batch are written once', async () => {
+  const { archive } = await threeFrames()
+  archive.applied(entriesFrom(1, 11)) // from the stored log
+  archive.applied(entriesFrom(1, 14)) // its replay, and new ones
+  await archive.sync()
+  await archive.scrub(new AbortController().signal)
+  expect(archive.status.problem).toBeUndefined()
+  expect(await wayTo(archive, 14)).toEqual({ state: '', indexes: range(1, 14) })
+})
+
 function flip(path: string, at: number): void {
   const bytes = readFileSync(path)
   bytes[at] = (bytes.at(at) as number) ^ 1
