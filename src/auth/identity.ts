@@ -401,6 +401,9 @@ export class Identity extends KeyAdministration implements IdentityService {
       if (principal.expiresMs <= this.#nowMs) throw authInvalid('the access token has expired')
       return await this.#loading // of the limits
     }
+    const { consensus } = this.#components
+    // A new leader has every revocation in its log, but may not have applied them yet.
+    if (consensus.isLeader && !consensus.inherited) await this.#freshness.renew()
     if (principal.kind === 'wallet') {
       await this.#upToDate()
       const ended = this.#endOfWallet(principal)

@@ -8,6 +8,7 @@ import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import type { PrincipalFields } from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
 import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
+import { type CallerChecks, checkKey } from './forwarded.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
 import { Attempts, type Router } from './router.ts'
@@ -19,6 +20,8 @@ interface ProposerComponents {
   readonly rpc: Rpc
   readonly admission: Admission
   readonly writeLeases?: Pick<WriteLeases, 'queues'>
+  /** Needed if writes have callers. */
+  readonly identity?: CallerChecks['identity']
 }
 
 /** The fields of every forwarded request. */
@@ -84,16 +87,20 @@ export class Proposer<Write, Result> {
   }
 
   async #write(write: Write, call: WriteCall, limits: CallLimits, bytes: number): Promise<Result> {
-    const { consensus, router } = this.#components
+    const { consensus, router, identity } = this.#components
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
     const attempts = new Attempts(call.kind ?? 'write', limits)
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
       const attempt = attempts.next()
       try {
         const leader = router.remoteLeader()
-        if (leader === undefined)
+        if (leader === undefined) {
+          // This node may have authenticated the caller while it was cut off, before it became the leader.
+          if ((isRetry || !consensus.inherited) && identity && call.caller)
+            await checkKey(identity, call.caller())
           return await this.#propose(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
+        }
         const { timeoutMs } = attempt
         const head = {
           requestId: requestIdToWire(id),

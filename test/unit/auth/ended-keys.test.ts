@@ -33,6 +33,12 @@ test('ended keys - a revoked key is refused, also if another member forwards the
   await expectEnded(node, 'the API key was revoked')
 })
 
+test('ended keys - a new leader first applies the revocations of earlier leaders', async () => {
+  const { identity, around, principal } = await admitted()
+  around.inherit = () => around.change('revoked', 5)
+  await expect(identity.checkForwarded(principal)).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+})
+
 test('ended keys - a key expires even if the clock of this node is behind', async () => {
   const node = await admitted()
   node.around.change('expires', Date.now() + HOUR_MS)

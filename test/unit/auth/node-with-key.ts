@@ -12,6 +12,8 @@ interface Surroundings {
   readonly pass: (ms: number) => void
   /** Whether this node can reach the leader. */
   hasLeader: boolean
+  /** Set while the node leads, but has not applied what earlier leaders committed. Catching up calls it. */
+  inherit?: () => void
   /** What the node reports as its last contact: a node that leads, or has led, may report an old one. */
   heardMs: number | undefined
   /** How long the leader takes to answer. */
@@ -61,6 +63,10 @@ export async function nodeWithKey() {
     system,
     consensus: {
       readable: true,
+      inherited: false,
+      get isLeader() {
+        return around.inherit !== undefined
+      },
       get status() {
         return { lastContactMs: around.heardMs === undefined ? undefined : nowMs - around.heardMs }
       },
@@ -70,6 +76,7 @@ export async function nodeWithKey() {
         if (!around.hasLeader)
           throw new DebrosError('RAFT_NO_LEADER', 'leader not found', { retryable: true })
         nowMs += around.answerMs
+        around.inherit?.()
       },
     } as never,
     namespaceChanges: { deletedMs: () => undefined, reopen: async () => {} },

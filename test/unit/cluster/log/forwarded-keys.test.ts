@@ -9,7 +9,8 @@ import { kvCommandToWire } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { streamsToWire } from '../../../../src/cluster/codec/command-codec.ts'
 import { holderToWire } from '../../../../src/cluster/codec/principal-codec.ts'
-import { Admission } from '../../../../src/cluster/index.ts'
+import { Admission, Proposer } from '../../../../src/cluster/index.ts'
+import { notLeader } from '../../../../src/cluster/log/router.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
 import { KvService } from '../../../../src/services/kv/storage-service.ts'
 import { KvReadRequest, KvWriteRequest, StreamsWriteRequest } from '../../../../src/wire/index.ts'
@@ -76,3 +77,25 @@ test.each<[string, Uint8Array]>([
     await expect(call(true)).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   },
 )
+
+test.each([
+  ['has waited for the election', 1, true],
+  ['arrives before the new leader has caught up', 0, false],
+])('forwarded keys - a local write that %s is checked again', async (_, waits, inherited) => {
+  const router = {
+    remoteLeader: () => {
+      if (waits-- > 0) throw notLeader()
+    },
+    backOff: async (_attempts: unknown, error: DebrosError) => {
+      if (!error.retryable) throw error
+    },
+  }
+  const identity = { checkForwarded: () => Promise.reject(new DebrosError('AUTH_INVALID', 'revoked')) }
+  const components = { consensus: { inherited }, router, rpc: { handle() {} }, admission: new Admission() }
+  const proposer = new Proposer(
+    { ...components, identity } as never,
+    { propose: async () => REACHED } as never,
+  )
+  const written = proposer.write({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
+  await expect(written).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+})
