@@ -59,15 +59,16 @@ async function main(): Promise<void> {
   }
   const to = destinationOf(command)
   const names = SCENARIOS.map(({ name }) => name)
+  // Profiles change the timings, and a few rows must not replace the published ones.
+  const isStored = command.profile === undefined && (command.only === undefined || to.document === undefined)
   const measured = await measure(command, scenarios, interrupted.signal, (report) => {
-    // Profiles show where the time goes, but change how much of it there is.
-    if (command.profile !== undefined) return
+    if (!isStored) return
     const kept = mergeScenarios(readReport(to.results), [report], names)
     publish(kept, SCENARIOS, to)
   })
   console.log(command.json ? JSON.stringify(measured, undefined, 2) : renderTargets(measured))
   if (command.profile !== undefined) console.log(renderProfiles(command.profile))
-  else note(`kept in ${relative(process.cwd(), to.results)}`)
+  if (isStored) note(`kept in ${relative(process.cwd(), to.results)}`)
   if (measured.some(({ failure }) => failure !== undefined)) process.exitCode = 1
 }
 
@@ -105,7 +106,8 @@ async function measure(
   signal: AbortSignal,
   keep: (report: ScenarioReport) => void,
 ): Promise<readonly ScenarioReport[]> {
-  const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, gigabytes, short } = command
+  const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, only, gigabytes, short } =
+    command
   const systems = systemsAt({ root: ROOT, against, etcd, rqlited, nats })
   await requireNamed(command, systems)
   if (command.fetchPeers && etcd === undefined) await fetchPeers()
@@ -117,6 +119,7 @@ async function measure(
     pairs,
     short,
     ...(clients && { clients }),
+    ...(only && { only }),
     ...(gigabytes && { gigabytes }),
   }
   const reports: ScenarioReport[] = []

@@ -28,6 +28,8 @@ export const OPTIONS_HELP = `  --short            a shorter run, as in "make ben
   --seconds N        length of a sample (default ${LONG.seconds}, short ${SHORT.seconds})
   --pairs N          samples of each system, taken in turn (default ${LONG.pairs}, short ${SHORT.pairs})
   --clients A,B,...  how many clients write, or read (default: see each scenario)
+  --only A,B,...     only the rows whose ids have these parts: "gateway-rls", "leader-1"; stores nothing
+                     without --out
   --gigabytes N      size of the database in "large" (default 1); needs seven times as much disk
   --against DIR      another working copy of debros, built, to compare with as a peer
   --etcd PATH        the etcd program (default: the newest of "etcd" in PATH and what --fetch-peers got)
@@ -52,6 +54,7 @@ export function parseCommand(args: readonly string[]): BenchCommand {
     ...(values.clients !== undefined && {
       clients: values.clients.split(',').map((count) => whole('clients', count)),
     }),
+    ...(values.only !== undefined && { only: values.only.split(',') }),
     ...(values.gigabytes !== undefined && { gigabytes: positive('gigabytes', values.gigabytes) }),
     ...(values.against !== undefined && { against: values.against }),
     ...(values.etcd !== undefined && { etcd: values.etcd }),
@@ -64,6 +67,11 @@ export function parseCommand(args: readonly string[]): BenchCommand {
     ...(values.out !== undefined && { out: values.out }),
     help: values.help ?? false,
   }
+}
+
+/** Whether `--only` selects a row. Parts are matched whole, so `leader-1` does not select `leader-16`. */
+export function isSelected({ only }: Pick<BenchOptions, 'only'>, id: string): boolean {
+  return only?.some((parts) => `-${id}-`.includes(`-${parts}-`)) ?? true
 }
 
 /** The flags that correspond to these options, without defaults. */
@@ -88,6 +96,7 @@ function parse(args: readonly string[]) {
         seconds: { type: 'string' },
         pairs: { type: 'string' },
         clients: { type: 'string' },
+        only: { type: 'string' },
         gigabytes: { type: 'string' },
         against: { type: 'string' },
         etcd: { type: 'string' },

@@ -1,5 +1,7 @@
 /** Runs scenarios one after the other. A failed one is reported and does not end the others. */
+import { LoadProcess, type Plans } from './load/load-process.ts'
 import type { Machine } from './machine.ts'
+import { isSelected } from './options.ts'
 import type { ScenarioReport } from './report/types.ts'
 import { type Cluster, type ClusterInit, NotAvailable, type System } from './systems/types.ts'
 import type { Bench, BenchOptions, Findings, Scenario, SystemName } from './types.ts'
@@ -39,6 +41,7 @@ export async function runScenario(scenario: Scenario, init: RunInit): Promise<Sc
     versions: run.versions,
     missing: run.missing,
     ...findings,
+    rows: findings.rows.filter(({ id }) => isSelected(init.options, id)),
     ...(failure !== undefined && { failure }),
   }
 }
@@ -51,6 +54,7 @@ class ScenarioRun implements Bench {
   readonly #scenario: Scenario
   readonly #init: RunInit
   readonly #clusters: Cluster[] = []
+  readonly #loads = new Map<string, LoadProcess<keyof Plans>>()
 
   constructor(scenario: Scenario, init: RunInit) {
     this.#scenario = scenario
@@ -96,7 +100,15 @@ class ScenarioRun implements Bench {
     return clusters
   }
 
+  loadProcess<Program extends keyof Plans>(program: Program, owner?: Cluster): LoadProcess<Program> {
+    const key = `${program} ${owner && this.#clusters.indexOf(owner)}`
+    const process = this.#loads.get(key) ?? new LoadProcess(program)
+    this.#loads.set(key, process)
+    return process
+  }
+
   async close(): Promise<void> {
+    await Promise.all([...this.#loads.values()].map((process) => process[Symbol.asyncDispose]()))
     await Promise.all(this.#clusters.map((cluster) => cluster.close()))
   }
 }

@@ -1,4 +1,5 @@
 /** The input and output of scenarios. The output is stored as JSON. */
+import type { LoadProcess, Plans } from './load/load-process.ts'
 import type { Cluster, ClusterInit } from './systems/types.ts'
 
 export type SystemName = 'debros' | 'against' | PeerName
@@ -101,6 +102,8 @@ export interface BenchOptions {
   readonly pairs: number
   /** @default chosen by each scenario */
   readonly clients?: readonly number[]
+  /** Selects rows by parts of their ids. @default all rows */
+  readonly only?: readonly string[]
   /** The size of the database in `large`. @default 1 */
   readonly gigabytes?: number
   /** Scenarios with different sizes use small ones. */
@@ -115,6 +118,8 @@ export interface Bench {
   start(system: SystemName, init?: ClusterInit): Promise<Cluster | undefined>
   /** Starts each of the scenario's available systems. */
   startAll(init?: ClusterInit): Promise<readonly Cluster[]>
+  /** The scenario's process of this program, or that of `owner`. It starts on first use, and ends with the scenario. */
+  loadProcess<Program extends keyof Plans>(program: Program, owner?: Cluster): LoadProcess<Program>
   /** Prints a progress message. */
   note(text: string): void
 }

@@ -14,6 +14,8 @@ export class AnswerReader {
   #parts: Buffer[] = []
   /** The last response said that the server closes the connection. */
   wasLast = false
+  /** The last complete response. It may share memory with the bytes that were taken. */
+  last: Buffer = Buffer.alloc(0)
 
   /** Takes received bytes. They are not kept if they complete the response. */
   take(bytes: Buffer): Verdict {
@@ -23,6 +25,7 @@ export class AnswerReader {
       return undefined
     }
     this.#parts = []
+    this.last = all
     this.wasLast = all.includes(CLOSE)
     return judge(all)
   }
@@ -30,6 +33,18 @@ export class AnswerReader {
   reset(): void {
     this.#parts = []
   }
+}
+
+/** The body of a complete response in ASCII. */
+export function bodyOf(answer: Buffer): string {
+  const headEnd = answer.indexOf(HEAD_END)
+  const body = answer.toString('latin1', headEnd + HEAD_END.length)
+  if (contentLength(answer, headEnd) !== undefined) return body
+  // JSON has no CRLF, so every other line is the size of a chunk.
+  return body
+    .split('\r\n')
+    .filter((_, i) => i % 2 === 1)
+    .join('')
 }
 
 function isComplete(answer: Buffer): boolean {

@@ -1,4 +1,5 @@
 /** The common parts of scenarios with load. */
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cpuSeconds } from '../cpu.ts'
 import { runLoad } from '../load/run-load.ts'
@@ -8,8 +9,18 @@ import type { Cluster, ClusterNode } from '../systems/types.ts'
 import { alternate } from '../turns.ts'
 import type { Bench } from '../types.ts'
 
-/** Each run uses its own range of a hundred million numbers, so that writes are unique. */
 let firstNumber = 0
+
+/** The start of a new range of a hundred million numbers, so that writes are unique. */
+export function nextNumbers(): number {
+  firstNumber += 1e8
+  return firstNumber
+}
+
+/** The client library of the cluster's own build. */
+export function libraryOf({ root = '' }: Cluster): string {
+  return join(root, 'dist/client/index.js')
+}
 
 export type Place = 'leader' | 'follower'
 
@@ -26,13 +37,12 @@ export async function load(
   plan: Pick<LoadPlan, 'clients' | 'requests'> & Partial<LoadPlan>,
   enough?: AbortSignal,
 ): Promise<LoadResult> {
-  firstNumber += 1e8
   return await runLoad(
     {
       addresses: nodes.map(({ address }) => address),
       seconds: bench.options.seconds,
       warmUpSeconds: bench.options.warmUpSeconds,
-      firstNumber,
+      firstNumber: nextNumbers(),
       ...plan,
     },
     bench.signal,
@@ -62,6 +72,10 @@ const WARM_SAMPLES = 8
 /** In turns, because otherwise the first cluster would be idle while the others warm up, and only that one. */
 const WARM_TURNS = 2
 
+export function warmSeconds({ options }: Bench, wanted: number): number {
+  return Math.min(wanted, WARM_SAMPLES * options.seconds)
+}
+
 /** For a new client process, whose requests take longer. */
 export const CLIENT_WARM_UP_SECONDS = 8
 
@@ -73,7 +87,7 @@ export async function warm(
 ): Promise<void> {
   bench.note('warming up')
   for (const place of ['follower', 'leader'] as const) {
-    const seconds = Math.min(WARM_SECONDS[place], WARM_SAMPLES * bench.options.seconds) / WARM_TURNS
+    const seconds = warmSeconds(bench, WARM_SECONDS[place]) / WARM_TURNS
     const plan = { clients: WARM_CLIENTS, seconds, warmUpSeconds: 0 }
     const run = async (cluster: Cluster): Promise<LoadResult> =>
       await load(bench, [await nodeAt(cluster, place)], { ...plan, requests: requestsOf(cluster) })

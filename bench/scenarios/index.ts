@@ -1,6 +1,7 @@
 /** In the order in which they are run and reported. */
 import type { Scenario } from '../types.ts'
 import { answers } from './answers.ts'
+import { app } from './app.ts'
 import { archive } from './archive.ts'
 import { bulk } from './bulk.ts'
 import { clients } from './clients.ts'
@@ -30,6 +31,7 @@ import { wakeUps } from './wake-ups.ts'
 import { writes } from './writes.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
+  app,
   writes,
   bulk,
   inside,

@@ -2,13 +2,12 @@
 import { runTransactions } from '../load/run-load.ts'
 import { hranaInsert, hranaSelect, insert, pointSelect } from '../load/templates.ts'
 import type { LoadResult, RequestTemplate } from '../load/types.ts'
-import type { ClusterInit } from '../systems/types.ts'
 import { inTurns, samplesOf } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
+import { WITH_GATEWAY } from './app.ts'
 import { CLIENT_WARM_UP_SECONDS, execute, fillWith, load, nodeAt, withCpu } from './common.ts'
 import { countOf, rateRow } from './load-rows.ts'
 
-const WITH_GATEWAY: ClusterInit = { settings: [], gateway: true }
 const CONTENDERS = [1, 16, 64]
 const CLIENTS = [1, 64]
 const ROWS = 1_000

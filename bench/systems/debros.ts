@@ -5,10 +5,15 @@ import type { SystemName } from '../types.ts'
 import { startNodes } from './debros-node.ts'
 import { startEmbedded } from './embedded.ts'
 import { type RqlitedProgram, startRqlited } from './rqlited.ts'
-import { type ClusterInit, NotAvailable, type System } from './types.ts'
+import { type Cluster, type ClusterInit, NotAvailable, type System } from './types.ts'
 
 export function debros(name: SystemName, root: string): System {
   const program = join(root, 'dist/cli/rqlited/main.js')
+  const start = (init: ClusterInit): Promise<Cluster> => {
+    if (init.embedded === true) return startEmbedded(name, root, init)
+    if (init.settings !== undefined) return startNodes(name, root, init)
+    return startRqlited(name, started(root, program, init), init)
+  }
   return {
     name,
     api: 'rqlite',
@@ -20,11 +25,7 @@ export function debros(name: SystemName, root: string): System {
       }
       return `${info.version} (${info.commit || 'no commit'})`
     },
-    start(init) {
-      if (init.embedded === true) return startEmbedded(name, root, init)
-      if (init.settings !== undefined) return startNodes(name, root, init)
-      return startRqlited(name, started(root, program, init), init)
-    },
+    start: async (init) => Object.assign(await start(init), { root }),
   }
 }
 

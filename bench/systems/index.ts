@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { SystemName } from '../types.ts'
 import { debros } from './debros.ts'
 import { etcd } from './etcd.ts'
@@ -18,7 +19,7 @@ export interface SystemPaths {
 export function systemsAt(paths: SystemPaths): ReadonlyMap<SystemName, System> {
   return new Map([
     ['debros', debros('debros', paths.root)],
-    ...(paths.against === undefined ? [] : [['against', debros('against', paths.against)] as const]),
+    ...(paths.against === undefined ? [] : [['against', debros('against', resolve(paths.against))] as const]),
     ['etcd', etcd(paths.etcd)],
     ['rqlite', rqlite(paths.rqlited)],
     ['nats', nats(paths.nats)],

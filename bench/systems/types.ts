@@ -42,6 +42,8 @@ export interface Place {
 export interface Cluster extends AsyncDisposable {
   readonly system: SystemName
   readonly api: Api
+  /** The working copy whose build runs. Undefined for other systems than debros. */
+  readonly root?: string
   readonly nodes: readonly ClusterNode[]
   /** Waits until one of the running nodes leads. */
   leader(): Promise<ClusterNode>
