@@ -71,16 +71,17 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   if (caller !== undefined) checkRestricted(caller, statements)
   const { transaction = false, qualifyColumns = false, executionTimeoutMs = 0 } = options
   const stepsMax = stepsIn(executionTimeoutMs)
-  const limits = caller === undefined ? {} : { caller }
-  const given = { namespace, mode, transaction, statements, stepsMax, qualifyColumns, ...limits }
-  const request = { ...given, transaction: transaction || isWhole(statements, options) }
+  const given = { namespace, mode, transaction, statements, stepsMax, qualifyColumns, caller }
+  const request = !transaction && isWhole(statements, options) ? { ...given, transaction: true } : given
   const { requestId: name } = options
   const { usesSession } = inspection
-  const rest = { request, asked: mode, principal: principalIn(options), executionTimeoutMs, usesSession }
-  if (name === undefined) return { ...rest, requestId: freshRequestId() }
+  const principal = principalIn(options)
   // As it was given, because members of older versions do not know `wholeText`.
-  const content = WireContent.encode(sqlRequestToWire(given))
-  return { ...rest, requestId: namedRequestId(name, namespace, content) }
+  const requestId =
+    name === undefined
+      ? freshRequestId()
+      : namedRequestId(name, namespace, WireContent.encode(sqlRequestToWire(given)))
+  return { request, asked: mode, principal, executionTimeoutMs, usesSession, requestId }
 }
 
 const CALLER_BYTES_MAX = 4096

@@ -41,7 +41,7 @@ export function namedRequestId(name: string, namespace: string, content: Uint8Ar
   at += all.write(name, at)
   at = all.writeUInt32BE(content.byteLength, at)
   all.set(content, at)
-  return hash('sha256', all, 'buffer').toString('latin1', 0, REQUEST_ID_BYTES)
+  return hash('sha256', all, 'binary').slice(0, REQUEST_ID_BYTES)
 }
 
 /**

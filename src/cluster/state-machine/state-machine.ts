@@ -123,7 +123,7 @@ interface Decoded {
 }
 
 /** An entry that is being applied. */
-interface Step extends Effects {
+interface Step extends Omit<Effects, 'isRequest'> {
   readonly entry: Entry
   result: CommandResult | undefined
 }
@@ -312,17 +312,16 @@ export class NodeStateMachine implements StateMachine {
 
   /** Records the entry's effect on the node's own state, and returns its effects on the two machines. */
   #begin({ entry, command }: Decoded): Step {
-    if (!this.tombstones.admit(entry, command))
-      return { entry, isRequest: false, result: { kind: 'deleted' } }
-    const effects = effectsOf(entry, command, this.featureLevel)
-    if (effects.isRequest) this.requests.last = entry.index
+    if (!this.tombstones.admit(entry, command)) return { entry, result: { kind: 'deleted' } }
+    const { sql, kv, isRequest } = effectsOf(entry, command, this.featureLevel)
+    if (isRequest) this.requests.last = entry.index
     if (command?.kind === 'rules-raised')
       this.featureLevel = Math.max(this.featureLevel, command.featureLevel)
     if (command?.kind === 'report') this.#noteReport(command.report)
     if (command?.kind === 'requests-forgotten') {
       this.requests.forgottenThrough = Math.max(this.requests.forgottenThrough, command.through)
     }
-    return { ...effects, entry, result: command && RESULTS[command.kind] }
+    return { sql, kv, entry, result: command && RESULTS[command.kind] }
   }
 
   async #applySql(steps: readonly Step[]): Promise<void> {
@@ -333,7 +332,7 @@ export class NodeStateMachine implements StateMachine {
         assert(sql !== undefined, 'it is for the databases')
         const { item, isRead, isSystem } = sql
         const wantResults = !isRead && (kv !== undefined || isSystem || this.#init.awaited(entry))
-        return { ...item, wantResults }
+        return Object.assign(item, { wantResults })
       }),
       timesMs,
     )

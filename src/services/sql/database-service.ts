@@ -90,9 +90,10 @@ import {
   classified,
   EncodedRequest,
   type LeaderRequest,
+  needsSessions,
+  SESSION_LEVEL,
   SqlLeader,
   type SqlLeaderComponents,
-  untilSessions,
 } from './sql-leader.ts'
 import type { TimeLimits } from './time-limits.ts'
 
@@ -177,9 +178,10 @@ export class SqlService implements GuardedDatabase {
   }
 
   async execute(statements: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
-    const prepared = await this.#withMessages(this.#prepare('execute', statements, options), options)
-    await this.#untilRowSecurity(prepared, options)
+    let prepared = this.#prepare('execute', statements, options)
+    if (options.messages) prepared = await this.#withMessages(prepared, options)
     const { request } = prepared
+    if (request.caller) await this.#untilRowSecurity(prepared, options)
     if (request.caller === undefined || !(await this.#onlyReads(prepared, options))) {
       return counted(prepared, options, await this.#throughLog(prepared, limitsOf(options)))
     }
@@ -212,7 +214,7 @@ export class SqlService implements GuardedDatabase {
 
   async query(statements: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
     const prepared = this.#prepare('query', statements, options)
-    await this.#untilRowSecurity(prepared, options)
+    if (prepared.request.caller) await this.#untilRowSecurity(prepared, options)
     return counted(prepared, options, await this.#read(prepared, options))
   }
 
@@ -525,21 +527,25 @@ export class SqlService implements GuardedDatabase {
     return { ...response, results: timeLimits.explained(request, response.results) }
   }
 
-  async #atLeader(
-    { requestId, principal, asked, ...prepared }: Prepared,
+  #atLeader(
+    prepared: Prepared,
     logged: boolean,
     limits: CallLimits,
     since?: ReturnType<typeof sinceFirst>,
   ): Promise<DatabaseResponse> {
-    // Before it is forwarded, because a leader of an older version would run its statements one by one.
-    if (logged) await untilSessions(this.#components.featureLevel, prepared, limits)
+    const { requestId, principal, asked, executionTimeoutMs, usesSession, messages } = prepared
+    const { featureLevel } = this.#components
     // Only writes through the log need the effective mode.
     const request = logged ? prepared.request : { ...prepared.request, mode: asked }
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
-    const caller = () => principalToWire(principal, this.#components.featureLevel)
-    const write = { ...prepared, request, logged }
-    const sharer = this.#sharerOf({ principal, request })
-    return await this.#proposer.write(write, { requestId, since, caller, kind, sharer }, limits)
+    const caller = () => principalToWire(principal, featureLevel)
+    const write = { request, logged, executionTimeoutMs, usesSession, messages }
+    const sharer = this.#sharerOf(prepared)
+    const send = () => this.#proposer.write(write, { requestId, since, caller, kind, sharer }, limits)
+    // Before it is forwarded, because a leader of an older version would run its statements one by one.
+    return logged && needsSessions(featureLevel, prepared)
+      ? featureLevel.require(SESSION_LEVEL, limits).then(send)
+      : send()
   }
 
   /** Members of older versions would not restrict the caller. */

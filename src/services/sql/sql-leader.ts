@@ -47,7 +47,7 @@ import type { TimeLimits } from './time-limits.ts'
  */
 const FORWARDED_VALUES_MAX = 500_000
 /** The feature level from which a request has session state. */
-const SESSION_LEVEL = 1
+export const SESSION_LEVEL = 1
 
 export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' | 'asked'> {
   /** Whether it goes through the log. */
@@ -90,7 +90,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     if (!proposal.logged || request.mode === 'query') return await this.#read(proposal, since, limits)
     const { consensus, featureLevel, sql, quotas, messages: outbox } = this.#components
     const { timeLimits, servedBy } = this.#init
-    await untilSessions(featureLevel, proposal, limits)
+    if (needsSessions(featureLevel, proposal)) await featureLevel.require(SESSION_LEVEL, limits)
     const timeMs = Date.now()
     const content =
       request instanceof EncodedRequest
@@ -211,15 +211,13 @@ function trialOf(stepsMax = 0) {
   return { isTrial: true, countsWork: true, stepsMax: Math.min(stepsMax || Infinity, stepsIn(WORK_MS.trial)) }
 }
 
-/** If the request needs session state, waits until the cluster's feature level has it. */
-export async function untilSessions(
+/** Whether the request needs session state, which the cluster's feature level does not have yet. */
+export function needsSessions(
   featureLevel: FeatureLevel,
   { request, usesSession }: Pick<Prepared, 'request' | 'usesSession'>,
-  limits: CallLimits,
-): Promise<void> {
-  if (usesSession === false || featureLevel.inForce >= SESSION_LEVEL) return
-  const isNeeded = usesSession === true || inspectRequest(request.statements, Infinity).usesSession === true
-  if (isNeeded) await featureLevel.require(SESSION_LEVEL, limits)
+): boolean {
+  if (usesSession === false || featureLevel.inForce >= SESSION_LEVEL) return false
+  return usesSession === true || inspectRequest(request.statements, Infinity).usesSession === true
 }
 
 /** Throws `RPC_RESPONSE_TOO_LARGE` if a read's results are too large to forward. */

@@ -9,7 +9,7 @@ export class ByteReader {
 
   /** Starts at position `at`. */
   constructor(bytes: Uint8Array, at = 0) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     this.#at = at
   }
 
@@ -97,14 +97,9 @@ export class ByteReader {
 
   /** Skips these bytes if they come next. */
   skipIf(expected: Uint8Array): boolean {
-    const to = this.#at + expected.byteLength
-    if (
-      to > this.#bytes.length ||
-      this.#bytes.compare(expected, 0, expected.byteLength, this.#at, to) !== 0
-    ) {
-      return false
-    }
-    this.#at = to
+    // Most comparisons are short or fail early, so a loop is faster than a native call.
+    for (let i = 0; i < expected.length; i++) if (this.#bytes[this.#at + i] !== expected[i]) return false
+    this.#at += expected.length
     return true
   }
 
@@ -150,7 +145,7 @@ export function skipField(reader: ByteReader, field: number): void {
   if (field >= 0x80) reader.count()
   switch (field & 7) {
     case 0:
-      reader.bigCount()
+      reader.count()
       return
     case 1:
       reader.skip(8)

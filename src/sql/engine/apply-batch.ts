@@ -147,10 +147,8 @@ export function unpackOutcomes({ bytes, beside }: PackedOutcomes, timesMs?: numb
         return { kind: 'done', index: reader.count(), result: [] }
       default: {
         const index = reader.count()
-        const timeless = readResults(reader)
-        const result = timeless.map((each) =>
-          each.kind === 'error' ? each : { ...each, time: reader.doubleLE() },
-        )
+        const result = readResults(reader)
+        for (const each of result) if (each.kind !== 'error') Object.assign(each, { time: reader.doubleLE() })
         return { kind: 'done', index, result }
       }
     }

@@ -230,7 +230,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #run(
     session: SqliteSession,
     command: SqlCommand,
-    { recorder, guard, ...rest }: Running,
+    { keeper, recorder, guard, budget }: Running,
     statements: Numbered,
   ): SqlResult[] {
     const { analyses } = this.components
@@ -245,12 +245,15 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const changes = recorder && new ChangeKeeping(recorder, session)
     const transactionChanges =
       (usesSession || usesTransactions) && changes ? new TransactionChanges(connection, changes) : undefined
+    const { seed, keys } = seedsOf(command)
     const init = {
-      ...rest,
+      keeper,
+      budget,
       mode: command.mode,
       refusesSession: (command.featureLevel ?? FIRST_LEVEL) === FIRST_LEVEL,
       keepStatements: !usesSession && !reshapes && (guard === undefined || guard.isEstimate || !!guard.meter),
-      ...seedsOf(command),
+      seed,
+      keys,
       elapsedMs: this.components.elapsedMs,
       guard,
       isTransaction: command.transaction,

@@ -279,6 +279,9 @@ function readMode(reader: ByteReader, end: number): SqlMode {
   return 'execute'
 }
 
+/** Filled in place, because copying an object with a spread costs more than decoding it. */
+type Decoding = { -readonly [Field in keyof SqlCommand]: SqlCommand[Field] }
+
 /** Decodes entries. Most have the same text as the one before. */
 export class SqlEntryDecoder {
   readonly #isLazy: boolean
@@ -302,7 +305,7 @@ export class SqlEntryDecoder {
     let seed = 0
     let since = 0
     let featureLevel = FIRST_LEVEL
-    let request: Omit<SqlCommand, 'timeMs' | 'seed'> | undefined
+    let command: Decoding | undefined
     while (!reader.isAtEnd) {
       const field = reader.byte()
       switch (field) {
@@ -323,80 +326,81 @@ export class SqlEntryDecoder {
           break
         case COMMAND.sql:
         case COMMAND.leveledSql:
-          request = this.#request(reader)
+          command = this.#request(reader)
           break
         default:
           skipField(reader, field)
       }
     }
-    if (request === undefined || id === undefined) throw unreadableCommand()
-    return {
-      request: { id, since, timeMs: isAgeless ? 0 : timeMs },
-      command:
-        featureLevel < SALT_LEVEL
-          ? { ...request, timeMs, seed, featureLevel }
-          : { ...request, timeMs, seed, featureLevel, salt: id },
-    }
+    if (command === undefined || id === undefined) throw unreadableCommand()
+    command.timeMs = timeMs
+    command.seed = seed
+    command.featureLevel = featureLevel
+    if (featureLevel >= SALT_LEVEL) command.salt = id
+    return { request: { id, since, timeMs: isAgeless ? 0 : timeMs }, command }
   }
 
-  #request(reader: ByteReader): Omit<SqlCommand, 'timeMs' | 'seed'> {
-    let namespace = ''
-    let mode: SqlMode = 'execute'
-    let transaction = false
+  #request(reader: ByteReader): Decoding {
     const statements: SqlStatement[] = []
-    let stepsMax = 0
-    let qualifyColumns = false
-    let rare: Partial<SqlCommand> | undefined
+    const command: Decoding = {
+      namespace: '',
+      mode: 'execute',
+      transaction: false,
+      statements,
+      stepsMax: 0,
+      qualifyColumns: false,
+      timeMs: 0,
+      seed: 0,
+    }
     const end = messageEnd(reader)
     while (reader.at < end) {
       const field = reader.byte()
       switch (field) {
         case REQUEST.namespace:
-          namespace = reader.text()
+          command.namespace = reader.text()
           break
         case REQUEST.mode:
-          mode = modeOf(reader.count())
+          command.mode = modeOf(reader.count())
           break
         case REQUEST.transaction:
-          transaction = reader.count() !== 0
+          command.transaction = reader.count() !== 0
           break
         case REQUEST.statement:
           statements.push(this.#next(reader, statements.at(-1)?.sql ?? ''))
           break
         case REQUEST.stepsMax:
-          stepsMax = reader.count()
+          command.stepsMax = reader.count()
           break
         case REQUEST.qualifyColumns:
-          qualifyColumns = reader.count() !== 0
+          command.qualifyColumns = reader.count() !== 0
           break
         case REQUEST.caller:
-          rare = { ...rare, caller: readCaller(reader) }
+          command.caller = readCaller(reader)
           break
         case REQUEST.device:
-          rare = { ...rare, device: readDeviceBatch(reader) }
+          command.device = readDeviceBatch(reader)
           break
         case REQUEST.countsWork:
-          rare = { ...rare, countsWork: reader.count() !== 0 }
+          command.countsWork = reader.count() !== 0
           break
         case REQUEST.batch:
-          rare = { ...rare, batch: reader.text() }
+          command.batch = reader.text()
           break
         case REQUEST.isTrial:
-          rare = { ...rare, isTrial: reader.count() !== 0 }
+          command.isTrial = reader.count() !== 0
           break
         case REQUEST.valueBytesMax:
-          rare = { ...rare, valueBytesMax: reader.count() }
+          command.valueBytesMax = reader.count()
           break
         case REQUEST.databaseBytesMax:
-          rare = { ...rare, databaseBytesMax: reader.count() }
+          command.databaseBytesMax = reader.count()
           break
         default:
           skipField(reader, field)
       }
     }
     checkEnd(reader, end)
-    const request = { namespace, mode, transaction, statements, stepsMax, qualifyColumns }
-    return rare === undefined ? request : { ...request, ...rare }
+    return command
   }
 
   #next(reader: ByteReader, before: string): SqlStatement {

@@ -24,6 +24,7 @@ import type { Versions } from './versions.ts'
 
 /** In a database's header (sqlite.org/fileformat2.html, section 1.3). */
 const SCHEMA_COOKIE_AT = 40
+const cookie = new Uint8Array(4)
 
 /** The page cache of each temporary file. */
 const TEMPORARY_CACHE_BYTES = 32 * 1024 * 1024
@@ -172,7 +173,7 @@ export class BlockFile implements UndoableFile {
       const count = Math.min(SLOT_BYTES - within, end - position)
       const from = position - offset
       const bytes = this.#writable(Math.floor(position / SLOT_BYTES), count === SLOT_BYTES)
-      bytes.set(source.subarray(from, from + count), within)
+      bytes.set(count === source.length ? source : source.subarray(from, from + count), within)
       position += count
     }
     this.#size = Math.max(this.#size, end)
@@ -341,9 +342,8 @@ export class BlockFile implements UndoableFile {
   }
 
   #schema(): number {
-    const bytes = new DataView(new ArrayBuffer(4))
-    this.read(new Uint8Array(bytes.buffer), SCHEMA_COOKIE_AT)
-    return bytes.getUint32(0)
+    this.read(cookie.fill(0), SCHEMA_COOKIE_AT)
+    return cookie.reduce((number, byte) => 256 * number + byte)
   }
 
   #takeMoved(): Int32Array<ArrayBuffer> {
@@ -351,7 +351,7 @@ export class BlockFile implements UndoableFile {
     this.#moved = []
     const moved: number[] = []
     for (const at of positions) if (at < this.#count) moved.push(at, this.#table[at] as number)
-    return Int32Array.from(moved)
+    return new Int32Array(moved)
   }
 
   #hashOf(table: Int32Array, block: number): Uint8Array {
