@@ -1,12 +1,9 @@
 /**
  * The services that take work off the main thread, which runs Raft. I/O workers serve point reads themselves: the main
- * thread only says, once for many reads, which version of the databases is fresh enough. They also encode small writes, to
- * which it only adds what the leader decides.
+ * thread only says, once for many reads, which version of the databases is fresh enough.
  */
 import type { SqlResult, SqlStatement } from '../sql/index.ts'
-import type { Guarded, SqlAccessOptions } from './access/index.ts'
-import type { DatabaseResponse, ReadLevel } from './database.ts'
-import type { CallOptions, RequestOptions } from './options.ts'
+import type { ReadLevel } from './database.ts'
 
 export type LookupLevel = Extract<ReadLevel, 'none' | 'weak' | 'linearizable'>
 
@@ -49,10 +46,3 @@ export interface EncodedWrite {
   readonly namespace: string
   readonly mode: 'execute' | 'request'
 }
-
-export interface EncodedWriteService {
-  /** Like `execute` of the database. */
-  execute(write: EncodedWrite, options: CallOptions & RequestOptions): Promise<DatabaseResponse>
-}
-
-export type GuardedEncodedWrites = Guarded<EncodedWriteService, SqlAccessOptions>

@@ -26,7 +26,7 @@ import type {
 } from './database.ts'
 import type { Feed, FollowOptions } from './feed.ts'
 import type { AppService, IdentityService } from './identity.ts'
-import type { EncodedWriteService, GuardedEncodedWrites, LookupService } from './io-workers.ts'
+import type { LookupService } from './io-workers.ts'
 import type { LoginService } from './login.ts'
 import type { NamespaceService } from './namespaces/index.ts'
 import type { PeerService } from './network.ts'
@@ -43,7 +43,6 @@ export interface NodeServices {
   readonly database: GuardedDatabase
   readonly batches: GuardedBatches
   readonly lookups: LookupService
-  readonly encodedWrites: GuardedEncodedWrites
   readonly queuedWrites: GuardedWriteQueue
   /** Offline sync. */
   readonly copies: Guarded<CopyService>
@@ -70,7 +69,6 @@ export interface NodeAdjustment {
 export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly database: NodeDatabase
   readonly batches: BatchService
-  readonly encodedWrites: EncodedWriteService
   readonly queuedWrites: WriteQueue
   readonly storage: StorageService
   readonly copies: CopyService

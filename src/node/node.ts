@@ -45,7 +45,6 @@ const PART_NAMES = [
   'database',
   'batches',
   'lookups',
-  'encodedWrites',
   'queuedWrites',
   'copies',
   'storage',

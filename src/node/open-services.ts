@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { NODE } from '../api/access/index.ts'
-import type { GuardedEncodedWrites } from '../api/index.ts'
 import {
   AccessCopy,
   Apps,
@@ -47,7 +46,6 @@ import {
   clusterUsage,
   EmbeddedDatabase,
   embeddedBatches,
-  embeddedEncodedWrites,
   embeddedQueue,
   embeddedStorage,
   KvService,
@@ -212,22 +210,18 @@ function createData(
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups(core)
-  const encodedWrites: GuardedEncodedWrites = {
-    execute: (write, options) => database.executeEncoded(write, options),
-  }
   const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
   // The same services for the node's own calls.
   const embedded = {
     database: new EmbeddedDatabase(database, embeddedBatches(batches)),
     batches: embeddedBatches(batches),
-    encodedWrites: embeddedEncodedWrites(encodedWrites),
     queuedWrites: embeddedQueue(queuedWrites),
     storage: embeddedStorage(storage),
   }
   const topics = new Topics({ ...network, identity: dataDir.identity })
   const pubsub = new PubSub({ ...core, topics, durable })
-  const forCallers = { database, batches, lookups, encodedWrites, queuedWrites, copies, storage, pubsub }
+  const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
   return { ...forCallers, embedded, servedBy, feeds, tableHistories, keyFeeds, topics, durable }
 }
 

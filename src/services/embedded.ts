@@ -6,12 +6,10 @@ import {
   type CountOptions,
   type DatabaseResponse,
   type DatabaseService,
-  type EncodedWriteService,
   type Feed,
   type FollowOptions,
   type GuardedBatches,
   type GuardedDatabase,
-  type GuardedEncodedWrites,
   type GuardedStorage,
   type GuardedWriteQueue,
   type LiveChange,
@@ -69,10 +67,6 @@ export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
       return queue.status
     },
   }
-}
-
-export function embeddedEncodedWrites(writes: GuardedEncodedWrites): EncodedWriteService {
-  return { execute: (write, options) => writes.execute(write, asNode(options)) }
 }
 
 /** Adds calls that reject if a statement fails. */

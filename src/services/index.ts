@@ -3,7 +3,6 @@ export { clusterUsage } from './cluster-usage.ts'
 export {
   EmbeddedDatabase,
   embeddedBatches,
-  embeddedEncodedWrites,
   embeddedQueue,
   embeddedStorage,
 } from './embedded.ts'

@@ -1,4 +1,4 @@
-/** Writes that front threads encode, and light clients whose connections they have, in real processes. */
+/** Writes through I/O workers, and light clients whose connections they have, in real processes. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -42,10 +42,6 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-async function encoded(node) {
-  return (await (await fetch(`${node.url}/debug/vars?key=http`)).json()).http.encoded_writes ?? 0
-}
-
 /** A connection to a front thread, which has seen the writer write. */
 async function connect(node) {
   const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
@@ -73,7 +69,7 @@ const follower = async () => {
 describe.each([
   ['the leader', () => cluster.leader()],
   ['a follower', follower],
-])('a write that a front thread of %s encodes', (_, nodeOf) => {
+])('a write through an I/O worker of %s', (_, nodeOf) => {
   test('has the same answer as one that the main thread does', async () => {
     const node = await nodeOf()
     const ask = await connect(node)
@@ -87,27 +83,30 @@ describe.each([
       [[[put, 3], 'INSERT INTO nowhere VALUES (1)', [put, 4]], '?transaction'],
       [[endless]],
     ]
-    const before = await encoded(node)
     for (const [statements, query] of requests) {
-      // Only the main thread takes requests with a name.
-      const headers = { 'idempotency-key': randomBytes(8).toString('hex') }
+      // Only the main thread takes bodies of unknown length.
+      const headers = { 'transfer-encoding': 'chunked' }
       expect(await ask(statements, { query })).toEqual(await ask(statements, { query, headers }))
     }
-    expect(await encoded(node)).toBe(before + requests.length)
   })
 
-  test('is left to the main thread if there is anything to refuse or decide', async () => {
+  test('is checked like any other, also after a valid one on its connection', async () => {
     const node = await nodeOf()
     const ask = await connect(node)
-    const before = await encoded(node)
     expect((await ask(["ATTACH 'x' AS x"])).text).toContain('nothing of the request was run')
     expect((await ask(['PRAGMA journal_mode = OFF'])).text).toContain('disallowed pragma')
     expect((await ask(['BEGIN', "REPLACE INTO t VALUES (2, 'x')", 'COMMIT'])).text).not.toContain('error')
     expect((await ask({})).status).toBe(400)
+    const once = { headers: { 'idempotency-key': randomBytes(8).toString('hex') } }
+    const insert = () => ask(['INSERT INTO t(v) VALUES (1) RETURNING id'], once)
+    expect(await insert()).toEqual(await insert())
+    for (const _ of [1, 2])
+      expect((await ask(['DELETE FROM t'], { headers: { origin: 'https://elsewhere.test' } })).status).toBe(
+        403,
+      )
     for (const auth of ['reader:of the reader', 'writer:wrong', '']) {
       for (const _ of [1, 2]) expect((await ask(['DELETE FROM t'], { auth })).status).toBe(401)
     }
-    expect(await encoded(node)).toBe(before)
   })
 })
 
@@ -171,7 +170,7 @@ test('light clients - write, read and follow topics, whichever thread has their 
   await expect.poll(() => heard.length).toBe(clients.length)
 })
 
-test('a write that a front thread encodes - is applied once, also if the leader dies meanwhile', async () => {
+test('a write through an I/O worker - is applied once, also if the leader dies meanwhile', async () => {
   const [leader, node] = [await cluster.leader(), await follower()]
   const asking = await Promise.all(Array.from({ length: 8 }, () => connect(node)))
   await asking[0](['CREATE TABLE once (n)'])

@@ -4,7 +4,6 @@ import { beforeAll, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { diagnose } from '../../src/server/console/index.ts'
-import { encodePlainWrite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
@@ -166,14 +165,10 @@ test('limits - for callers apply to wallets that may do everything only because 
   const endless = 'WITH c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) SELECT max(i) FROM c'
   const slow =
     'WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 300000) INSERT INTO t SELECT max(i) FROM c'
-  const statements = [{ sql: slow, positional: [], named: {} }]
-  const encoded = { namespace: 'default', mode: 'execute' } as const
-  const content = encodePlainWrite({ ...encoded, transaction: false, statements })!
   const failure = (call: Promise<unknown>) => call.then(JSON.stringify, String)
-  for (const { database, encodedWrites, storage } of [leader, follower]) {
+  for (const { database, storage } of [leader, follower]) {
     for (const call of [
       () => database.execute([slow], { ...wallet, executionTimeoutMs: 3_600_000 }),
-      () => encodedWrites.execute({ ...encoded, content }, wallet),
       () => database.query([endless], wallet),
       () => Array.fromAsync(database.rows(endless, [], wallet)),
       () => database.live(endless, wallet),

@@ -3,7 +3,6 @@ import { Readable } from 'node:stream'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
 import { overShare, Proposer } from '../../src/cluster/index.ts'
-import { encodePlainWrite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
@@ -56,7 +55,7 @@ async function restrictedIn(namespace: string) {
 test('quotas - every way to store is rejected in a full namespace, and changes nothing', async () => {
   const at = await create('full', { storedBytes: MIB })
   const source = await create('large')
-  const { database, storage, pubsub, queuedWrites, encodedWrites } = node()
+  const { database, storage, pubsub, queuedWrites } = node()
   await database.execute([insert(2 * MIB)], source)
   await database.execute([insert(300 * KIB)], at)
   await storage.put(key('k'), zeros(300 * KIB), at)
@@ -68,14 +67,11 @@ test('quotas - every way to store is rejected in a full namespace, and changes n
 
   const value = zeros(200 * KIB)
   const statements = [{ sql: insert(200 * KIB), positional: [], named: {} }]
-  const encoded = { ...at, mode: 'execute' } as const
-  const content = encodePlainWrite({ ...encoded, transaction: false, statements })!
   const inPieces = Array(3).fill({ sql: 'INSERT INTO t VALUES (?)', positional: [zeros(MIB)] })
   for (const write of [
     () => database.execute(statements, at),
     () => database.request(['INSERT INTO t SELECT * FROM t'], at),
     () => database.execute(inPieces, at),
-    () => encodedWrites.execute({ ...encoded, content }, {}),
     async () => await (await queuedWrites.enqueue(statements, at)).written,
     () => database.execute(['DELETE FROM t WHERE 0'], { ...at, messages: [{ topic: 'news', data: value }] }),
     () =>

@@ -7,7 +7,6 @@ import { createAuthorizer, type DebrosNode, MemoryDataDir } from '../../src/inde
 import { createNode } from '../../src/node/index.ts'
 import { bridgeTo } from '../../src/server/workers/bridge/index.ts'
 import { servicesOf } from '../../src/server/workers/bridge/services.ts'
-import { encodePlainWrite } from '../../src/sql/index.ts'
 import { link } from '../unit/base/link.ts'
 
 const SELECT = 'SELECT text FROM notes ORDER BY id'
@@ -175,18 +174,9 @@ test('streamed rows are restricted, too', async () => {
 })
 
 test('writes that cannot be restricted are denied to restricted principals', async () => {
-  const { encodedWrites, queuedWrites, database } = leader.services
-  const encoded = (namespace: string) => {
-    const statements = [{ sql: INSERT, positional: [], named: {} }]
-    const write = { namespace, mode: 'execute' } as const
-    return { ...write, content: encodePlainWrite({ ...write, transaction: false, statements }) }
-  }
+  const { queuedWrites, database } = leader.services
   const options = { principal: restricted }
-  const elsewhere = { principal: await keyWith({}), namespace: 'default' }
   for (const call of [
-    () => encodedWrites.execute(encoded('default'), options),
-    () => encodedWrites.execute(encoded('default'), { ...options, byPermissions: true }),
-    () => encodedWrites.execute(encoded('theirs'), elsewhere),
     () => queuedWrites.enqueue([INSERT], options),
     () => database.request([INSERT], { ...options, messages: [{ topic: 't', data: KEY }] }),
     () => database.backup(options),
@@ -205,7 +195,7 @@ test("only rqlite's API lets a user write who may not read", async () => {
 })
 
 test.each([undefined, {}])('a call with the options %j is denied', async (options) => {
-  const { database, storage, queuedWrites, encodedWrites } = leader.services
+  const { database, storage, queuedWrites } = leader.services
   const source = (async function* () {})()
   for (const call of [
     ...['execute', 'query', 'request', 'parse'].map((name) => () => database[name]([SELECT], options)),
@@ -216,7 +206,6 @@ test.each([undefined, {}])('a call with the options %j is denied', async (option
     () => database.live(SELECT, options),
     () => database.backup(options),
     () => database.writeFromDevice({}, options),
-    () => encodedWrites.execute({ namespace: 'default' }, options),
     () => queuedWrites.enqueue([INSERT], options),
     () => queuedWrites.flush(options),
     () => storage.list(options),

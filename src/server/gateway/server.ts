@@ -99,8 +99,8 @@ export function createNodeGateway(
 export function servicesOfNode(node: NodeServices): GatewayServices {
   const made = known.get(node)
   if (made !== undefined) return made
-  const { database, batches, storage, identity, login, apps, pubsub, peers, lookups, encodedWrites } = node
-  const data = { database, batches, storage, pubsub, lookups, encodedWrites }
+  const { database, batches, storage, identity, login, apps, pubsub, peers, lookups } = node
+  const data = { database, batches, storage, pubsub, lookups }
   const all = { ...data, identity, login, apps, peers, network: networkOf(node) }
   known.set(node, all)
   return all

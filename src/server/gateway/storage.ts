@@ -193,7 +193,7 @@ async function get(call: Call): Promise<HttpReply> {
   const { name, key } = await readKey(call)
   const entry = await call.services.storage.get(key, call.options)
   if (entry === undefined) throw notFound(name)
-  return { status: 200, type: 'binary', body: entry.value, heldBytes: entry.value.length }
+  return { status: 200, type: 'binary', body: entry.value, heldBytes: entry.value.length, isRead: true }
 }
 
 async function remove(call: Call): Promise<HttpReply> {

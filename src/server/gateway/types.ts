@@ -4,7 +4,6 @@ import type {
   AppService,
   GuardedBatches,
   GuardedDatabase,
-  GuardedEncodedWrites,
   GuardedPubSub,
   GuardedStorage,
   IdentityService,
@@ -34,9 +33,8 @@ export interface GatewayServices {
   readonly apps: AppService
   readonly peers: PeerService
   readonly network: NetworkView
-  /** These two let I/O workers do more of the work. */
+  /** Lets I/O workers run reads. */
   readonly lookups?: LookupService
-  readonly encodedWrites?: GuardedEncodedWrites
 }
 
 export interface GatewayComponents {

@@ -30,8 +30,8 @@ interface ExchangeInit {
   readonly connections: Connections
   readonly inFlight: SharedBudget
   readonly isStopping: () => boolean
-  /** Whether connections close after their next response, because another thread should have them. */
-  readonly sendsAway: () => boolean
+  /** Whether the connection closes after this response, so that the client reconnects to an I/O worker. */
+  readonly sendsAway: (isRead: boolean) => boolean
   readonly errorBody: HttpServerInit['errorBody']
 }
 
@@ -64,7 +64,6 @@ class Exchange extends Served implements HttpRequest {
   readonly receivedAt = performance.now()
   route = 'none'
   #answerBytes = 0
-  #isLookup = false
   /** The part of the response that is not sent yet. */
   #sending: Readable | undefined
 
@@ -176,14 +175,13 @@ class Exchange extends Served implements HttpRequest {
       return
     }
     const answer = this.#counted(given)
-    this.#isLookup = answer.took !== undefined && answer.took.rows <= 1
     const ends = endsConnection(this.#request)
     if (ends && isShort(answer)) {
       this.#refuse(answer)
       return
     }
     this.#sending = sender.send(response, answer, {
-      close: ends || (this.after === undefined && this.#isLast),
+      close: ends || (this.after === undefined && this.#isLast(answer)),
       timeoutMs: limits.sendTimeoutMs,
       onBroken: (error) => {
         logger.warn({ path: this.#path, error: errorMessage(error) }, 'a response was interrupted')
@@ -191,9 +189,9 @@ class Exchange extends Served implements HttpRequest {
     })
   }
 
-  get #isLast(): boolean {
+  #isLast({ isRead = false }: HttpReply): boolean {
     const { isStopping, sendsAway } = this.#shared
-    return isStopping() || sendsAway() || this.#request.socket.readableEnded
+    return isStopping() || sendsAway(isRead) || this.#request.socket.readableEnded
   }
 
   #fail(error: unknown): void {
@@ -238,14 +236,7 @@ class Exchange extends Served implements HttpRequest {
     const status = writableFinished ? statusCode : CALLER_LEFT
     const seconds = (performance.now() - this.receivedAt) / 1_000
     const { logger, metrics } = this.#shared
-    metrics.observe({
-      route,
-      method,
-      status,
-      seconds,
-      socket: this.#request.socket,
-      isLookup: this.#isLookup,
-    })
+    metrics.observe({ route, method, status, seconds, socket: this.#request.socket })
     logger.debug({ method, path: this.#path, status, ms: Math.round(seconds * 1_000) }, 'request')
   }
 }

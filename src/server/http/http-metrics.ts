@@ -13,7 +13,6 @@ interface ServedRequest {
   readonly status: number
   readonly seconds: number
   readonly socket: Socket
-  readonly isLookup: boolean
 }
 
 interface HttpMetricsComponents {
@@ -40,7 +39,7 @@ export class HttpMetrics {
   readonly #sent: Counter
   /** The bytes of each connection that have been counted, because it serves many requests. */
   readonly #counted = new WeakMap<Socket, { received: number; sent: number }>()
-  readonly totals = { requests: 0, ms: 0, lookups: 0 }
+  readonly totals = { requests: 0, ms: 0 }
   readonly #others: HttpMetricsComponents['others']
 
   constructor({ counters, build, inFlight, isWorker, others }: HttpMetricsComponents) {
@@ -86,14 +85,13 @@ export class HttpMetrics {
     addProcessMetrics(this.#registry)
   }
 
-  observe({ route, method, status, seconds, socket, isLookup }: ServedRequest): void {
+  observe({ route, method, status, seconds, socket }: ServedRequest): void {
     this.#requests.inc({ route, method: METHODS.has(method) ? method : 'other', status })
     this.#duration.observe({ route }, seconds)
     // Requests of the console wait on purpose, without using the server.
     if (route !== '/console') {
       this.totals.requests++
       this.totals.ms += seconds * 1_000
-      if (isLookup) this.totals.lookups++
     }
     let counted = this.#counted.get(socket)
     if (counted === undefined) {

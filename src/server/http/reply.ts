@@ -1,7 +1,6 @@
 /** A handler's response, independent of the server that sends it. */
 
 import type { Events } from '../../base/index.ts'
-import type { ReadCost } from '../../sql/portable/index.ts'
 
 export interface HttpReply {
   readonly status: number
@@ -16,8 +15,8 @@ export interface HttpReply {
   readonly headers?: Readonly<Record<string, string>>
   /** The memory it takes until it is sent. @default negligible */
   readonly heldBytes?: number
-  /** The cost of a single query. An I/O worker uses it to learn which queries are point reads that it may run itself. */
-  readonly took?: ReadCost | undefined
+  /** Whether it is the result of a read, which an I/O worker could have run by itself. */
+  readonly isRead?: boolean
   /** The reply confirms that something was done, so a rejection must not replace it. */
   readonly mustBeSent?: boolean
 }

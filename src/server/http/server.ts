@@ -56,8 +56,6 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #answers: SharedBudget
   /** Set in a thread that the main thread has started. */
   readonly #isWorker: boolean
-  /** Whether an I/O worker should keep its connections. The main thread tells it. */
-  isWanted = true
   #workers: HttpWorkers | undefined
   readonly #refusing: RefusalInit
   readonly #dropped: PacedWarning
@@ -243,7 +241,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       init: { host, port, advertise, tls, limits, refusalHeaders, build: { version, commit } },
       counts: this.#counts.table,
     })
-    this.#workers?.start()
+    this.#workers?.provideFor(0)
   }
 
   #createListeners(
@@ -322,7 +320,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,
-      sendsAway: () => this.#workers?.takeConnections ?? !this.isWanted,
+      sendsAway: (isRead) => this.#workers?.takeOver(isRead, this.#inFlight) === true,
       errorBody: this.#init.errorBody,
     })
   }

@@ -101,8 +101,6 @@ export interface OpenConnection {
 export interface Totals {
   readonly requests: number
   readonly ms: number
-  /** Queries with at most one row, which I/O workers may be able to answer. */
-  readonly lookups: number
 }
 
 /** The functions that a server offers to its application. */
@@ -238,14 +236,13 @@ export type PlanWorkers<Services> = (
 
 /** The I/O workers of a listening server. `../workers/http/pool.ts` implements and documents this. */
 export interface HttpWorkers {
-  readonly takeConnections: boolean
   readonly connections: readonly OpenConnection[]
   idOf(connection: number, row: number): number
   metrics(): Promise<readonly (readonly object[])[]>
   collect(): Promise<void>
   closeConnection(id: number, closeOwn: (id: number) => boolean): boolean
   provideFor(webSockets: number): void
-  start(): void
+  takeOver(isRead: boolean, inFlight: { readonly total: number }): boolean
   stop(graceMs: number): Promise<void>
 }
 
@@ -254,7 +251,7 @@ export interface SharedServer {
   readonly application: HttpApplication
   readonly logger: Logger
   readonly counters: Counters
-  readonly totals: { requests: number; ms: number; lookups: number }
+  readonly totals: { requests: number; ms: number }
   readonly budget: SharedBudget
   /** Plain data, from which each worker makes a server of its own. */
   readonly init: Omit<HttpServerInit, 'errorBody' | 'threads'> & { advertise: string; limits: HttpLimits }

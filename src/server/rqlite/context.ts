@@ -5,6 +5,7 @@ import {
   HttpError,
   type HttpHost,
   type HttpReply,
+  type HttpRequest,
   type HttpTlsInit,
   type RequestBody,
   unlessLate,
@@ -35,8 +36,8 @@ export interface ServerContext {
 }
 
 /** The information about the request that handlers need. */
-export interface RequestContext {
-  readonly server: ServerContext
+export interface RequestContext<Server = ServerContext> {
+  readonly server: Server
   readonly method: string
   /** Decoded, without the query. */
   readonly path: string
@@ -55,6 +56,29 @@ export interface RequestContext {
   readonly receivedAt: number
 }
 
+export function requestOf<Server>(
+  server: Server,
+  { method, headers, body, signal, receivedAt }: HttpRequest,
+  { path, query, parameters }: Pick<RequestContext, 'path' | 'query' | 'parameters'>,
+  principal: Principal,
+): RequestContext<Server> {
+  const { 'content-type': contentType = '', 'idempotency-key': key } = headers
+  const requestId = Array.isArray(key) ? key[0] : key
+  return {
+    server,
+    principal,
+    method,
+    path,
+    query,
+    parameters,
+    contentType,
+    requestId,
+    body,
+    signal,
+    receivedAt,
+  }
+}
+
 export type Handler = (context: RequestContext) => Promise<HttpReply> | HttpReply
 
 /** Throws a 503 while the node is starting, and after it has stopped. */
@@ -69,7 +93,9 @@ export function servedByHeader(node: string): Readonly<Record<string, string>> {
 }
 
 /** Converts the parameters of a request into options for the node's services. */
-export function writeOptions(context: RequestContext): WriteOptions & CountOptions & SqlAccessOptions {
+export function writeOptions(
+  context: RequestContext<unknown>,
+): WriteOptions & CountOptions & SqlAccessOptions {
   const { principal, parameters, signal, requestId } = context
   const namespace = parameters.get('namespace')
   return {
@@ -86,7 +112,7 @@ export function writeOptions(context: RequestContext): WriteOptions & CountOptio
   }
 }
 
-export function readOptions(context: RequestContext): ReadOptions & CountOptions & SqlAccessOptions {
+export function readOptions(context: RequestContext<unknown>): ReadOptions & CountOptions & SqlAccessOptions {
   const { parameters } = context
   return {
     ...writeOptions(context),

@@ -7,6 +7,7 @@
 import { DebrosError } from '../../base/index.ts'
 import { errorReply, type HttpReply } from '../http/index.ts'
 import type { Handler } from './context.ts'
+import { REFUSALS_PER_SECOND } from './defaults.ts'
 import { encodeFailure } from './json/encode-document.ts'
 
 /**
@@ -124,7 +125,7 @@ export class PacedRefusals {
   #timer: NodeJS.Timeout | undefined
   #ticked = 0
 
-  constructor(perSecond: number) {
+  constructor(perSecond = REFUSALS_PER_SECOND) {
     this.#perMs = perSecond / 1_000
     this.#left = this.#perMs * TICK_MS
   }

@@ -75,11 +75,6 @@ export class QueryParameters {
     return this.#values.has(name)
   }
 
-  hasOnly(names: ReadonlySet<string>): boolean {
-    for (const name of this.#values.keys()) if (!names.has(name)) return false
-    return true
-  }
-
   get(name: string): string | undefined {
     return this.#values.get(name)
   }

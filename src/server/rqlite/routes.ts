@@ -1,4 +1,5 @@
 import type { Permission } from '../../api/access/index.ts'
+import type { SqlMode } from '../../sql/index.ts'
 import { HttpError } from '../http/index.ts'
 import type { Handler } from './context.ts'
 import {
@@ -35,6 +36,8 @@ export interface ApiRoute {
   readonly anyNamespace?: boolean
   /** The counter in group `http` that counts requests of this route. */
   readonly counter?: string
+  /** Set if the route runs statements, which I/O workers can do, too. */
+  readonly mode?: SqlMode
   readonly handle: Handler
 }
 
@@ -46,9 +49,13 @@ const POST = ['POST']
 const GET_POST = ['GET', 'POST']
 
 export const API_ROUTES: readonly ApiRoute[] = [
-  prefix('/db/execute', POST, ['execute'], handleExecute, { counter: 'executions' }),
-  prefix('/db/query', GET_POST, ['query'], handleQuery, { anyNamespace: true, counter: 'queries' }),
-  prefix('/db/request', POST, ['query', 'execute'], handleRequest, { counter: 'requests' }),
+  prefix('/db/execute', POST, ['execute'], handleExecute, { counter: 'executions', mode: 'execute' }),
+  prefix('/db/query', GET_POST, ['query'], handleQuery, {
+    anyNamespace: true,
+    counter: 'queries',
+    mode: 'query',
+  }),
+  prefix('/db/request', POST, ['query', 'execute'], handleRequest, { counter: 'requests', mode: 'request' }),
   prefix('/db/backup', GET, ['backup'], handleBackup, { anyNamespace: true, counter: 'backups' }),
   prefix('/db/load', POST, ['load'], handleLoad, { anyNamespace: true, counter: 'loads' }),
   exact('/boot', POST, ['load'], handleBoot, { counter: 'boot' }),
@@ -85,7 +92,7 @@ function exact(
   methods: readonly string[],
   permissions: readonly Permission[],
   handle: Handler,
-  options: Pick<ApiRoute, 'anyNamespace' | 'counter'> = {},
+  options: Pick<ApiRoute, 'anyNamespace' | 'counter' | 'mode'> = {},
 ): ApiRoute {
   return { path, match: 'exact', methods, permissions, handle, ...options }
 }

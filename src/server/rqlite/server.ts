@@ -25,8 +25,8 @@ import {
   readBasicAuth,
   type ShortReply,
 } from '../http/index.ts'
-import { openNode, type ServerContext } from './context.ts'
-import { DEFAULT_RQLITE_VERSION, REFUSALS_PER_SECOND } from './defaults.ts'
+import { openNode, requestOf, type ServerContext } from './context.ts'
+import { DEFAULT_RQLITE_VERSION } from './defaults.ts'
 import { PacedRefusals } from './failures.ts'
 import { declareCounters } from './handlers/debug.ts'
 import { PragmaReader } from './handlers/status.ts'
@@ -57,7 +57,7 @@ export function createRqliteServer(
       build,
       startedAt: new Date(),
       pragmas: new PragmaReader(),
-      refusals: new PacedRefusals(REFUSALS_PER_SECOND),
+      refusals: new PacedRefusals(),
     }
     return new RqliteApplication(context, rqliteVersion, init.console)
   }
@@ -108,7 +108,8 @@ class RqliteApplication implements HttpApplication {
     if (this.#console !== undefined && request.url.startsWith(this.#console.path))
       return this.#console.answer(request, this.#context.host, request.remoteAddress)
     if (method === 'OPTIONS') return this.#preflight(request)
-    const { path, query, parameters, route } = this.#targets.resolve(request.url)
+    const target = this.#targets.resolve(request.url)
+    const { path, route } = target
     if (route === undefined) return notFound(path)
     request.route = route.path
     // Relative, because a proxy may serve the node below a path.
@@ -123,19 +124,7 @@ class RqliteApplication implements HttpApplication {
       return errorReply(429, 'too many wrong passwords, try again later', { 'retry-after': '1' })
     if (!route.methods.includes(method)) return notAllowed(route, method)
     if (route.counter !== undefined) context.counters.add('http', route.counter)
-    return route.handle({
-      server: context,
-      principal,
-      method,
-      path,
-      query,
-      parameters,
-      contentType: headers['content-type'] ?? '',
-      requestId: requestIdOf(headers['idempotency-key']),
-      body: request.body,
-      signal: request.signal,
-      receivedAt: request.receivedAt,
-    })
+    return route.handle(requestOf(context, request, target, principal))
   }
 
   /** Rejects requests that web pages of other origins make a browser send. */
@@ -155,11 +144,6 @@ class RqliteApplication implements HttpApplication {
     if (!/(?:^|,)\s*idempotency-key\s*(?:,|$)/i.test(String(asked))) return emptyReply(200)
     return emptyReply(200, { 'access-control-allow-headers': `${this.#allowedHeaders}, Idempotency-Key` })
   }
-}
-
-/** Identifies the request, so that it can be retried safely. An Internet draft and many services use this name. */
-function requestIdOf(key: string | string[] | undefined): string | undefined {
-  return Array.isArray(key) ? key[0] : key
 }
 
 /** Programs such as curl do not ask for pages. */

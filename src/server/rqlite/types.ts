@@ -1,13 +1,7 @@
 /** The interface of rqlite's HTTP API. */
 
 import type { Authorizer, LoginLimits } from '../../api/access/index.ts'
-import type {
-  ClusterService,
-  GuardedDatabase,
-  GuardedEncodedWrites,
-  GuardedWriteQueue,
-  LookupService,
-} from '../../api/index.ts'
+import type { ClusterService, GuardedDatabase, GuardedWriteQueue, LookupService } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
 import type { HttpLimits, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
 
@@ -17,8 +11,6 @@ export interface HttpNode {
   readonly database: GuardedDatabase
   /** For threads that look up rows themselves. @default the main thread reads */
   readonly lookups?: LookupService
-  /** For threads that encode writes themselves. @default the main thread does */
-  readonly encodedWrites?: GuardedEncodedWrites
   readonly queuedWrites: GuardedWriteQueue
   readonly cluster: ClusterService
 }
@@ -59,8 +51,7 @@ export interface RqliteServerInit
   readonly console?: HttpPart
   readonly limits?: Partial<RqliteLimits>
   /**
-   * I/O workers, started immediately. 0 and 1: the main thread does everything. @default as many
-   * as there are cores, at least two, started when several clients keep the main thread busy
+   * I/O workers, started immediately. 0 and 1: the main thread does everything. @default two to eight, started under load
    */
   readonly threads?: number | undefined
 }

@@ -18,7 +18,6 @@ import {
   type DatabaseFeeds,
   type DatabaseResponse,
   type GuardedDatabase,
-  type GuardedEncodedWrites,
   type MessageOptions,
   type ReadLevel,
   type ReadOptions,
@@ -88,7 +87,6 @@ import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
 import {
   classified,
-  EncodedRequest,
   type LeaderRequest,
   needsSessions,
   SESSION_LEVEL,
@@ -188,28 +186,6 @@ export class SqlService implements GuardedDatabase {
     const read = { ...prepared, request: { ...request, mode: 'query' as const } }
     const response = await this.#read(read, { ...options, level: 'linearizable' })
     return { ...response, results: asExecuted(response.results, request.transaction) }
-  }
-
-  executeEncoded: GuardedEncodedWrites['execute'] = async (encoded, options) => {
-    // The entry is final, so its own namespace counts, and it has no caller for row-level security.
-    this.authorizeWrite(options, encoded.namespace)
-    const { shedders, featureLevel } = this.#components
-    const principal = principalIn(options)
-    const request = new EncodedRequest(
-      encoded,
-      this.#components.identity.logins.publicCaller(principal, encoded.namespace),
-    )
-    const write = { request, logged: true, executionTimeoutMs: 0, usesSession: false }
-    const { requestId: name } = options
-    const requestId =
-      name === undefined ? undefined : namedRequestId(name, encoded.namespace, encoded.content)
-    this.#components.identity.logins.checkWrite(principal, request)
-    const caller = () => principalToWire(principal, featureLevel)
-    const sharer = this.#components.identity.tenants.sharerOf(principal, encoded.namespace, false)
-    return await shedders.writes.run(
-      () => this.#proposer.write(write, { requestId, caller, sharer }, limitsOf(options)),
-      sharer,
-    )
   }
 
   async query(statements: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {

@@ -5,15 +5,14 @@ import { availableParallelism } from 'node:os'
 const PROCESSORS_TO_SPARE = 4
 /** A thread takes tens of megabytes, and each message that it relays two more wake-ups. A few clients do better without. */
 const CONNECTIONS_PER_THREAD = 32
+/** All workers start together, and all writes pass the main thread, so more would mostly take memory. */
+const DEFAULT_COUNT_MAX = 8
 
 export interface IoWorkerPlan {
   /** The most threads that serve a port, besides the main thread. */
   readonly count: number
-  /**
-   * When they have the connections. `for look-ups`: while several clients keep the server busy, mostly with requests that
-   * these threads answer themselves. `for any load` needs processors to spare.
-   */
-  readonly when: 'always' | 'for any load' | 'for look-ups'
+  /** When they get connections. `for any load` needs processors to spare. */
+  readonly when: 'always' | 'for any load' | 'for reads'
 }
 
 /** `given`: the setting `http.threads`. Undefined if the main thread does everything. */
@@ -22,14 +21,14 @@ export function planIoWorkers(
   processors = availableParallelism(),
 ): IoWorkerPlan | undefined {
   if (given !== undefined) return given < 2 ? undefined : { count: given, when: 'always' }
-  const when = processors >= PROCESSORS_TO_SPARE ? 'for any load' : 'for look-ups'
-  return { count: Math.max(2, processors), when }
+  const when = processors >= PROCESSORS_TO_SPARE ? 'for any load' : 'for reads'
+  return { count: Math.min(Math.max(2, processors), DEFAULT_COUNT_MAX), when }
 }
 
 /** The same for a port whose connections cannot move when the load changes. It only gets threads with processors to spare. */
 export function planLastingIoWorkers(given: number | undefined): IoWorkerPlan | undefined {
   const plan = planIoWorkers(given)
-  return plan?.when === 'for look-ups' ? undefined : plan
+  return plan?.when === 'for reads' ? undefined : plan
 }
 
 /**

@@ -73,8 +73,15 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
   }
   const next = isClosed ? null : toBaton({ stream, texts }, call.caller)
   const body = `{"baton":${JSON.stringify(next)},"base_url":null,"results":[${results}]}`
-  const { hasEffects: mustBeSent, took } = stream
-  return { status: 200, type: 'json', body, heldBytes: body.length, mustBeSent, took }
+  const { hasEffects } = stream
+  return {
+    status: 200,
+    type: 'json',
+    body,
+    heldBytes: body.length,
+    mustBeSent: hasEffects,
+    isRead: !hasEffects,
+  }
 }
 
 /** The baton comes first and contains the state after the batch, so the batch runs before anything is sent. */

@@ -14,9 +14,7 @@ import {
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
-  batchCostOf,
   NEW_SESSION,
-  type ReadCost,
   type SessionState,
   type StepResult,
   transactionStepOf,
@@ -48,8 +46,6 @@ export class Stream {
   state: StreamState
   /** Whether a request may have changed data or a transaction, so that its response must not be dropped. */
   hasEffects = false
-  /** Of the last read outside of a transaction. Tells the server when I/O workers would help. */
-  took: ReadCost | undefined
   #batches = 0
   /** Whether a transaction began in the same HTTP request. */
   #hasBegun = false
@@ -113,7 +109,6 @@ export class Stream {
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
-      this.took = this.hasEffects ? undefined : batchCostOf(response.results)
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results

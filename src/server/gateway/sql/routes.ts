@@ -4,7 +4,7 @@ import { z } from 'zod'
 import type { MessageOptions } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
-import { KEPT, outcomeOfFailure, readCostOf } from '../../../sql/portable/index.ts'
+import { KEPT, outcomeOfFailure } from '../../../sql/portable/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import { GatewayError, invalidRequest } from '../errors.ts'
 import { BASE64, fromBase64 } from '../parameters.ts'
@@ -78,9 +78,8 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: STATEMENT, refusal: 'invalid body: {sql, args?}' },
     replies: { 200: ROWS },
     handle: async (call) => {
-      const result = await run(call, statementOf(call.body))
-      const { columns, rows, items } = rowsOf(result)
-      return found(result, { columns, rows, items, count: rows.length })
+      const { columns, rows, items } = rowsOf(await run(call, statementOf(call.body)))
+      return found({ columns, rows, items, count: rows.length })
     },
   }),
   post(`${mount}/exec`, {
@@ -97,9 +96,8 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: FIND, refusal: FIND_REFUSAL },
     replies: { 200: ITEMS },
     handle: async (call) => {
-      const result = await run(call, findOf(call.body))
-      const { items } = rowsOf(result)
-      return found(result, { items, count: items.length })
+      const { items } = rowsOf(await run(call, findOf(call.body)))
+      return found({ items, count: items.length })
     },
   }),
   post(`${mount}/find-one`, {
@@ -107,10 +105,9 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     body: { schema: FIND, refusal: FIND_REFUSAL },
     replies: { 200: ITEM },
     handle: async (call) => {
-      const result = await run(call, findOf(call.body, 1))
-      const { items } = rowsOf(result)
+      const { items } = rowsOf(await run(call, findOf(call.body, 1)))
       if (items[0] === undefined) throw new GatewayError('GATEWAY_ROW_MISSING', 404, 'not found')
-      return found(result, items[0])
+      return found(items[0])
     },
   }),
   post(`${mount}/select`, {
@@ -125,14 +122,10 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       const { table, alias, where, one, ...parts } = call.body
       const from = alias ? `${table} AS ${quoted(alias)}` : table
       const limited = one ? { ...parts, limit: 1 } : parts
-      const result = await run(call, selectOf(from, whereOf(where ?? []), limited))
-      const { items } = rowsOf(result)
+      const { items } = rowsOf(await run(call, selectOf(from, whereOf(where ?? []), limited)))
       // Some clients read the row's columns directly, others the first item. A column named `items` or `count` takes
       // precedence.
-      return found(
-        result,
-        one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length },
-      )
+      return found(one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
     },
   }),
   post(`${mount}/transaction`, {
@@ -185,9 +178,8 @@ function answer(value: object, status = 200): HttpReply {
   return { ...reply, heldBytes: String(reply.body).length }
 }
 
-/** Tells the server what the query took, so that it knows when I/O workers would help. */
-function found(result: SqlResult | undefined, value: object): HttpReply {
-  return { ...answer(value), took: result && readCostOf([result]) }
+function found(value: object): HttpReply {
+  return { ...answer(value), isRead: true }
 }
 
 function statementOf({ sql, args }: Pick<z.output<typeof STATEMENT>, 'sql' | 'args'>): SqlStatement {

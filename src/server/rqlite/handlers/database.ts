@@ -1,44 +1,42 @@
 /** Routes that run statements: /db/execute, /db/query, /db/request and /db/sql. */
 
-import type { DatabaseResponse, QueuedWrite } from '../../../api/index.ts'
-import { DebrosError } from '../../../base/index.ts'
+import type { DatabaseResponse, GuardedDatabase, QueuedWrite } from '../../../api/index.ts'
+import { DebrosError, hasErrorCode } from '../../../base/index.ts'
 import type { SqlRows, SqlStatement } from '../../../sql/index.ts'
-import { readCostOf } from '../../../sql/portable/index.ts'
 import { badRequest, errorReply, type HttpReply, jsonReply, STREAM_HEADERS } from '../../http/index.ts'
 import { resultBytes } from '../../sql-values.ts'
-import { openNode, type RequestContext, readOptions, servedByHeader, writeOptions } from '../context.ts'
+import {
+  openNode,
+  type RequestContext,
+  readOptions,
+  type ServerContext,
+  servedByHeader,
+  writeOptions,
+} from '../context.ts'
 import { failing, failureReply } from '../failures.ts'
 import { type DocumentOptions, encodeDocument, encodeQueued, indentJson } from '../json/encode-document.ts'
 import { columnEncoder } from '../json/encode-value.ts'
-import { parseBody, readStatements, readText } from '../json/parse-body.ts'
+import { parseBody, readText } from '../json/parse-body.ts'
 import { redirectToLeader } from '../redirect.ts'
 import { textStatement } from '../statements.ts'
-import type { HttpNode } from '../types.ts'
 
 type Mode = DocumentOptions['mode']
-type Call = (node: HttpNode, statements: readonly SqlStatement[]) => Promise<DatabaseResponse>
+type Database = Pick<GuardedDatabase, Mode>
+export type StatementServer = Pick<ServerContext, 'host' | 'refusals'>
 
 export function handleExecute(context: RequestContext): Promise<HttpReply> {
-  if (context.parameters.has('queue')) return handleQueuedWrite(context)
-  return run(context, 'execute', (node, statements) =>
-    node.database.execute(statements, writeOptions(context)),
-  )
+  return context.parameters.has('queue') ? handleQueuedWrite(context) : run(context, 'execute')
 }
 
-export async function handleQuery(context: RequestContext): Promise<HttpReply> {
-  if (context.parameters.has('stream')) return await handleStream(context)
-  return await run(context, 'query', (node, statements) =>
-    node.database.query(statements, readOptions(context)),
-  )
+export function handleQuery(context: RequestContext): Promise<HttpReply> {
+  return context.parameters.has('stream') ? handleStream(context) : run(context, 'query')
 }
 
 export function handleRequest(context: RequestContext): Promise<HttpReply> {
-  return run(context, 'request', (node, statements) =>
-    node.database.request(statements, readOptions(context)),
-  )
+  return run(context, 'request')
 }
 
-async function run(context: RequestContext, mode: Mode, call: Call): Promise<HttpReply> {
+async function run(context: RequestContext, mode: Mode): Promise<HttpReply> {
   const { server } = context
   try {
     server.node()?.database.admit(mode === 'query' ? 'read' : 'write')
@@ -48,15 +46,27 @@ async function run(context: RequestContext, mode: Mode, call: Call): Promise<Htt
   }
   const given = await statementsOf(context)
   const node = openNode(server)
-  if (context.parameters.has('redirect')) {
-    const redirect = await redirectToLeader(context, node, mode)
-    if (redirect !== undefined) return redirect
-  }
+  const redirect = context.parameters.has('redirect')
+    ? await redirectToLeader(context, node, mode)
+    : undefined
+  return redirect ?? (await runStatements(context, mode, node.database, given))
+}
+
+/** The part of these three routes that I/O workers run, too. `read`: the statements, if they were read already. */
+export async function runStatements(
+  context: RequestContext<StatementServer>,
+  mode: Mode,
+  database: Database,
+  read?: readonly SqlStatement[],
+): Promise<HttpReply> {
+  const given = read ?? (await statementsOf(context))
   const statements = given.every(isMeant) ? given : given.filter(isMeant)
   if (statements.length === 0) return documentReply(context, mode, nothingDone(context))
   try {
-    return documentReply(context, mode, await call(node, statements))
+    const options = mode === 'execute' ? writeOptions(context) : readOptions(context)
+    return documentReply(context, mode, await database[mode](statements, options))
   } catch (error) {
+    if (hasErrorCode(error, 'RAFT_BUSY')) await context.server.refusals.turn()
     return failureReply(error, mode === 'query' ? 'read' : 'write')
   }
 }
@@ -67,14 +77,14 @@ function isMeant({ sql }: SqlStatement): boolean {
 }
 
 /** The statements of the body, or of `q`. A GET without `q` has none, which is not an error. */
-async function statementsOf(context: RequestContext): Promise<readonly SqlStatement[]> {
+async function statementsOf(context: RequestContext<unknown>): Promise<readonly SqlStatement[]> {
   const { method, parameters } = context
-  if (method !== 'GET') return readStatements(context)
+  if (method !== 'GET') return await parseBody(context, await readText(context))
   const sql = parameters.get('q')
   return sql === undefined ? [] : [textStatement(sql)]
 }
 
-function nothingDone({ server }: RequestContext): DatabaseResponse {
+function nothingDone({ server }: RequestContext<StatementServer>): DatabaseResponse {
   return { results: [], raftIndex: undefined, servedBy: server.host.advertised }
 }
 
@@ -97,7 +107,7 @@ export function documentReply(
     body: parameters.has('pretty') ? indentJson(document) : document,
     headers: servedByHeader(response.servedBy),
     heldBytes: resultBytes(response.results),
-    took: mode === 'query' ? readCostOf(response.results) : undefined,
+    isRead: mode !== 'execute' && response.raftIndex === undefined,
     mustBeSent: mode !== 'query' && response.raftIndex !== undefined,
   }
 }

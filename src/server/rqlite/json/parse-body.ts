@@ -1,7 +1,7 @@
 /** Parses request bodies into statements. */
 import { decodeText, errorMessage } from '../../../base/index.ts'
 import type { SqlStatement } from '../../../sql/index.ts'
-import { badRequest, type RequestBody } from '../../http/index.ts'
+import { badRequest } from '../../http/index.ts'
 import type { RequestContext } from '../context.ts'
 import { LARGE_BODY_LENGTH } from '../defaults.ts'
 import { parseStatements, textStatement } from '../statements.ts'
@@ -18,7 +18,10 @@ const PARAMETER_BYTES = 32
  * Decodes the body: as UTF-8, or as the Content-Type or a byte-order mark says. Throws a 400, or as reading
  * the body does.
  */
-export async function readText({ body, contentType }: RequestContext, bytesMax?: number): Promise<string> {
+export async function readText(
+  { body, contentType }: RequestContext<unknown>,
+  bytesMax?: number,
+): Promise<string> {
   const bytes = await body.read(bytesMax)
   const [, charset] = /;\s*charset="?([^\s;"]+)/i.exec(contentType) ?? []
   try {
@@ -34,21 +37,15 @@ export async function readText({ body, contentType }: RequestContext, bytesMax?:
  * `text/plain`; SQL never begins like JSON. Throws a 400, or a 503 if the statements of all requests would
  * take too much memory.
  */
-export async function readStatements(context: RequestContext): Promise<SqlStatement[]> {
-  return parseBody(context, await readText(context))
-}
-
 export async function parseBody(
-  { body, contentType }: RequestContext,
+  { body, contentType }: RequestContext<unknown>,
   text: string,
 ): Promise<SqlStatement[]> {
-  if (!/^text\/plain/i.test(contentType) || /^\s*[[{"]/.test(text)) return parseJsonBody(body, text)
-  if (text === '') throw badRequest('no statements')
-  return [textStatement(text)]
-}
-
-/** A large one is parsed in steps, so that it does not block the thread. */
-async function parseJsonBody(body: RequestBody, text: string): Promise<SqlStatement[]> {
+  if (/^text\/plain/i.test(contentType) && !/^\s*[[{"]/.test(text)) {
+    if (text === '') throw badRequest('no statements')
+    return [textStatement(text)]
+  }
+  // A large one is parsed in steps, so that it does not block the thread.
   const isLarge = text.length > LARGE_BODY_LENGTH
   const statements = isLarge ? await parseLargeBody(text) : parseStatements(text)
   let parameters = 0

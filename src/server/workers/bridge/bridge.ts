@@ -5,7 +5,6 @@ import type {
   Credential,
   GuardedBatches,
   GuardedDatabase,
-  GuardedEncodedWrites,
   GuardedPubSub,
   GuardedStorage,
   IdentityService,
@@ -38,13 +37,11 @@ export interface BridgedServices {
     Partial<Pick<IdentityService, 'revision'>>
   /** @default the main thread reads */
   readonly lookups?: LookupService
-  /** @default the main thread encodes writes */
-  readonly encodedWrites?: GuardedEncodedWrites
 }
 
 /** A method of a service. The options are its last parameter. */
 export interface ServiceCall {
-  readonly service: 'database' | 'batches' | 'storage' | 'pubsub' | 'encodedWrites'
+  readonly service: 'database' | 'batches' | 'storage' | 'pubsub'
   readonly method: string
   readonly args: readonly unknown[]
   readonly options: SentOptions
@@ -82,7 +79,6 @@ export function bridgeTo(services: BridgedServices) {
     describe: () => ({
       revision: services.identity?.revision,
       hasLookups: services.lookups !== undefined,
-      takesEncodedWrites: services.encodedWrites !== undefined,
     }),
     /** Results of SQL come from other threads, so their bytes have memory of their own. */
     use: (call: ServiceCall, signal?: AbortSignal) =>

@@ -1,5 +1,5 @@
 /**
- * In an I/O worker: the SQL service. It runs point reads itself, and encodes small writes as the log will contain them.
+ * In an I/O worker: the SQL service. It runs point reads itself.
  * All other requests go to the main thread unchanged, including invalid ones.
  */
 
@@ -9,7 +9,6 @@ import {
   type CallOptions,
   type CountOptions,
   type DatabaseResponse,
-  type EncodedWrite,
   type InTransaction,
   type LookupLevel,
   type MessageOptions,
@@ -19,23 +18,12 @@ import {
   toStatements,
 } from '../../../api/index.ts'
 import { type Counters, checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
-import {
-  batchOutcomeOf,
-  batchRequest,
-  beginsAsWrite,
-  encodePlainWrite,
-  isScript,
-  type SqlMode,
-  type SqlStatement,
-  withOwnCounts,
-} from '../../../sql/index.ts'
+import { batchOutcomeOf, batchRequest, type SqlMode } from '../../../sql/index.ts'
 import { batchCostOf, checkParameters, readCostOf, type SqlBatch } from '../../../sql/portable/index.ts'
 import type { ServiceCall } from './bridge.ts'
 import type { CallerCache } from './caller-cache.ts'
 import type { BridgedPointReads } from './point-reads.ts'
 
-/** Larger writes may have to go into the log in pieces. */
-const ENCODED_BYTES_MAX = 16 * 1024
 const LOOKUP_LEVELS: readonly string[] = ['none', 'weak', 'linearizable'] satisfies LookupLevel[]
 
 export type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
@@ -53,7 +41,6 @@ interface WorkerDatabaseComponents {
   readonly counters: Counters
   /** Undefined if the main thread always reads. */
   readonly lookups: BridgedPointReads | undefined
-  readonly takesEncodedWrites: boolean
 }
 
 export class WorkerDatabase {
@@ -70,10 +57,8 @@ export class WorkerDatabase {
     options: SqlOptions,
   ): Promise<DatabaseResponse> {
     const { use, lookups } = this.#components
-    const { namespace, access, caller } = await this.#authorize(mode, options)
+    const { namespace, caller } = await this.#authorize(mode, options)
     const statements = toStatements(inputs)
-    const written = access === 'full' ? this.write(mode, statements, options) : undefined
-    if (written !== undefined) return await written
     const { level = 'weak', qualifyColumns = false } = options
     const read = { namespace, statements, options: { caller, qualifyColumns } }
     const mayLookUp =
@@ -116,35 +101,4 @@ export class WorkerDatabase {
     const access = authorizeSql(decider, mode, options, namespace)
     return { namespace, access, caller: typeof access === 'string' ? options.caller : access }
   }
-
-  /** Undefined unless it is a write that this thread can encode. Then nothing was done. The main thread authorizes it. */
-  write(
-    mode: SqlMode,
-    statements: readonly SqlStatement[],
-    options: SqlOptions,
-  ): Promise<DatabaseResponse> | undefined {
-    const { use, counters, takesEncodedWrites } = this.#components
-    const write = takesEncodedWrites ? encode(mode, statements, options) : undefined
-    if (write === undefined) return undefined
-    counters.add('http', 'encoded_writes')
-    const written = use<DatabaseResponse>('encodedWrites', 'execute', [write], options)
-    if (options.ownCounts !== true) return written
-    return written.then((response) => ({ ...response, results: withOwnCounts(statements, response.results) }))
-  }
-}
-
-function encode(
-  mode: SqlMode,
-  statements: readonly SqlStatement[],
-  options: SqlOptions,
-): EncodedWrite | undefined {
-  if (mode === 'query' || (mode === 'request' && !statements.some(({ sql }) => beginsAsWrite(sql))))
-    return undefined
-  const { namespace = DEFAULT_NAMESPACE, transaction = false, caller, messages } = options
-  if (caller !== undefined || messages !== undefined) return undefined
-  if (options.executionTimeoutMs || options.qualifyColumns) return undefined
-  if (options.wholeText === true && statements.some(({ sql }) => isScript(sql))) return undefined
-  checkParameters(statements)
-  const content = encodePlainWrite({ namespace, mode, transaction, statements })
-  return content && content.length <= ENCODED_BYTES_MAX ? { content, namespace, mode } : undefined
 }

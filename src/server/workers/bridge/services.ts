@@ -17,8 +17,7 @@ import { type UseService, WorkerDatabase } from './database.ts'
 import { BridgedPointReads } from './point-reads.ts'
 
 export interface WorkerServices {
-  readonly database: Pick<GuardedDatabase, 'execute' | 'query' | 'request' | 'changes' | 'live'> &
-    Pick<WorkerDatabase, 'write'>
+  readonly database: Pick<GuardedDatabase, 'execute' | 'query' | 'request' | 'changes' | 'live'>
   readonly batches: GuardedBatches
   readonly lookups: BridgedPointReads | undefined
   readonly storage: Omit<GuardedStorage, 'compareAndSwap'>
@@ -29,7 +28,7 @@ export interface WorkerServices {
 
 export function servicesOf(
   bridge: Remote<Bridge>,
-  { revision, hasLookups, takesEncodedWrites }: ReturnType<Bridge['describe']>,
+  { revision, hasLookups }: ReturnType<Bridge['describe']>,
   counters: Counters,
 ): WorkerServices {
   const callOf = (...[service, method, args, options = {}]: Parameters<UseService>): ServiceCall => {
@@ -40,7 +39,7 @@ export function servicesOf(
     new RemoteEvents(await bridge.open('follow', callOf(...call), call[3]?.signal))
   const lookups = hasLookups ? new BridgedPointReads(bridge, counters) : undefined
   const identity = new CallerCache(bridge, revision)
-  const sql = new WorkerDatabase({ use, callers: identity, counters, lookups, takesEncodedWrites })
+  const sql = new WorkerDatabase({ use, callers: identity, counters, lookups })
   return {
     lookups,
     identity,
@@ -48,7 +47,6 @@ export function servicesOf(
       execute: (statements, options) => sql.run('execute', statements, options),
       query: (statements, options) => sql.run('query', statements, options),
       request: (statements, options) => sql.run('request', statements, options),
-      write: (mode, statements, options) => sql.write(mode, statements, options),
       changes: (filter, options) => follow('database', 'changes', [filter], options),
       live: (statement, options) => follow('database', 'live', [statement], options),
     },

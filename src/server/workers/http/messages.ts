@@ -64,8 +64,6 @@ export interface PassedReply extends Omit<HttpReply, 'body'> {
 
 /** A worker's counts since its last report. */
 export interface ThreadReport extends Totals {
-  /** How long it was not idle. */
-  readonly busyMs: number
   /** Increases, by group and name. */
   readonly counters: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
@@ -124,8 +122,6 @@ export type MainMessage =
   /** Asks for a full report. Reports come back in the order of these messages. */
   | { readonly kind: 'collect' }
   | { readonly kind: 'close'; readonly connection: number }
-  /** Whether the thread should keep its connections, or send its clients away. */
-  | { readonly kind: 'wanted'; readonly isWanted: boolean }
   | { readonly kind: 'stop' }
   | { readonly kind: 'answer'; readonly answer: CallAnswer }
 

@@ -2,9 +2,12 @@
  * On the main thread: the I/O workers of one HTTP server. Each has its own connections, on which it does all the work of
  * HTTP and TLS. It forwards the requests that it cannot serve itself.
  *
- * They share the port with the main thread, and the kernel spreads new connections over all listeners. Either the workers
- * or the main thread should have the connections (demand.ts). The other side closes its own after the next response, so
- * that clients reconnect. Nobody stops listening, because the kernel would reset connections that wait to be accepted.
+ * They share the port with the main thread, and the kernel spreads new connections over all listeners. The main thread
+ * closes a connection of its own after a request that a worker serves better, so that the client reconnects. It keeps
+ * listening, because the kernel would reset the connections that wait to be accepted.
+ *
+ * By default, workers start under load, and then stay. Two idle ones would add half to a node's memory and to the CPU time
+ * of its start.
  */
 
 import { performance } from 'node:perf_hooks'
@@ -28,10 +31,13 @@ import {
   unlessLate,
 } from '../../http/index.ts'
 import { type BridgedServices, bridgeTo, type HasServices } from '../bridge/index.ts'
-import { Demand, REVIEW_MS } from './demand.ts'
 import type { FullReport, HttpWorkerData, HttpWorkerMessage, MainMessage, ThreadReport } from './messages.ts'
 import { PassedRequests } from './passed-requests.ts'
 
+/** Workers start at this rate of requests that they would serve better. */
+export const START_PER_SECOND = 500
+/** With fewer requests in progress, a worker only adds two wake-ups to each one that is not a read. */
+const CROWD = 8
 /** How long to wait for the threads' reports. A thread without a report is missing in the response. */
 const COLLECT_MS = 1_000
 /** How much longer than their grace time threads may take to stop. */
@@ -72,10 +78,8 @@ export class HttpWorkerPool implements HttpWorkers {
   /** The sum of the metrics of threads that have ended. */
   #past: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
-  /** The workers' part of {@link Usage} that the server's totals lack. */
-  readonly #usage = { busyMs: 0, answered: 0 }
-  #reviewing: NodeJS.Timeout | undefined
-  #areWanted = false
+  /** Requests that workers would have served better, in the current second. */
+  #demand = { sinceMs: 0, requests: 0 }
   /** Threads that were started, or are about to be replaced. */
   #started = 0
   #isStopping = false
@@ -85,10 +89,17 @@ export class HttpWorkerPool implements HttpWorkers {
     this.#init = init
   }
 
-  /** Whether connections should go to them. */
-  get takeConnections(): boolean {
-    if (!this.#areWanted) return false
-    for (const { isListening } of this.#workers.values()) if (isListening) return !this.#isStopping
+  /** Call this for each response of the main thread. Returns whether a worker should have its connection. */
+  takeOver(isRead: boolean, inFlight: { readonly total: number }): boolean {
+    const { when, count } = this.#init
+    const helps = isRead || when === 'always' || (when === 'for any load' && inFlight.total >= CROWD)
+    if (!helps || this.#isStopping) return false
+    if (this.#started < count) {
+      const nowMs = performance.now()
+      if (nowMs - this.#demand.sinceMs > 1_000) this.#demand = { sinceMs: nowMs, requests: 0 }
+      if (++this.#demand.requests >= START_PER_SECOND) this.#grow(count)
+    }
+    for (const { isListening } of this.#workers.values()) if (isListening) return true
     return false
   }
 
@@ -124,27 +135,6 @@ export class HttpWorkerPool implements HttpWorkers {
     return true
   }
 
-  /** Threads begin when they are first wanted. */
-  start(): void {
-    const { when } = this.#init
-    if (when === 'always') {
-      this.#want(true)
-      return
-    }
-    const demand = new Demand({ hasSpareProcessors: when === 'for any load' })
-    this.#reviewing = setInterval(() => {
-      const busyMs = this.#usage.busyMs + performance.eventLoopUtilization().active
-      this.#want(demand.review({ ...this.#server.totals, ...this.#usage, busyMs }, performance.now()))
-    }, REVIEW_MS).unref()
-  }
-
-  #want(isWanted: boolean): void {
-    if (isWanted === this.#areWanted || this.#isStopping) return
-    this.#areWanted = isWanted
-    for (const { post } of this.#workers.values()) post({ kind: 'wanted', isWanted })
-    this.#grow(this.#init.count)
-  }
-
   /** Starts as many threads as this many WebSockets need. They take their share of the next ones. */
   provideFor(webSockets: number): void {
     this.#grow(threadsForConnections(this.#init, webSockets))
@@ -159,7 +149,6 @@ export class HttpWorkerPool implements HttpWorkers {
   /** Threads let running requests finish. Resolves when all have ended. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
-    clearInterval(this.#reviewing)
     this.#replacements.cancel()
     const workers = [...this.#workers.values()]
     for (const { post, link, isListening } of workers) {
@@ -210,7 +199,6 @@ export class HttpWorkerPool implements HttpWorkers {
       collecting: [],
     }
     this.#workers.set(row, worker)
-    worker.post({ kind: 'wanted', isWanted: this.#areWanted })
   }
 
   #receive(worker: Worker, message: HttpWorkerMessage): void {
@@ -243,13 +231,10 @@ export class HttpWorkerPool implements HttpWorkers {
     }
   }
 
-  #count({ requests, ms, lookups, busyMs, counters }: ThreadReport): void {
+  #count({ requests, ms, counters }: ThreadReport): void {
     const { totals, counters: all } = this.#server
     totals.requests += requests
     totals.ms += ms
-    totals.lookups += lookups
-    this.#usage.busyMs += busyMs
-    this.#usage.answered += counters.http?.lookups ?? 0
     for (const [group, counts] of Object.entries(counters)) {
       for (const [name, count] of Object.entries(counts)) all.add(group, name, count)
     }

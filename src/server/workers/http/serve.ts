@@ -1,6 +1,5 @@
 /** In an I/O worker: runs an HTTP server on the port of the main thread's server. */
 
-import { performance } from 'node:perf_hooks'
 import type { MessagePort } from 'node:worker_threads'
 import { CallClient, Counters, errorMessage, type Logger, TransitMap } from '../../../base/index.ts'
 import { Outbox, ownBytes, SharedCounts } from '../../../base/system/index.ts'
@@ -12,7 +11,6 @@ import {
   type HttpRequest,
   type HttpServerInit,
 } from '../../http/index.ts'
-import { REVIEW_MS } from './demand.ts'
 import {
   errorOf,
   type HttpWorkerData,
@@ -24,6 +22,8 @@ import {
   sharedClockMs,
   type ThreadReport,
 } from './messages.ts'
+
+const REPORT_MS = 250
 
 export interface HttpWorkerContext {
   /** Answers whatever the thread cannot answer itself. */
@@ -61,7 +61,7 @@ export function serveHttp(
   const reporting = setInterval(() => {
     server.makeRoom()
     report()
-  }, REVIEW_MS)
+  }, REPORT_MS)
   const stop = async (): Promise<void> => {
     await server.stop()
     clearInterval(reporting)
@@ -72,7 +72,6 @@ export function serveHttp(
     for (const message of messages) {
       if (main.handle(message)) continue
       if (message.kind === 'answer') calls.receive(message.answer)
-      else if (message.kind === 'wanted') server.isWanted = message.isWanted
       else if (message.kind === 'stop') void stop()
       else if (message.kind === 'close') server.closeConnection(message.connection)
       else if (message.kind === 'collect') {
@@ -91,7 +90,7 @@ export function serveHttp(
 class Reports {
   readonly #server: ApplicationServer
   readonly #counters: Counters
-  #reported = { requests: 0, ms: 0, lookups: 0, busyMs: 0 }
+  #reported = { requests: 0, ms: 0 }
   #counts: ReturnType<Counters['toJSON']> = {}
 
   constructor(server: ApplicationServer, counters: Counters) {
@@ -104,7 +103,7 @@ class Reports {
   }
 
   next(): ThreadReport {
-    const now = { ...this.#server.metrics.totals, busyMs: performance.eventLoopUtilization().active }
+    const now = { ...this.#server.metrics.totals }
     const counts = this.#counters.toJSON()
     const counters = Object.keys(counts).map((group) => [
       group,
@@ -194,15 +193,15 @@ class PassingApplication implements HttpApplication {
 
   async answer(request: HttpRequest): Promise<HttpReply> {
     const length = lengthOf(request)
-    if (length === 0) return await this.pass(request, NOTHING)
+    if (length === 0) return await this.#pass(request, NOTHING)
     // Body bytes that came with the head are only parsed after this turn of the event loop.
     if (length <= SENT_BYTES_MAX) await new Promise(setImmediate)
     const isSent = length <= SENT_BYTES_MAX && request.body.hasArrived
-    return await this.pass(request, isSent ? await request.body.read(SENT_BYTES_MAX) : undefined)
+    return await this.#pass(request, isSent ? await request.body.read(SENT_BYTES_MAX) : undefined)
   }
 
   /** `read`: the body, if it was read already. */
-  pass(request: HttpRequest, read: Uint8Array | undefined): Promise<HttpReply> {
+  #pass(request: HttpRequest, read: Uint8Array | undefined): Promise<HttpReply> {
     const id = ++this.#lastId
     const { method, url, headers, remoteAddress } = request
     return new Promise((resolve, reject) => {

@@ -16,7 +16,7 @@ const CALLS = [
   ...['database.parts', 'storage.put', 'storage.changed'].map((name) => `${name}(any, any, `),
   ...['database.backup(', 'storage.list(', 'queuedWrites.flush('],
   ...['pubsub.publish(any, any, ', 'pubsub.subscribe(any, ', 'pubsub.history(any, ', 'pubsub.topics('],
-  ...['queuedWrites.enqueue([], ', 'encodedWrites.execute(any, '],
+  'queuedWrites.enqueue([], ',
 ]
 
 const PROGRAM = `import type { Principal } from '${ROOT}/src/api/access/index.ts'

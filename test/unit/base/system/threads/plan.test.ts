@@ -5,9 +5,9 @@ test.each([
   [0, 16, undefined],
   [1, 16, undefined],
   [3, 1, { count: 3, when: 'always' }],
-  [undefined, 1, { count: 2, when: 'for look-ups' }],
-  [undefined, 3, { count: 3, when: 'for look-ups' }],
-  [undefined, 16, { count: 16, when: 'for any load' }],
+  [undefined, 1, { count: 2, when: 'for reads' }],
+  [undefined, 3, { count: 3, when: 'for reads' }],
+  [undefined, 16, { count: 8, when: 'for any load' }],
 ])('front threads - the setting %s on %i processors', (given, processors, plan) => {
   expect(planIoWorkers(given, processors)).toEqual(plan)
 })

@@ -16,10 +16,9 @@ import {
   type HttpRequest,
   type HttpServerInit,
 } from '../../../../../src/server/http/index.ts'
-import { HttpWorkerPool } from '../../../../../src/server/workers/http/pool.ts'
+import { HttpWorkerPool, START_PER_SECOND } from '../../../../../src/server/workers/http/pool.ts'
 
 const THREADS = 2
-const SOON = { interval: 0, timeout: 100_000 }
 const fixture = (name: string) => new URL(`../../../../fixtures/tls/${name}`, import.meta.url).pathname
 
 interface Answer {
@@ -89,7 +88,7 @@ async function serve(handle: Handle, init: Partial<HttpServerInit> = {}, when = 
       ask(agent, path, body, headers)
     return Object.assign(asking, { leave: () => agent.destroy() })
   }
-  return { server, port, workers, connect }
+  return { server, port, workers, connect, ask }
 }
 
 const fine = (body: HttpReply['body'] = 'fine'): HttpReply => ({ status: 200, type: 'text', body })
@@ -265,39 +264,30 @@ describe('all threads together', () => {
   })
 })
 
-test('front threads - take the connections of a crowd, and give them back when it is over', async () => {
-  const handle = async () => {
-    const endMs = performance.now() + 0.3
-    while (performance.now() < endMs); // the main thread is busy
-    await new Promise(setImmediate)
-    return fine()
+test('I/O workers - start for frequent reads, and take only the connections that read', async () => {
+  const handle = ({ url }) => ({ ...fine(), isRead: url === '/read' })
+  const { workers, ask } = await serve(handle, {}, 'for reads')
+  const [reader, writer] = [1, 2].map(() => new http.Agent({ keepAlive: true, maxSockets: 1 }))
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(10_000)
+  onTestFinished(() => {
+    clock.mockRestore()
+    for (const agent of [reader, writer]) agent.destroy()
+  })
+  const repeat = async (agent, path, times) => {
+    for (let i = 0; i < times; i++) expect((await ask(agent, path)).isLast).toBe(false)
   }
-  const { port, workers } = await serve(handle, {}, 'for any load')
-  /** Sends requests on a connection of its own, and counts how often it had to open one. */
-  const client = () => {
-    const agent = new http.Agent({ keepAlive: true, maxSockets: 1 })
-    onTestFinished(() => agent.destroy())
-    const sockets = new Set()
-    const ask = async (times: number) => {
-      for (let i = 0; i < times; i++) {
-        const [response] = await once(http.get({ host: '127.0.0.1', port, agent }), 'response')
-        sockets.add(response.socket)
-        await once(response.resume(), 'end')
-      }
-    }
-    return { ask, sockets }
-  }
-  const crowd = Array.from({ length: 32 }, client)
-  await vi.waitUntil(async () => {
-    await Promise.all(crowd.map(({ ask }) => ask(20)))
-    return crowd.every(({ sockets }) => sockets.size > 1)
-  }, SOON)
+  await repeat(writer, '/write', START_PER_SECOND)
+  await repeat(reader, '/read', 1)
+  clock.mockReturnValue(12_000)
+  await repeat(reader, '/read', START_PER_SECOND - 1)
+  expect(workers).toHaveLength(0)
+  await repeat(reader, '/read', 1)
   expect(workers).toHaveLength(THREADS)
 
-  // One at a time from now on. The main thread has at most some of their connections.
-  const before = crowd.map(({ sockets }) => sockets.size)
-  await vi.waitUntil(async () => {
-    for (const { ask } of crowd) await ask(1)
-    return crowd.filter(({ sockets }, i) => sockets.size > before[i]!).length > 0.6 * crowd.length
-  }, SOON)
+  clock.mockRestore()
+  const patience = { interval: 20, timeout: 60_000 }
+  await vi.waitUntil(async () => (await ask(reader, '/read')).isLast, patience)
+  await vi.waitUntil(async () => !(await ask(reader, '/read')).isLast, patience)
+  await repeat(reader, '/read', 10)
+  await repeat(writer, '/write', 10)
 })
