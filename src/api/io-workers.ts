@@ -1,40 +1,62 @@
 /**
- * The services that take work off the main thread, which runs Raft. I/O workers serve point reads themselves: the main
- * thread only says, once for many reads, which version of the databases is fresh enough.
+ * The service that takes reads off the main thread, which runs Raft. I/O workers run them themselves. The main thread only
+ * says, once for many reads, which version of the databases is fresh enough, and which callers may read it.
  */
-import type { SqlResult, SqlStatement } from '../sql/index.ts'
+import type { SqlMode } from '../sql/index.ts'
+import type { Principal } from './access/index.ts'
 import type { ReadLevel } from './database.ts'
 
-export type LookupLevel = Extract<ReadLevel, 'none' | 'weak' | 'linearizable'>
+/** How long many reads wait together. After that, each waits on its own, as long as its caller wants to. */
+export const LOOKUP_WAIT_MS = 500
 
-/** False unless the caller is restricted. */
-export type LookupCaller = false | { readonly id: string | undefined }
+export type LookupLevel = Exclude<ReadLevel, 'strong'>
 
-/** Returns the newest version. Send it to the thread immediately, because it continues from the last one. */
-export type TakeVersion = () => unknown
+/** A restricted caller, or the principal of another end user. Undefined for all others. */
+export type LookupCaller = { readonly id: string | undefined } | Principal | undefined
+
+export interface LookupRequest {
+  readonly level: LookupLevel
+  /** @default all */
+  readonly namespace?: string
+  /** One for each authorized read. */
+  readonly callers: readonly LookupCaller[]
+  /** How many such reads the thread has had since it was last idle. */
+  readonly reads?: number
+}
+
+/** Further reads without a {@link LookupCaller} need no request, while the version and this revision are current. */
+export interface LookupPermit {
+  readonly revision: number
+}
+
+export interface LookupGrant {
+  /** For the thread's `BudgetedReader`. It continues from the last one, so send it immediately. */
+  readonly update: unknown
+  /** For each caller. Undefined: the read was not counted, and the main thread has to serve it. */
+  readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
+  readonly permit: LookupPermit | undefined
+  readonly servedBy: string
+}
 
 export interface LookupService {
   /** For one thread. */
   share(): LookupShare
+  /** Whether the credentials file allows such requests. */
+  permits(principal: Principal, mode: SqlMode): boolean
 }
 
-/** The data for the thread is opaque here. It passes all of it to `WorkerPointReads`. */
-export interface LookupShare {
-  readonly init: unknown
+export type LookupShare = {
+  /** `init` is for the thread's `BudgetedReader`. `revision` is that of the identity service. */
+  describe(): { readonly init: unknown; readonly revision: Int32Array }
   /**
-   * Resolves when the newest version is as fresh as reads at this level require, if they were requested before this call.
-   * With a `namespace`, that only holds for its database. Undefined: the main thread has to serve them, or knows why nobody can.
+   * Resolves when the newest version is fresh enough for reads that were requested before this call. Undefined: the main
+   * thread has to serve them, or knows why nobody can.
    */
-  version(level: LookupLevel, namespace?: string): Promise<TakeVersion | undefined>
-  /** Counts authorized reads against the request rates. The main thread has to serve those that are not admitted. */
-  admit(namespace: string, callers: readonly LookupCaller[]): readonly boolean[]
-  /** Reads in another thread. The results are of the version, or of an earlier one. */
-  read(
-    namespace: string,
-    statements: readonly SqlStatement[],
-  ): Promise<{ readonly results: readonly SqlResult[]; readonly version: TakeVersion }>
+  grant(request: LookupRequest): Promise<LookupGrant | undefined>
+  /** Adds the thread's work to the usage of a namespace. */
+  count(usage: { readonly namespace: string; readonly requests: number; readonly readTimeMs: number }): void
   /** Whether the thread keeps memory that nobody uses any more, until it gets the next version. */
-  readonly isStale: boolean
+  isStale(): boolean
   /** Call this when the thread has ended. */
   close(): void
 }

@@ -35,7 +35,7 @@ import {
   type Snapshots,
   type StoredLog,
 } from '../raft/index.ts'
-import type { Namespaces } from '../services/index.ts'
+import type { Lookups, Namespaces } from '../services/index.ts'
 import { createSqlMachine, type SqlMachine } from '../sql/index.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import { olderForeignKeys, rememberForeignKeys } from './legacy/older-settings.ts'
@@ -57,6 +57,7 @@ export interface RaftListeners {
   logTime?: LogTime
   feeds?: Feeds
   namespaces?: Namespaces
+  lookups?: Lookups
 }
 
 /** The log, the state machine, and access to both. */
@@ -207,6 +208,7 @@ export async function openRaft(
       settings,
       ...(bootstraps ? { bootstrap: [self] } : {}),
       onRoleChange: () => {
+        listeners.lookups?.expire()
         listeners.writeLeases?.roleChanged()
         listeners.router?.leaderChanged()
         listeners.outbound?.roleChanged()
@@ -232,7 +234,10 @@ export async function openRaft(
   cleanup.add('raft transport', () => transport.stop())
 
   const consensus = new Consensus(driver, {
-    prepare: async () => listeners.outbound?.prepareHandover(),
+    prepare: async () => {
+      await listeners.outbound?.prepareHandover()
+      listeners.lookups?.expire()
+    },
     failed: () => listeners.outbound?.handoverFailed(),
   })
   return {

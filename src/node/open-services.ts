@@ -209,7 +209,7 @@ function createData(
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
-  const lookups = new Lookups(core)
+  const lookups = new Lookups(core, servedBy)
   const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
   // The same services for the node's own calls.

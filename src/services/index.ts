@@ -12,7 +12,7 @@ export { QueuedWrites } from './queue/queued-writes.ts'
 export { Activity } from './sql/activity.ts'
 export { BACKUP_IDLE_MS, LentChunks } from './sql/backups.ts'
 export { SqlService } from './sql/database-service.ts'
-export { Lookups } from './sql/local-reads.ts'
+export { Lookups } from './sql/lookups.ts'
 export {
   checkKnown,
   hasData,

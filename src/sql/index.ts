@@ -45,6 +45,7 @@ export type { TablePart, WriteEffects } from './sync/write-run.ts'
 export {
   beginsAsWrite,
   inspectRequest,
+  isPlainRequest,
   isQuery,
   isScript,
   onlyDeletes,
@@ -53,10 +54,16 @@ export {
 } from './text/inspect-request.ts'
 export { RULES_TABLE } from './text/sql-filter.ts'
 export { RULED_QUESTIONS, TABLES_QUESTIONS, type TablesRead, tablesRead } from './text/tables-read.ts'
+export {
+  type BudgetedRead,
+  BudgetedReader,
+  type BudgetedReaderInit,
+  READ_BUDGET,
+} from './threads/budgeted-reader.ts'
 export { findKnownBlocks, type SqlKnownBlocks } from './threads/known-blocks-thread.ts'
-export { type PointRead, WorkerPointReads, type WorkerPointReadsInit } from './threads/point-reads.ts'
 export { createSqlScratch, type SqlScratch } from './threads/scratch-thread.ts'
 export { createSqlMachine } from './threads/sql-machine.ts'
+export type { VersionUpdate } from './threads/version-feed.ts'
 export type {
   ApplyingEntry,
   DeviceBatch,

@@ -271,7 +271,7 @@ export interface SqlActivity {
 
 /** See `SqlMachine.share`. */
 export interface SqlShare {
-  /** The `WorkerPointReadsInit` for that thread. */
+  /** The `BudgetedReaderInit` for that thread. */
   readonly init: unknown
   /**
    * Resolves when the databases can be read, with a function that returns the state after the last answered `apply`, as
@@ -280,6 +280,8 @@ export interface SqlShare {
   next(): Promise<() => unknown>
   /** Whether the thread keeps memory that nobody uses any more, until it gets the next version. */
   readonly isStale: boolean
+  /** Makes the thread ask before it reads again, as every new version does. */
+  expire(): void
   /** Call this when the thread has ended. */
   close(): void
 }
@@ -371,7 +373,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
   usedBytes(namespace: string): number
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
-  /** For another thread of this process that looks up rows itself, with `WorkerPointReads`. */
+  /** For another thread of this process that reads the databases itself, with a `BudgetedReader`. */
   share(): SqlShare
   readonly activity: SqlActivity
   readonly applying?: ApplyingEntry | undefined

@@ -155,15 +155,19 @@ describe('a front thread of the gateway', () => {
     expect((await read()).status).toBe(401)
   })
 
-  test("counts its point reads against the namespace's request rate", async () => {
+  test("counts its reads against the namespace's request rate", async () => {
     const { ask, connect, counters } = await serve()
     const [agent, options] = [await connect(), { namespace: 'rated' }]
     const { text } = await node().identity.issue({}, options)
     await node().database.query('CREATE TABLE t (id INTEGER PRIMARY KEY)', [], options)
     const read = () =>
       ask(agent, '/v1/db/query', '{"sql":"SELECT * FROM t WHERE id = 1"}', { 'x-api-key': text })
-    await vi.waitUntil(async () => (await read()) && counters.get('http', 'lookups') > 0, { interval: 0 })
-    const before = (await node().namespaces.show('rated')).usage
+    const usage = async () => (await node().namespaces.show('rated')).usage
+    let { requests } = await usage()
+    do requests += Number((await read()).status === 200)
+    while (counters.get('http', 'lookups') === 0)
+    await expect.poll(usage, { timeout: 10_000 }).toMatchObject({ requests })
+    const before = await usage()
     await node().namespaces.limit('rated', { requestsPerSecond: 1 })
     const responses = await Promise.all(Array.from({ length: 30 }, read))
     const rejected = responses.filter(({ status }) => status === 429)

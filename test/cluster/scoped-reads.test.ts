@@ -63,9 +63,15 @@ test('scoped reads - only SQL reads of the same namespace wait for a slow write'
     // I/O workers ask for a version instead.
     const share = node.lookups.share()
     onTestFinished(() => share.close())
-    await expect.poll(() => share.version('linearizable', 'b')).toBeDefined()
+    await expect.poll(() => share.grant({ level: 'linearizable', namespace: 'b', callers: [] })).toBeDefined()
   }
-  expect(await cluster.nodes[0]!.node.lookups.share().version('linearizable', 'a')).toBeUndefined()
+  expect(
+    await cluster.nodes[0]!.node.lookups.share().grant({
+      level: 'linearizable',
+      namespace: 'a',
+      callers: [],
+    }),
+  ).toBeUndefined()
   release()
   await written
   for (const { results } of await Promise.all(ofA)) expect(results).toMatchObject([{ values: [['new']] }])

@@ -126,7 +126,7 @@ describe.each([
   })
 })
 
-test('point reads in an I/O worker apply row-level security, also to a query that others made quick', async () => {
+test('reads in an I/O worker apply row-level security, also to a query that others have run', async () => {
   const counters = new Counters()
   const added = vi.spyOn(counters, 'add')
   const { database } = inWorker(counters)
@@ -143,7 +143,7 @@ test('point reads in an I/O worker apply row-level security, also to a query tha
   await expect(read(ANONYMOUS)).rejects.toMatchObject(DENIED)
 }, 30_000)
 
-test('an I/O worker runs a batch with a point read as the main thread does, with row-level security', async () => {
+test('an I/O worker runs a read-only batch as the main thread does, with row-level security', async () => {
   const counters = new Counters()
   const { batches } = inWorker(counters)
   const step = { sql: 'SELECT text FROM notes WHERE id = ?', positional: [2], named: {} }

@@ -25,18 +25,23 @@ export const CONSENSUS: readonly Bug[] = [
         caughtBy: [unit('property/sql-readers', 'a reader that has missed very many pages gets all of them')],
       },
       {
-        what: 'memory is used again while a thread that looks up rows may still read it',
+        what: 'memory is used again while an I/O worker may still read it',
         edits: [
           edit(
             'src/sql/threads/version-feed.ts',
-            'for (const { version } of this.#given) versions.add(version)',
-            'for (const { version } of this.#given.slice(1)) versions.add(version)',
+            'if (place !== finished) versions.add(version)',
+            'if (place > finished + 1) versions.add(version)',
           ),
         ],
+        caughtBy: [unit('unit/sql/budgeted-reader', 'a version stays as it is until the thread has read it')],
+      },
+      {
+        what: 'an I/O worker reads its last version again without pinning it',
+        edits: [edit('src/sql/threads/budgeted-reader.ts', 'this.#place - 1', 'this.#place')],
         caughtBy: [
           unit(
-            'unit/sql/worker-point-reads',
-            'direct reads - a version stays as it is until the thread has read it',
+            'unit/sql/budgeted-reader',
+            'a version is pinned again while it is read again, and expires with the next one',
           ),
         ],
       },

@@ -72,7 +72,7 @@ export const RESTRICTED_CALLERS_LEVEL: readonly Mutant[] = [
     ],
   },
   {
-    what: 'point reads in an I/O worker ignore row-level security',
+    what: 'reads in an I/O worker ignore row-level security',
     edits: [
       edit(
         'src/server/workers/bridge/database.ts',
@@ -83,7 +83,7 @@ export const RESTRICTED_CALLERS_LEVEL: readonly Mutant[] = [
     caughtBy: [
       unit(
         'cluster/service-authorization',
-        'point reads in an I/O worker apply row-level security, also to a query that others made quick',
+        'reads in an I/O worker apply row-level security, also to a query that others have run',
       ),
     ],
   },

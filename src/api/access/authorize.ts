@@ -33,6 +33,8 @@ export interface SqlAccessOptions extends Authenticated {
   readonly mustWrite?: boolean
   /** For the writes of a sync client: reject them unless the caller has this name. @default any */
   readonly expectedOwner?: string
+  /** An I/O worker has tried the read, and it was counted against the request rates then. */
+  readonly isCounted?: boolean
 }
 
 export interface KvAccessOptions extends Authenticated {
@@ -73,7 +75,7 @@ export function checkPermission(
   throw new DebrosError('NOT_AUTHORIZED', reason)
 }
 
-/** Throws `NOT_AUTHORIZED`. I/O workers call it for the point reads that they serve themselves. */
+/** Throws `NOT_AUTHORIZED`. I/O workers call it for the reads that they serve themselves. */
 export function authorizeSql(
   decider: Decider,
   mode: SqlMode,

@@ -173,9 +173,14 @@ export class Tenants {
    * Counts a request, or throws `LIMIT_EXCEEDED` or `NAMESPACE_DELETED`. Authorize it first, so that outsiders cannot use up a
    * namespace's rate. The node's own requests have no rate limit, because restores and maintenance must not fail.
    */
-  admit(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): void {
+  admit(
+    principal: Principal,
+    namespace: string,
+    restricted: boolean | RowCaller = false,
+    isCounted = false,
+  ): void {
     if (this.#isDeleted(namespace)) throw namespaceDeleted()
-    const reject = this.tryAdmit(principal, namespace, restricted)
+    const reject = isCounted ? undefined : this.tryAdmit(principal, namespace, restricted)
     if (reject !== undefined) throw reject()
   }
 

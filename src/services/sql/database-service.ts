@@ -392,7 +392,8 @@ export class SqlService implements GuardedDatabase {
     let access: SqlAccess = 'full'
     if (options?.byPermissions !== true) access = authorizeSql(identity, mode, options, namespace)
     else for (const permission of NEEDED[mode].permissions) checkPermission(authorizer, options, permission)
-    identity.tenants.admit(options.principal, namespace ?? DEFAULT_NAMESPACE, callerFor(access, options))
+    const { principal, isCounted } = options
+    identity.tenants.admit(principal, namespace ?? DEFAULT_NAMESPACE, callerFor(access, options), isCounted)
     return access
   }
 

@@ -1,16 +1,6 @@
 /** Reads the databases of this node, once they are as fresh as the level of a read requires. */
 
-import { ANONYMOUS } from '../../api/access/index.ts'
-import type {
-  DatabaseResponse,
-  LookupLevel,
-  LookupService,
-  LookupShare,
-  ReadLevel,
-  ReadOptions,
-  SqlRequest,
-} from '../../api/index.ts'
-import type { Identity } from '../../auth/index.ts'
+import type { DatabaseResponse, ReadLevel, ReadOptions, SqlRequest } from '../../api/index.ts'
 import { DebrosError, SharedLimit } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
@@ -141,7 +131,7 @@ export class LocalReads {
     }
   }
 
-  async #untilFresh(namespace: string, level: LookupLevel, options: ReadOptions): Promise<void> {
+  async #untilFresh(namespace: string, level: ReadLevel, options: ReadOptions): Promise<void> {
     if (level === 'none') {
       await this.resumed(namespace, options)
       this.#checkFreshness(options)
@@ -238,58 +228,5 @@ export class LocalReads {
         retryable: true,
       })
     }
-  }
-}
-
-/** How long many reads wait together. After that, each waits on its own, as long as its caller wants to. */
-const TOGETHER_MS = 500
-
-type LookupsComponents = Omit<LocalReadsComponents, 'stateMachine'> & {
-  readonly identity: Pick<Identity, 'tenants'>
-}
-
-/** Tells I/O workers which version of the databases is fresh enough for their point reads. */
-export class Lookups implements LookupService {
-  readonly #components: LookupsComponents
-
-  constructor(components: LookupsComponents) {
-    this.#components = components
-  }
-
-  share(): LookupShare {
-    const { sql, identity } = this.#components
-    const share = sql.share()
-    return {
-      init: share.init,
-      version: async (level, namespace) => {
-        try {
-          await this.#untilFresh(level, namespace)
-          return await share.next()
-        } catch {
-          return undefined // each read is then tried by itself, and reports the reason
-        }
-      },
-      admit: (namespace, callers) =>
-        callers.map((caller) => identity.tenants.tryAdmit(ANONYMOUS, namespace, caller) === undefined),
-      read: async (namespace, statements) => {
-        const results = await sql.query(namespace, statements)
-        return { results, version: await share.next() }
-      },
-      get isStale() {
-        return share.isStale
-      },
-      close: () => share.close(),
-    }
-  }
-
-  /** Resolves once reads can see the namespace's database, or all if there is none. Rejects if that takes too long. */
-  async #untilFresh(level: LookupLevel, namespace: string | undefined): Promise<void> {
-    const { consensus, router } = this.#components
-    const limits = { timeoutMs: TOGETHER_MS }
-    const scope = namespace === undefined ? undefined : sqlScope(namespace)
-    if (level === 'none') await untilResumed(consensus, limits, scope)
-    else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
-    // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
-    else await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 }

@@ -4,37 +4,11 @@ import { type BlockFile, type FileChange, temporaryIn, type UndoableFile } from 
 import { usedBytes } from './free-pages.ts'
 import { NO_SLOT, newBase, Pages, SECTION_SLOTS, SLOT_BYTES, type WholeTable } from './pages.ts'
 
-/** A file that this thread only reads. */
-export abstract class ReadFile implements UndoableFile {
-  abstract readonly size: number
-  abstract read(target: Uint8Array, offset: number): number
-
-  write(): never {
-    return refuse()
-  }
-
-  truncate(): never {
-    return refuse()
-  }
-
-  begin(): never {
-    return refuse()
-  }
-
-  revert(): never {
-    return refuse()
-  }
-
-  settle(): never {
-    return refuse()
-  }
-}
-
 function refuse(): never {
   assert(false, 'nobody writes what another thread writes')
 }
 
-export class FileView extends ReadFile {
+export class FileView implements UndoableFile {
   readonly #pages: Pages
   readonly #table = new SlotTable()
   #size = 0
@@ -44,7 +18,6 @@ export class FileView extends ReadFile {
 
   /** `pages`: this thread's view of the page store. */
   constructor(pages = new Pages()) {
-    super()
     this.#pages = pages
   }
 
@@ -74,13 +47,24 @@ export class FileView extends ReadFile {
     return this.#table.read(this.#pages, this.#size, target, offset)
   }
 
-  /** Whether reading these bytes does not need the disk. */
-  isInMemory(offset: number, count: number): boolean {
-    const end = Math.min(offset + count, this.#size)
-    for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
-      if (!this.#pages.isInMemory(this.#table.get(at))) return false
-    }
-    return true
+  write(): never {
+    return refuse()
+  }
+
+  truncate(): never {
+    return refuse()
+  }
+
+  begin(): never {
+    return refuse()
+  }
+
+  revert(): never {
+    return refuse()
+  }
+
+  settle(): never {
+    return refuse()
   }
 
   /** Moves to the next version in which the file was changed. */

@@ -36,6 +36,8 @@ interface ReadEngineInit {
   readonly timeBudgetMs: number
   /** Where pages are that do not fit in memory. @default everything is in memory */
   readonly pageFile?: SharedPageFile | undefined
+  /** @default those of `pageFile` */
+  readonly pages?: Pages
   /** As in `SqlEngineInit`. */
   readonly sessionsMax?: number | undefined
 }
@@ -55,7 +57,7 @@ interface Moved {
   readonly schema: number
 }
 
-/** The databases of a reader thread: one version at a time, written by the engine's thread. */
+/** The databases of a reader thread or an I/O worker: one version at a time, written by the engine's thread. */
 export class ReadEngine {
   readonly #pageFile: PageFile | undefined
   readonly #pages: Pages
@@ -75,9 +77,9 @@ export class ReadEngine {
   /** An empty database, which serves namespaces without data. */
   readonly #nowhere: Database<FileView>
 
-  constructor(binary: SqliteBinary, { timeBudgetMs, sessionsMax, pageFile }: ReadEngineInit) {
+  constructor(binary: SqliteBinary, { timeBudgetMs, sessionsMax, pageFile, pages }: ReadEngineInit) {
     this.#pageFile = pageFile && new PageFile(pageFile)
-    this.#pages = new Pages(this.#pageFile)
+    this.#pages = pages ?? new Pages(this.#pageFile)
     this.#binary = binary
     this.#sessions = new SessionFactory(binary, this.#foreignKeys, 'normal')
     this.#components = databaseComponents(() => this.#sessions, { sessionsMax })

@@ -22,12 +22,10 @@ import {
 } from '../errors.ts'
 import type { PageDisk } from '../pages/page-disk.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
-import { readCostOf } from '../portable/index.ts'
 import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { CopyPiece } from '../sync/copy-read.ts'
 import type { RunningRead, SqlActivity, SqlMachine, SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
-import { type PointRead, PointReads } from './point-reads.ts'
 import { isUntrusted, LONG_MS, ReadShares } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
 import {
@@ -56,8 +54,6 @@ interface ReaderPoolInit {
   readonly streamsMax: number
   /** Learns which pages are read in this thread. @default everything is in memory */
   readonly disk?: PageDisk | undefined
-  /** Whether point reads run in this thread. @default false */
-  readonly hasPointReads?: boolean
   /** Where slow reads are noted. @default nowhere else */
   readonly slow?: SlowStatements
 }
@@ -69,12 +65,11 @@ export const GRACE_MS = 2_000
 /** An additional thread ends after it was idle for this long. */
 export const THREAD_IDLE_MS = 30_000
 
-type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'>
+type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'> & Partial<Pick<VersionFeed, 'expire'>>
 
 interface Asking<K extends ReadRequest['kind']> {
   readonly holder: Holder | undefined
   readonly signal: AbortSignal | undefined
-  readonly pointReads?: PointReads | undefined
   readonly resolve: (result: ReadResults[K], index: number) => void
   readonly reject: (error: Error) => void
   readonly take?: Read['take']
@@ -90,7 +85,6 @@ export class ReaderPool implements SqlActivity {
   readonly #state: PublishedState
   /** Other threads that read the newest version themselves. */
   readonly #feeds = new Set<VersionUser>()
-  readonly #pointReads: PointReads | undefined
   readonly #threads = new Set<ReaderThread>()
   /** Large results that are being read. */
   readonly #streams: SharedLimit
@@ -114,12 +108,6 @@ export class ReaderPool implements SqlActivity {
   constructor({ logger, spawn, holderOf }: ReaderPoolComponents, init: ReaderPoolInit) {
     this.#logger = logger
     this.#state = new PublishedState(init.disk)
-    if (init.hasPointReads === true) {
-      this.#pointReads = new PointReads({
-        state: this.#state,
-        ask: (namespace, statements) => this.ask({ kind: 'query', namespace, statements, options: {} }),
-      })
-    }
     this.#spawnWorker = spawn
     this.#holderOf = holderOf
     this.#streams = new SharedLimit(init.streamsMax, () => tooManyStreams(init.streamsMax))
@@ -166,7 +154,6 @@ export class ReaderPool implements SqlActivity {
   /** The version that reads use from now on. */
   publish(publication: Publication): void {
     const freesMemory = this.#state.apply(publication)
-    if (freesMemory) this.#pointReads?.replaced()
     for (const feed of this.#feeds) feed.publish(publication, freesMemory)
     for (const thread of this.#threads) {
       thread.publish(publication, freesMemory)
@@ -175,8 +162,8 @@ export class ReaderPool implements SqlActivity {
   }
 
   /** See `SqlMachine.share`. */
-  follow(finished: SharedArrayBuffer): VersionFeed {
-    const feed = new VersionFeed(this.#state, finished, () => this.#feeds.delete(feed))
+  follow(words: SharedArrayBuffer): VersionFeed {
+    const feed = new VersionFeed(this.#state, words, () => this.#feeds.delete(feed))
     this.#feeds.add(feed)
     return feed
   }
@@ -197,16 +184,8 @@ export class ReaderPool implements SqlActivity {
   ): Promise<ReadResults[K]> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
     if (signal?.aborted === true) return Promise.reject(readAbandoned())
-    const holder = this.#holderFor(request)
-    // Even opening a database takes milliseconds of this thread.
-    const pointReads = request.kind === 'query' && !isUntrusted(holder) ? this.#pointReads : undefined
-    const result = pointReads?.answer(request as PointRead)
-    if (result !== undefined) {
-      holder?.count?.('readTimeMs', 1_000 * (readCostOf(result)?.seconds ?? 0))
-      return Promise.resolve(result as ReadResults[K])
-    }
     const { promise, resolve, reject } = Promise.withResolvers<ReadResults[K]>()
-    this.#ask(request, { holder, signal, pointReads, resolve, reject })
+    this.#ask(request, { holder: this.#holderFor(request), signal, resolve, reject })
     return promise
   }
 
@@ -304,7 +283,7 @@ export class ReaderPool implements SqlActivity {
 
   #ask<K extends ReadRequest['kind']>(
     request: Extract<ReadRequest, { kind: K }>,
-    { holder, signal, pointReads, resolve, reject, take }: Asking<K>,
+    { holder, signal, resolve, reject, take }: Asking<K>,
   ): void {
     const flag = signal && this.#flags.follow(signal)
     const { slow } = this
@@ -339,10 +318,7 @@ export class ReaderPool implements SqlActivity {
         if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
         if (response instanceof Error) reject(response)
         else if ('error' in response) reject(fromCallError(response.error))
-        else {
-          pointReads?.answered(request as PointRead, readCostOf(response.result as ReadResults['query']))
-          resolve(response.result as ReadResults[K], index) // the result depends on the kind
-        }
+        else resolve(response.result as ReadResults[K], index) // the result depends on the kind
       },
     }
     const enqueue = (): void => {
@@ -370,7 +346,7 @@ export class ReaderPool implements SqlActivity {
   /** `reason`: the error for pending and later reads. */
   async stop(reason: Error = notRunning()): Promise<void> {
     this.#stopped ??= reason
-    this.#pointReads?.stop()
+    for (const feed of this.#feeds) feed.expire?.()
     clearTimeout(this.#checking)
     clearTimeout(this.#trimming)
     const ends = [...this.#threads].map((thread) => thread.end())

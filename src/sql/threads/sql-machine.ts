@@ -45,11 +45,11 @@ import type {
 } from '../types.ts'
 import { ApplyProgress } from './apply-progress.ts'
 import { type EngineResponse, packRequests, unpackResponses } from './brief-messages.ts'
+import type { BudgetedReaderInit } from './budgeted-reader.ts'
 import { DraftPool } from './draft-pool.ts'
-import type { WorkerPointReadsInit } from './point-reads.ts'
 import { OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
 import { ReaderPool, type SpawnReader } from './reader-pool.ts'
-import type { VersionFeed, VersionUpdate } from './version-feed.ts'
+import { FEED, type VersionFeed, type VersionUpdate } from './version-feed.ts'
 import type { EngineCalls } from './worker-host.ts'
 
 export interface SqlMachineInit {
@@ -213,7 +213,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const disk = pageFile && new PageFile(pageFile)
     return new ReaderPool(
       { logger: this.#logger, spawn, holderOf: (namespace, caller) => this.holderOf?.(namespace, caller) },
-      { ...limits, timeBudgetMs, slow: this.#slow, disk, hasPointReads: true },
+      { ...limits, timeBudgetMs, slow: this.#slow, disk },
     )
   }
 
@@ -328,20 +328,16 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   }
 
   share(): SqlShare {
-    const finished = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)
+    const words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
     let pool: ReaderPool | undefined
     let feed: VersionFeed | undefined
     return {
-      init: {
-        finished,
-        sqlite: sqliteCode(),
-        pageFile: this.#pageFile?.shared,
-      } satisfies WorkerPointReadsInit,
+      init: { words, sqlite: sqliteCode(), pageFile: this.#pageFile?.shared } satisfies BudgetedReaderInit,
       next: async (): Promise<() => VersionUpdate> => {
         const reading = await this.#reading()
         if (pool !== reading) {
           pool = reading
-          feed = pool.follow(finished)
+          feed = pool.follow(words)
         }
         const current = feed as VersionFeed // of the pool
         return () => current.next()
@@ -349,6 +345,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       get isStale() {
         return feed?.isStale === true
       },
+      expire: () => feed?.expire(),
       close: () => feed?.close(),
     }
   }

@@ -98,40 +98,49 @@ function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
   return { ...last, isWhole, base, moved: Int32Array.from(moved) }
 }
 
+/**
+ * Words of memory that a feed shares with its I/O worker, in 32 bits that wrap around.
+ * - `finished`: the worker is not reading the updates up to this place. It steps back to read the last one again;
+ * - `stamp`: changes when all updates so far have expired, above all because there is a newer version.
+ */
+export const FEED = { finished: 0, stamp: 1, words: 2 } as const
+
 export interface VersionUpdate {
-  /** Noted in shared memory when the thread has read what it wanted. In 32 bits that wrap around. */
   readonly place: number
+  readonly stamp: number
   /** The publications that lead to the version. */
   readonly publications: readonly Publication[]
 }
 
 /**
- * Lets an I/O worker read the newest version itself. It asks for that version, reads immediately, and notes in shared
- * memory that it has finished. Until then, the version's memory is not reused.
+ * Lets an I/O worker read the newest version itself. A version is pinned on its way to the worker, and while the worker
+ * reads it, so an idle worker keeps no pages from being reused.
  */
 export class VersionFeed {
   readonly #state: PublishedState
-  readonly #finished: Int32Array
+  readonly #words: Int32Array
   readonly #onClose: () => void
   readonly #backlog = new Backlog()
-  /** Versions that the thread may be reading. */
+  /** Versions that the thread may be reading, or may read again. */
   #given: { readonly place: number; readonly version: number }[] = []
   #lastPlace: number
 
-  /** `finished`: a word that the thread writes. */
-  constructor(state: PublishedState, finished: SharedArrayBuffer, onClose: () => void) {
+  /** `words`: see {@link FEED}. */
+  constructor(state: PublishedState, words: SharedArrayBuffer, onClose: () => void) {
     this.#state = state
-    this.#finished = new Int32Array(finished)
-    this.#lastPlace = Atomics.load(this.#finished, 0) // the thread may have followed another engine before
+    this.#words = new Int32Array(words)
+    this.#lastPlace = Atomics.load(this.#words, FEED.finished) + 1 // the thread may have followed another engine before
     this.#onClose = onClose
   }
 
   /** The newest version. Send it to the thread immediately. */
   next(): VersionUpdate {
+    this.#forgetFinished()
     this.#lastPlace = (this.#lastPlace + 1) | 0
     const place = this.#lastPlace
     this.#given.push({ place, version: this.#state.version })
-    return { place, publications: this.#backlog.take(() => this.#state.whole()) }
+    const stamp = Atomics.load(this.#words, FEED.stamp)
+    return { place, stamp, publications: this.#backlog.take(() => this.#state.whole()) }
   }
 
   /** Whether the thread still refers to unused memory, and should get the newest version. */
@@ -141,16 +150,29 @@ export class VersionFeed {
 
   publish(publication: Publication, freesMemory: boolean): void {
     this.#backlog.add(publication, freesMemory)
+    this.expire()
+  }
+
+  /** The thread has to ask before it reads again. */
+  expire(): void {
+    Atomics.add(this.#words, FEED.stamp, 1)
   }
 
   addVersions(versions: Set<number>): void {
-    const finished = Atomics.load(this.#finished, 0)
-    this.#given = this.#given.filter(({ place }) => ((place - finished) | 0) > 0)
-    for (const { version } of this.#given) versions.add(version)
+    const finished = this.#forgetFinished()
+    for (const { place, version } of this.#given) if (place !== finished) versions.add(version)
+  }
+
+  /** Returns the last finished place, which is kept. */
+  #forgetFinished(): number {
+    const finished = Atomics.load(this.#words, FEED.finished)
+    this.#given = this.#given.filter(({ place }) => ((place - finished) | 0) >= 0)
+    return finished
   }
 
   /** Call this when the thread has ended. */
   close(): void {
+    this.expire()
     this.#given = []
     this.#onClose()
   }

@@ -8,12 +8,10 @@ import type {
   GuardedPubSub,
   GuardedStorage,
   IdentityService,
-  LookupCaller,
-  LookupLevel,
   LookupService,
 } from '../../../api/index.ts'
 import { assert, type Events } from '../../../base/index.ts'
-import type { SqlStatement } from '../../../sql/index.ts'
+import type { SqlMode } from '../../../sql/index.ts'
 import type { ClientServer } from '../../client-protocol/index.ts'
 import { RenewableSubscription } from '../../renewable-subscription.ts'
 import {
@@ -45,13 +43,6 @@ export interface ServiceCall {
   readonly method: string
   readonly args: readonly unknown[]
   readonly options: SentOptions
-}
-
-export interface WantedVersion {
-  readonly level: LookupLevel
-  readonly namespace?: string
-  /** One for each read that waits for the version. */
-  readonly callers?: readonly LookupCaller[]
 }
 
 export type Bridge = ReturnType<typeof bridgeTo>
@@ -98,7 +89,9 @@ export function bridgeTo(services: BridgedServices) {
     },
     presence: async ({ topic, options }: { topic: string; options: SentOptions }, signal?: AbortSignal) =>
       (await needed(services.pubsub).presence(topic, receiveOptions(options, signal))).map(sendMember),
-    lookups: () => lookupsOf(needed(services.lookups)),
+    lookups: () => needed(services.lookups).share(),
+    permits: ({ principal, mode }: { principal: SentPrincipal; mode: SqlMode }) =>
+      needed(services.lookups).permits(receivePrincipal(principal), mode),
     authenticate: async ({ credential, address }: { credential: Credential; address: string }) =>
       sendPrincipal(await identity().authenticate(credential, address)),
     /** Whether the caller has each right in the whole namespace. */
@@ -122,25 +115,6 @@ export function bridgeTo(services: BridgedServices) {
         },
       }
     },
-  }
-}
-
-/** Each version continues from the one before, so they are taken as the last step before the response is posted. */
-function lookupsOf(service: LookupService) {
-  const share = service.share()
-  return {
-    init: () => share.init,
-    isStale: () => share.isStale,
-    /** Without a version, the main thread has to answer the reads itself. */
-    version: async ({ level, namespace, callers = [] }: WantedVersion) => {
-      const take = await share.version(level, namespace)
-      return { admitted: take && namespace ? share.admit(namespace, callers) : undefined, version: take?.() }
-    },
-    read: async ({ namespace, statements }: { namespace: string; statements: readonly SqlStatement[] }) => {
-      const { results, version } = await share.read(namespace, statements)
-      return { results, version: version() }
-    },
-    close: () => share.close(),
   }
 }
 

@@ -6,6 +6,7 @@
 import { type Decider, decideWithin, isBound, type Principal } from '../../../api/access/index.ts'
 import type { Credential } from '../../../api/index.ts'
 import { type Remote, toError } from '../../../base/index.ts'
+import type { SqlMode } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 import { receivePrincipal, sendPrincipal } from './cloning.ts'
 
@@ -18,6 +19,7 @@ export class CallerCache {
   readonly #bridge: Remote<Bridge>
   readonly #revision: Int32Array | undefined
   readonly #principals = new Map<string, Promise<Principal>>()
+  readonly #permissions = new Map<string, Promise<boolean>>()
   #deciders = new WeakMap<Principal, Map<string, Promise<Decider>>>()
   readonly #arrived = new WeakMap<Promise<Decider>, Decider>()
   #kept = { revision: 0, untilMs: 0, count: 0 }
@@ -66,6 +68,13 @@ export class CallerCache {
     return asked && this.#arrived.get(asked)
   }
 
+  /** See `LookupService`. */
+  permits(principal: Principal, mode: SqlMode): Promise<boolean> {
+    const asked = { principal: sendPrincipal(principal), mode }
+    this.#forgetIfOld()
+    return this.#once(this.#permissions, JSON.stringify(asked), () => this.#bridge.call('permits', asked))
+  }
+
   /** See `IdentityService`. */
   watch(principal: Principal, ended: (reason: Error) => void): () => void {
     let isStopped = false
@@ -87,6 +96,7 @@ export class CallerCache {
     const kept = this.#kept
     if (revision === kept.revision && nowMs < kept.untilMs && kept.count < KEPT_MAX) return
     this.#principals.clear()
+    this.#permissions.clear()
     this.#deciders = new WeakMap()
     this.#kept = { revision, untilMs: nowMs + KEPT_MS, count: 0 }
   }

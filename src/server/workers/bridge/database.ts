@@ -1,30 +1,48 @@
 /**
- * In an I/O worker: the SQL service. It runs point reads itself.
- * All other requests go to the main thread unchanged, including invalid ones.
+ * In an I/O worker: the SQL service. It tries reads itself. All other requests go to the main thread unchanged, including
+ * invalid ones, and so do reads that fail or exceed their budget here.
  */
 
-import { authorizeSql, requirePrincipal, type SqlAccessOptions } from '../../../api/access/index.ts'
+import {
+  authorizeSql,
+  requirePrincipal,
+  type SqlAccess,
+  type SqlAccessOptions,
+} from '../../../api/access/index.ts'
 import {
   type BatchResponse,
   type CallOptions,
   type CountOptions,
   type DatabaseResponse,
   type InTransaction,
-  type LookupLevel,
+  LOOKUP_WAIT_MS,
+  type LookupCaller,
   type MessageOptions,
   type ReadOptions,
   type RowSecurityOptions,
   type StatementInput,
   toStatements,
 } from '../../../api/index.ts'
-import { type Counters, checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
-import { batchOutcomeOf, batchRequest, type SqlMode } from '../../../sql/index.ts'
-import { batchCostOf, checkParameters, readCostOf, type SqlBatch } from '../../../sql/portable/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
+import {
+  type BudgetedRead,
+  batchOutcomeOf,
+  batchRequest,
+  beginsAsWrite,
+  isPlainRequest,
+  onlyReads,
+  READ_BUDGET,
+  type SqlMode,
+  type SqlStatement,
+  stepsOfTexts,
+} from '../../../sql/index.ts'
+import { checkParameters, type SqlBatch, transactionStepOf } from '../../../sql/portable/index.ts'
 import type { ServiceCall } from './bridge.ts'
 import type { CallerCache } from './caller-cache.ts'
-import type { BridgedPointReads } from './point-reads.ts'
+import type { ReadAttempt, WorkerReads } from './reads.ts'
 
-const LOOKUP_LEVELS: readonly string[] = ['none', 'weak', 'linearizable'] satisfies LookupLevel[]
+/** The main thread has a limit for a caller's name and claims, which is higher. */
+const CALLER_LENGTH_MAX = 4_000
 
 export type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
 
@@ -38,9 +56,8 @@ export type UseService = <Result>(
 interface WorkerDatabaseComponents {
   readonly use: UseService
   readonly callers: CallerCache
-  readonly counters: Counters
   /** Undefined if the main thread always reads. */
-  readonly lookups: BridgedPointReads | undefined
+  readonly lookups: WorkerReads | undefined
 }
 
 export class WorkerDatabase {
@@ -50,55 +67,92 @@ export class WorkerDatabase {
     this.#components = components
   }
 
-  /** See `DatabaseService`. The response to a point read does not say who has served it. */
+  /** See `DatabaseService`. */
   async run(
     mode: SqlMode,
     inputs: readonly StatementInput[],
     options: SqlOptions,
   ): Promise<DatabaseResponse> {
     const { use, lookups } = this.#components
-    const { namespace, caller } = await this.#authorize(mode, options)
     const statements = toStatements(inputs)
-    const { level = 'weak', qualifyColumns = false } = options
-    const read = { namespace, statements, options: { caller, qualifyColumns } }
-    const mayLookUp =
-      mode !== 'execute' &&
-      LOOKUP_LEVELS.includes(level) &&
-      options.messages === undefined &&
-      !options.freshnessMs
-    const results = mayLookUp ? await lookups?.lookUp(level as LookupLevel, read) : undefined
-    if (results !== undefined) return { results, raftIndex: undefined, servedBy: '' }
-    const response = await use<DatabaseResponse>('database', mode, [statements], options)
-    const took = mayLookUp && response.raftIndex === undefined ? readCostOf(response.results) : undefined
-    if (took !== undefined) lookups?.answered(read, took)
-    return response
+    if (mode === 'execute' || !isSmallRead(statements) || !isPlainRequest(statements))
+      return await use('database', mode, [statements], options)
+    const beganMs = performance.now()
+    const { results, isCounted } = await this.#attempt(mode, { statements }, options)
+    if (results !== undefined) return { results, raftIndex: undefined, servedBy: lookups?.servedBy ?? '' }
+    return await use('database', mode, [statements], again(options, beganMs, isCounted))
   }
 
   /** See `BatchService.run`. */
   async batch(batch: SqlBatch & InTransaction, options: SqlOptions): Promise<BatchResponse> {
-    const { use, lookups } = this.#components
-    const forward = () => use<BatchResponse>('batches', 'run', [batch], options)
-    if (batch.transaction !== undefined || batch.steps.length !== 1) return await forward()
-    const { namespace, caller } = await this.#authorize('request', options)
-    const { statements, batch: plan } = batchRequest(batch)
-    checkParameters(statements)
-    const read = { namespace, statements, options: { caller, batch: plan } }
-    const results = await lookups?.lookUp('linearizable', read)
-    if (results !== undefined) return batchOutcomeOf(results, batch)
-    const response = await forward()
-    const took = batchCostOf(response.results)
-    if (took !== undefined) lookups?.answered(read, took)
-    return response
+    const { use } = this.#components
+    const { steps, transaction } = batch
+    if (
+      transaction !== undefined ||
+      !isSmallRead(steps) ||
+      !(isPlainRequest(steps) || endsTransaction(steps))
+    )
+      return await use('batches', 'run', [batch], options)
+    const beganMs = performance.now()
+    const linearizable = { ...options, level: 'linearizable' } as const
+    const { results, isCounted } = await this.#attempt('request', batchRequest(batch), linearizable)
+    const outcome = results && batchOutcomeOf(results, batch)
+    if (outcome !== undefined && outcome.openAt === undefined) return outcome
+    return await use('batches', 'run', [batch], again(options, beganMs, isCounted))
   }
 
-  /** Point reads never reach the main thread, so they are authorized here. It checks everything else again. */
-  async #authorize(mode: SqlMode, options: SqlOptions) {
-    const { callers } = this.#components
+  /** These reads may never reach the main thread, so they are authorized here. */
+  async #attempt(
+    mode: SqlMode,
+    { statements, batch }: Pick<BudgetedRead, 'statements' | 'batch'>,
+    options: SqlOptions,
+  ): Promise<ReadAttempt> {
+    const { callers, lookups } = this.#components
     const principal = requirePrincipal(options)
+    const { level = 'weak', transaction } = options
+    if (lookups === undefined || level === 'strong' || needsMainThread(options)) return {}
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    const decider =
-      callers.cachedDecider(principal, namespace) ?? (await callers.deciderFor(principal, namespace))
-    const access = authorizeSql(decider, mode, options, namespace)
-    return { namespace, access, caller: typeof access === 'string' ? options.caller : access }
+    let access: SqlAccess = 'full'
+    if (options.byPermissions !== true) {
+      const decider =
+        callers.cachedDecider(principal, namespace) ?? (await callers.deciderFor(principal, namespace))
+      access = authorizeSql(decider, mode, options, namespace)
+    } else if (!(await callers.permits(principal, mode))) return {}
+    const caller = typeof access === 'string' ? options.caller : access
+    if (caller !== undefined && JSON.stringify(caller).length > CALLER_LENGTH_MAX) return {}
+    checkParameters(statements)
+    const read = { namespace, statements, batch, caller, transaction }
+    return await lookups.attempt(level, read, countedAs(options, caller))
   }
+}
+
+/** The size is checked first, because it bounds the analysis. */
+function isSmallRead(statements: readonly SqlStatement[]): boolean {
+  if (statements.length === 0 || statements.some(({ sql }) => beginsAsWrite(sql))) return false
+  return stepsOfTexts(statements) <= READ_BUDGET.textSteps && onlyReads(statements)
+}
+
+function endsTransaction(steps: readonly SqlStatement[]): boolean {
+  const { kind } = transactionStepOf(steps.at(-1)?.sql ?? '')
+  return kind === 'commit' || kind === 'rollback'
+}
+
+/** Rare options, and time limits that an attempt here could exceed. */
+function needsMainThread(options: SqlOptions): boolean {
+  const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
+  if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
+  if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
+  return Math.min(timeoutMs, linearizableTimeoutMs) <= LOOKUP_WAIT_MS
+}
+
+function countedAs({ principal }: SqlOptions, caller: BudgetedRead['caller']): LookupCaller {
+  if (caller !== undefined) return { id: caller.id }
+  return principal.kind === 'wallet' || principal.kind === 'person' ? principal : undefined
+}
+
+/** The options for the main thread, after an attempt here. */
+function again(options: SqlOptions, beganMs: number, isCounted = false): SqlOptions {
+  const { timeoutMs } = options
+  const leftMs = timeoutMs && Math.max(1, timeoutMs - Math.floor(performance.now() - beganMs))
+  return { ...options, timeoutMs: leftMs, isCounted }
 }

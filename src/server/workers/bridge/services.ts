@@ -14,12 +14,12 @@ import type { Bridge, ServiceCall } from './bridge.ts'
 import { CallerCache } from './caller-cache.ts'
 import { receiveMember, sendOptions, type sentEvents, trimmed, withMember } from './cloning.ts'
 import { type UseService, WorkerDatabase } from './database.ts'
-import { BridgedPointReads } from './point-reads.ts'
+import { WorkerReads } from './reads.ts'
 
 export interface WorkerServices {
   readonly database: Pick<GuardedDatabase, 'execute' | 'query' | 'request' | 'changes' | 'live'>
   readonly batches: GuardedBatches
-  readonly lookups: BridgedPointReads | undefined
+  readonly lookups: WorkerReads | undefined
   readonly storage: Omit<GuardedStorage, 'compareAndSwap'>
   readonly pubsub: Omit<GuardedPubSub, 'subscribe'>
   readonly identity: CallerCache
@@ -37,9 +37,9 @@ export function servicesOf(
   const use = ((...call) => bridge.call('use', callOf(...call), call[3]?.signal)) as UseService
   const follow = async <Event>(...call: Parameters<UseService>): Promise<RemoteEvents<Event>> =>
     new RemoteEvents(await bridge.open('follow', callOf(...call), call[3]?.signal))
-  const lookups = hasLookups ? new BridgedPointReads(bridge, counters) : undefined
+  const lookups = hasLookups ? new WorkerReads(bridge, counters) : undefined
   const identity = new CallerCache(bridge, revision)
-  const sql = new WorkerDatabase({ use, callers: identity, counters, lookups })
+  const sql = new WorkerDatabase({ use, callers: identity, lookups })
   return {
     lookups,
     identity,

@@ -1,0 +1,189 @@
+/**
+ * In an I/O worker: runs reads on a version of the databases that is fresh enough for their level and namespace. The main
+ * thread names that version, and counts the reads against request rates. Reads that arrive meanwhile share the next request.
+ *
+ * Its response may include a permit: until a word in shared memory changes, trusted callers need no request at all. The main
+ * thread changes that word before it acknowledges a write, so every caller reads its own writes.
+ */
+
+import type { LookupCaller, LookupLevel, LookupPermit } from '../../../api/index.ts'
+import type { Counters, Remote } from '../../../base/index.ts'
+import {
+  type BudgetedRead,
+  BudgetedReader,
+  type BudgetedReaderInit,
+  type SqlResult,
+  type VersionUpdate,
+} from '../../../sql/index.ts'
+import type { Bridge } from './bridge.ts'
+
+/** Pending requests per read level and namespace. */
+const REQUESTS_MAX = 2
+/** A permit also ends after this long, so a main thread that hangs cannot leave a deposed leader serving reads. */
+const PERMIT_MS = 100
+/** The time for the reads of untrusted callers that share a request. The others take turns in the reader pool. */
+const UNTRUSTED_MS = 10
+/** How often to drop idle groups, and to update an idle reader, which would otherwise keep unused memory. */
+const TEND_MS = 5_000
+
+interface Opened {
+  readonly share: Remote<ReturnType<Bridge['lookups']>>
+  readonly reader: BudgetedReader
+  readonly revision: Int32Array
+}
+
+/** Without results, the main thread has to serve the read. `isCounted`: against the request rates. */
+export interface ReadAttempt {
+  readonly results?: readonly SqlResult[] | undefined
+  readonly isCounted?: boolean
+}
+
+interface Waiting {
+  readonly read: BudgetedRead
+  readonly caller: LookupCaller
+  readonly resolve: (attempt: ReadAttempt) => void
+}
+
+/** The reads of one level and namespace. */
+interface Group {
+  readonly level: LookupLevel
+  readonly namespace: string
+  waiting: Waiting[]
+  requests: number
+  reads: number
+  /** At the last {@link TEND_MS}. */
+  readsBefore: number
+  permit?: (LookupPermit & { readonly stamp: number; readonly endsMs: number }) | undefined
+}
+
+export class WorkerReads {
+  readonly #bridge: Remote<Bridge>
+  readonly #counters: Counters
+  readonly #groups = new Map<string, Group>()
+  /** What the main thread has not counted yet, by namespace. */
+  readonly #usage = new Map<string, { requests: number; readTimeMs: number }>()
+  #opened: Opened | undefined
+  #opening: Promise<void> | undefined
+  #tending: NodeJS.Timeout | undefined
+  /** The node's name in responses. */
+  servedBy = ''
+
+  constructor(bridge: Remote<Bridge>, counters: Counters) {
+    this.#bridge = bridge
+    this.#counters = counters
+  }
+
+  /** The read must be authorized. */
+  attempt(level: LookupLevel, read: BudgetedRead, caller: LookupCaller): ReadAttempt | Promise<ReadAttempt> {
+    const opened = this.#opened
+    if (opened === undefined) {
+      this.#opening ??= this.#open()
+      return this.#opening.then(() => this.attempt(level, read, caller))
+    }
+    if (!opened.reader.accepts(read)) return {}
+    const group = this.#groupOf(level, read.namespace)
+    group.reads++
+    const permitted = caller === undefined ? this.#runIfPermitted(opened, group, read) : undefined
+    if (permitted !== undefined) return permitted
+    // All reads of one turn of the event loop share a request.
+    if (group.waiting.length === 0) setImmediate(() => void this.#serve(opened, group))
+    return new Promise((resolve) => group.waiting.push({ read, caller, resolve }))
+  }
+
+  /** Call this when the thread no longer serves the port. */
+  close(): void {
+    clearInterval(this.#tending)
+  }
+
+  async #open(): Promise<void> {
+    const share = await this.#bridge.open('lookups', undefined)
+    const { init, revision } = await share.call('describe', undefined)
+    const opened = { share, revision, reader: new BudgetedReader(init as BudgetedReaderInit) }
+    this.#opened = opened
+    this.#tending = setInterval(() => this.#tend(opened).catch(() => {}), TEND_MS).unref() // the node is stopping
+  }
+
+  async #tend({ share, reader }: Opened): Promise<void> {
+    for (const [key, group] of this.#groups) {
+      if (group.reads === group.readsBefore) this.#groups.delete(key)
+      group.readsBefore = group.reads
+    }
+    if (!(await share.call('isStale', undefined))) return
+    const grant = await share.call('grant', { level: 'none', callers: [] })
+    if (grant !== undefined) reader.move(grant.update as VersionUpdate, () => {})
+  }
+
+  #groupOf(level: LookupLevel, namespace: string): Group {
+    const key = `${level} ${namespace}`
+    let group = this.#groups.get(key)
+    if (group === undefined) {
+      group = { level, namespace, waiting: [], requests: 0, reads: 0, readsBefore: 0 }
+      this.#groups.set(key, group)
+    }
+    return group
+  }
+
+  #runIfPermitted(opened: Opened, { permit }: Group, read: BudgetedRead): ReadAttempt | undefined {
+    if (permit?.revision !== Atomics.load(opened.revision, 0)) return undefined
+    if (performance.now() > permit.endsMs) return undefined
+    return opened.reader.ifCurrent(permit.stamp, () => this.#run(opened, read, false))
+  }
+
+  async #serve(opened: Opened, group: Group): Promise<void> {
+    const { level, namespace, reads } = group
+    if (group.requests >= REQUESTS_MAX) return
+    // An earlier request may have brought a permit meanwhile.
+    const waiting = group.waiting.splice(0).filter(({ read, caller, resolve }) => {
+      const permitted = caller === undefined ? this.#runIfPermitted(opened, group, read) : undefined
+      if (permitted !== undefined) resolve(permitted)
+      return permitted === undefined
+    })
+    if (waiting.length === 0) return
+    const endsMs = performance.now() + PERMIT_MS
+    group.requests++
+    try {
+      const callers = waiting.map(({ caller }) => caller)
+      // Updates must be applied in order, so nothing else is awaited before `move`.
+      const grant = await opened.share.call('grant', { level, namespace, callers, reads })
+      if (grant === undefined) return
+      const update = grant.update as VersionUpdate
+      this.servedBy = grant.servedBy
+      group.permit = grant.permit && { ...grant.permit, stamp: update.stamp, endsMs }
+      opened.reader.move(update, () => this.#runAll(opened, waiting, grant.admitted))
+    } catch {
+      // The main thread reports why it cannot serve them.
+    } finally {
+      for (const { resolve } of waiting) resolve({})
+      group.requests--
+      void this.#serve(opened, group)
+    }
+  }
+
+  #runAll(opened: Opened, waiting: readonly Waiting[], admitted: readonly (string | undefined)[]): void {
+    let untrustedMs = 0
+    for (const [at, { read, resolve }] of waiting.entries()) {
+      if (admitted[at] === 'trusted') resolve(this.#run(opened, read, true))
+      if (admitted[at] !== 'untrusted') continue
+      const beganMs = performance.now()
+      resolve(untrustedMs < UNTRUSTED_MS ? this.#run(opened, read, true) : { isCounted: true })
+      untrustedMs += performance.now() - beganMs
+    }
+  }
+
+  #run({ share, reader }: Opened, read: BudgetedRead, isCounted: boolean): ReadAttempt {
+    const beganMs = performance.now()
+    const results = reader.query(read)
+    if (results !== undefined) this.#counters.add('http', 'lookups')
+    if (this.#usage.size === 0) setTimeout(() => this.#report(share), PERMIT_MS).unref()
+    const usage = this.#usage.get(read.namespace) ?? { requests: 0, readTimeMs: 0 }
+    this.#usage.set(read.namespace, usage)
+    if (results !== undefined && !isCounted) usage.requests++
+    usage.readTimeMs += performance.now() - beganMs
+    return { results, isCounted }
+  }
+
+  #report(share: Opened['share']): void {
+    for (const [namespace, usage] of this.#usage) share.tell('count', { namespace, ...usage })
+    this.#usage.clear()
+  }
+}

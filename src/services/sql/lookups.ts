@@ -1,0 +1,152 @@
+/** The main thread's part in the reads of I/O workers: it names a version that is fresh enough, and admits their callers. */
+
+import { ANONYMOUS, type Authorizer, type Principal, permits } from '../../api/access/index.ts'
+import {
+  LOOKUP_WAIT_MS,
+  type LookupCaller,
+  type LookupGrant,
+  type LookupRequest,
+  type LookupService,
+  type LookupShare,
+  WALLETS_SHARE,
+} from '../../api/index.ts'
+import type { Identity, Tenant } from '../../auth/index.ts'
+import { ROW_SECURITY_LEVEL } from '../../base/index.ts'
+import {
+  type Admission,
+  type Consensus,
+  type FeatureLevel,
+  NEEDED,
+  type NodeStateMachine,
+  type Router,
+  sqlScope,
+  untilInherited,
+} from '../../cluster/index.ts'
+import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
+
+/** A follower forwards weak reads, as rqlite does, until a thread has had this many. */
+const BUSY_READS = 32
+
+interface LookupsComponents {
+  readonly admission: Admission
+  readonly authorizer: Authorizer
+  readonly consensus: Consensus
+  readonly featureLevel: FeatureLevel
+  readonly identity: Pick<Identity, 'revision' | 'tenants'>
+  readonly router: Router
+  readonly selfId: string
+  readonly sql: SqlMachine
+  readonly stateMachine: NodeStateMachine
+}
+
+export class Lookups implements LookupService {
+  readonly #components: LookupsComponents
+  readonly #servedBy: () => string
+  readonly #shares = new Set<{ expire(): void }>()
+
+  constructor(components: LookupsComponents, servedBy: () => string) {
+    this.#components = components
+    this.#servedBy = servedBy
+  }
+
+  /** Ends all permits. Call this when the node's role has changed, and before it transfers leadership. */
+  expire(): void {
+    for (const share of this.#shares) share.expire()
+  }
+
+  permits(principal: Principal, mode: SqlMode): boolean {
+    return NEEDED[mode].permissions.every((one) => permits(this.#components.authorizer, principal, [one]))
+  }
+
+  share(): LookupShare {
+    const { sql, identity, stateMachine } = this.#components
+    const share = sql.share()
+    this.#shares.add(share)
+    return {
+      describe: () => ({ init: share.init, revision: identity.revision }),
+      grant: async (request) => {
+        // After a failure, each read is tried by itself, and reports the reason.
+        const isFresh = await this.#untilFresh(request).catch(() => false)
+        const take = isFresh ? await share.next().catch(() => undefined) : undefined
+        return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
+      },
+      count: ({ namespace, requests, readTimeMs }) => {
+        if (stateMachine.tombstones.has(namespace)) return
+        identity.tenants.usage.add(namespace, 'requests', requests)
+        identity.tenants.usage.add(namespace, 'readTimeMs', readTimeMs)
+      },
+      isStale: () => share.isStale,
+      close: () => {
+        this.#shares.delete(share)
+        share.close()
+      },
+    }
+  }
+
+  #levelOf({ level }: LookupRequest): LookupRequest['level'] {
+    const { consensus, selfId } = this.#components
+    return level !== 'auto' ? level : consensus.config.learners.includes(selfId) ? 'none' : 'weak'
+  }
+
+  /** Resolves with false if the reads belong on the leader. */
+  async #untilFresh(request: LookupRequest): Promise<boolean> {
+    const { consensus, router } = this.#components
+    const { namespace, reads = 0 } = request
+    const level = this.#levelOf(request)
+    const limits = { timeoutMs: LOOKUP_WAIT_MS }
+    const scope = namespace === undefined ? undefined : sqlScope(namespace)
+    // Even if it is readable: a follower then stops delaying entries, for longer than a permit lasts.
+    if (level === 'none') await consensus.resume(limits, scope)
+    else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
+    else if (level === 'weak' && reads <= BUSY_READS) return false
+    // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
+    else await router.attempt((left) => consensus.readIndex(left, scope), limits, 'read')
+    return true
+  }
+
+  #admit(request: LookupRequest): Pick<LookupGrant, 'admitted' | 'permit'> {
+    const { admission, identity, stateMachine } = this.#components
+    const { namespace, callers } = request
+    if (namespace === undefined || stateMachine.tombstones.has(namespace))
+      return { admitted: [], permit: undefined }
+    const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
+    if (!admitted.includes('trusted')) return { admitted, permit: undefined }
+    admission.noteTrusted()
+    const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
+    const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
+    const isPermitted = !hasRate && this.#staysFresh(request)
+    return { admitted, permit: isPermitted ? { revision: Atomics.load(identity.revision, 0) } : undefined }
+  }
+
+  #admitOne(namespace: string, caller: LookupCaller): LookupGrant['admitted'][number] {
+    const { featureLevel, identity } = this.#components
+    const { tenants } = identity
+    const principal = caller !== undefined && 'kind' in caller ? caller : ANONYMOUS
+    const restricted = caller !== undefined && !('kind' in caller) && caller
+    if (restricted && featureLevel.inForce < ROW_SECURITY_LEVEL) return undefined
+    if (!allowsBudget(tenants.of(principal, namespace, restricted))) return undefined
+    // While other shares are active, untrusted callers are limited to theirs, which only the reader pool can do.
+    const holder = tenants.holderOf(principal, namespace, restricted)
+    if (holder.isContended?.() === true) return undefined
+    if (tenants.tryAdmit(principal, namespace, restricted) !== undefined) return undefined
+    return holder.caller === undefined ? 'trusted' : 'untrusted'
+  }
+
+  /** Whether the newest version is also fresh enough for reads that come later. */
+  #staysFresh(request: LookupRequest): boolean {
+    const { consensus } = this.#components
+    const level = this.#levelOf(request)
+    if (level === 'none') return consensus.readable
+    return level === 'weak' && consensus.inherited && consensus.status.transferTarget === undefined
+  }
+}
+
+/** Whether a read within a worker's budget is also within the tenant's limits, which workers do not know. */
+function allowsBudget({ limits }: Tenant): boolean {
+  const { readTimeMs = Infinity, callerReadTimeMs = Infinity } = limits
+  const { valueBytes = Infinity, callerValueBytes = Infinity } = limits
+  return (
+    Math.min(readTimeMs, callerReadTimeMs) >= READ_BUDGET.ms &&
+    Math.min(valueBytes, callerValueBytes) >= READ_BUDGET.bytes
+  )
+}

@@ -1,0 +1,146 @@
+/**
+ * The SQLite reader of an I/O worker. A round trip to a reader thread takes longer than most queries of an app, so the worker
+ * tries every read itself. It also serves connections, so it gives up on a read that exceeds a small budget, and on one that
+ * fails. Those start again in the reader pool, which alone reports errors.
+ *
+ * The budget counts work, because a thread on a busy machine can lose any amount of time. The clock is only a backstop.
+ */
+import { stepsOfTexts } from '../limits.ts'
+import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
+import { Pages, SLOT_BYTES } from '../pages/pages.ts'
+import type { SqliteCode } from '../shipped-sqlite.ts'
+import { compileSqlite } from '../sqlite/sqlite-binary.ts'
+import { Recent } from '../text/recent.ts'
+import type { SqlQueryOptions, SqlResult, SqlStatement } from '../types.ts'
+import { ReadEngine } from './reader-host.ts'
+import { FEED, type VersionUpdate } from './version-feed.ts'
+
+export const READ_BUDGET = Object.freeze({
+  /** Calls from SQLite's meter, each after about 50 µs of work. */
+  slices: 64,
+  /** Also bounds what the meter does not see, such as parsing a large schema. */
+  pages: 512,
+  /** Of the results, and of each value, because a function cannot be stopped while it builds one. */
+  bytes: 128 * 1024,
+  /** About 5,000 characters, see `stepsOfTexts`. */
+  textSteps: 80_000,
+  ms: 50,
+})
+/** Each has an instance of SQLite, with a cache of up to 4 MiB. */
+const SESSIONS_MAX = 16
+/** A text that was given up skips twice as many reads each time, up to this many. */
+const SKIPS_MAX = 1_024
+const TEXTS = 128
+
+/** From the main thread. */
+export interface BudgetedReaderInit {
+  readonly sqlite: SqliteCode
+  /** See {@link FEED}. */
+  readonly words: SharedArrayBuffer
+  readonly pageFile: SharedPageFile | undefined
+}
+
+export interface BudgetedRead extends Pick<SqlQueryOptions, 'batch' | 'caller' | 'transaction'> {
+  readonly namespace: string
+  readonly statements: readonly SqlStatement[]
+}
+
+export class BudgetedReader {
+  readonly #words: Int32Array
+  readonly #budget: Budget
+  readonly #engine: ReadEngine
+  readonly #backoffs = new Recent<{ skips: number; left: number }>(TEXTS)
+  #place = 0
+
+  constructor({ sqlite, words, pageFile }: BudgetedReaderInit) {
+    this.#words = new Int32Array(words)
+    this.#budget = new Budget(pageFile && new PageFile(pageFile))
+    const init = { timeBudgetMs: 0, sessionsMax: SESSIONS_MAX, pages: this.#budget }
+    this.#engine = new ReadEngine(compileSqlite(sqlite), init)
+  }
+
+  /** Moves to the next version, which `read` can query. Call this for every update, in order. */
+  move({ place, publications }: VersionUpdate, read: () => void): void {
+    this.#place = place
+    this.#budget.renew(0) // a new schema is parsed immediately
+    try {
+      this.#engine.follow(publications)
+      read()
+    } finally {
+      Atomics.store(this.#words, FEED.finished, place)
+    }
+  }
+
+  /** Calls `read`, which can query, unless the update with this stamp has expired. */
+  ifCurrent<Result>(stamp: number, read: () => Result): Result | undefined {
+    // Pinned before the check: either this thread sees the new stamp, or the main thread sees the pin.
+    Atomics.store(this.#words, FEED.finished, this.#place - 1)
+    try {
+      return Atomics.load(this.#words, FEED.stamp) === stamp ? read() : undefined
+    } finally {
+      Atomics.store(this.#words, FEED.finished, this.#place)
+    }
+  }
+
+  /** Whether the read is worth trying. Call this once for each. */
+  accepts(read: BudgetedRead): boolean {
+    if (stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
+    const backoff = this.#backoffs.get(keyOf(read))
+    return backoff === undefined || backoff.left-- <= 0
+  }
+
+  /** Undefined if the reader pool has to run it. */
+  query(read: BudgetedRead): readonly SqlResult[] | undefined {
+    const results = this.#tryQuery(read)
+    const key = keyOf(read)
+    const backoff = this.#backoffs.get(key)
+    if (backoff !== undefined) {
+      backoff.skips = results === undefined ? Math.min(2 * backoff.skips + 1, SKIPS_MAX) : 0
+      backoff.left = backoff.skips
+    } else if (results === undefined) this.#backoffs.set(key, { skips: 0, left: 0 })
+    return results
+  }
+
+  #tryQuery({ namespace, statements, batch, caller, transaction }: BudgetedRead): SqlResult[] | undefined {
+    const { bytes } = READ_BUDGET
+    const { isSpent: isAbandoned } = this.#budget
+    this.#budget.renew(statements.length)
+    try {
+      const options = { batch, caller, transaction, isAbandoned, valueBytesMax: bytes, resultBytesMax: bytes }
+      const results = this.#engine.query(namespace, statements, options)
+      return results.some(({ kind }) => kind === 'error') ? undefined : results
+    } catch {
+      return undefined
+    }
+  }
+}
+
+function keyOf({ namespace, statements }: BudgetedRead): string {
+  return statements.reduce((key, { sql }) => `${key}\0${sql}`, namespace)
+}
+
+/** The pages, as far as the current read can afford them. */
+class Budget extends Pages {
+  #slices = 0
+  #pages = 0
+  #endsMs = 0
+
+  /** The engine also asks {@link isSpent} before each statement. */
+  renew(statements: number): void {
+    this.#slices = READ_BUDGET.slices + statements
+    this.#pages = READ_BUDGET.pages
+    this.#endsMs = performance.now() + READ_BUDGET.ms
+  }
+
+  readonly isSpent = (): boolean => --this.#slices < 0 || this.#pages < 0 || performance.now() > this.#endsMs
+
+  override read(table: Int32Array, size: number, target: Uint8Array, offset: number): number {
+    const end = Math.min(offset + target.length, size)
+    for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
+      // A disk could block the thread. Pages that the reader pool reads often move into memory.
+      this.#pages = this.isInMemory(table[at] as number) ? this.#pages - 1 : -1
+    }
+    if (this.#pages < 0) throw new Error('the read has exceeded its budget')
+    return super.read(table, size, target, offset)
+  }
+}

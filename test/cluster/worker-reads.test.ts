@@ -1,0 +1,163 @@
+/** The reads of an I/O worker, on real nodes but in this thread, so that its calls to the main thread can be counted. */
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { ANONYMOUS, NODE, principalOf } from '../../src/api/access/index.ts'
+import type { NodeServices } from '../../src/api/index.ts'
+import { Counters } from '../../src/base/index.ts'
+import { createAuthorizer, MemoryDataDir } from '../../src/index.ts'
+import { createNode } from '../../src/node/index.ts'
+import { bridgeTo } from '../../src/server/workers/bridge/index.ts'
+import { servicesOf } from '../../src/server/workers/bridge/services.ts'
+import { NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { link } from '../unit/base/link.ts'
+
+const authorizer = createAuthorizer(
+  JSON.stringify([
+    { username: 'reader', password: 'right', perms: ['query'] },
+    { username: '*', perms: ['join'] },
+  ]),
+)
+
+async function start(joinAddresses: readonly string[]) {
+  let opened = (): NodeServices | undefined => undefined
+  const server = (node: typeof opened) => {
+    opened = node
+    return { url: undefined, start: async () => {}, stop: async () => {} }
+  }
+  const init = { authorizer, clusterSecret: 'shared by both', joinAddresses, joinIntervalMs: 100 }
+  const node = await createNode({ ...init, dataDir: new MemoryDataDir(), servers: [server] })
+  return { node, services: opened() as NodeServices }
+}
+
+let first: Awaited<ReturnType<typeof start>>
+let second: typeof first
+
+beforeAll(async () => {
+  first = await start([])
+  second = await start([first.node.raftAddress])
+})
+afterAll(() => Promise.all([second?.node.kill(), first?.node.kill()]))
+afterEach(() => void vi.restoreAllMocks())
+// Neither a permit nor a budget ends by the clock, however busy the machine is. The nodes' clocks still advance.
+beforeEach(() => {
+  const now = performance.now.bind(performance)
+  const isWorker = () => /bridge\/reads|budgeted-reader/.test(new Error().stack?.split('\n', 4)[3] ?? '')
+  const slow = () => (isWorker() ? 0 : now())
+  Object.defineProperty(performance, 'now', { value: slow, configurable: true })
+  return () => void Reflect.deleteProperty(performance, 'now')
+})
+
+async function inWorker(namespace: string, { services } = first) {
+  const write = (sql: string) => first.node.database.execute([sql], { namespace })
+  await write('CREATE TABLE t (v); INSERT INTO t VALUES (0)')
+  const counters = new Counters()
+  const grants = vi.fn()
+  const share = services.lookups.share()
+  const grant = (request) => grants() ?? share.grant(request)
+  vi.spyOn(services.lookups, 'share').mockReturnValue({ ...share, grant })
+  const bridge = bridgeTo(services)
+  const { database, batches, lookups } = servicesOf(link(bridge).remote, bridge.describe(), counters)
+  onTestFinished(() => {
+    lookups?.close()
+    share.close()
+  })
+  const query = (sql: string, options = {}) =>
+    database.query([sql], { principal: NODE, namespace, ...options })
+  const read = async (options = {}) => (await query('SELECT v FROM t', options)).results[0].values[0][0]
+  return { write, query, read, batches, grants, local: () => counters.get('http', 'lookups') }
+}
+
+test.each(['none', 'weak'])('%s reads ask the main thread only after a write, and see it', async (level) => {
+  const { write, read, grants, local } = await inWorker(level)
+  for (let v = 1; v <= 5; v++) {
+    await write(`UPDATE t SET v = ${v}`)
+    for (let i = 0; i < 20; i++) expect(await read({ level })).toBe(v)
+  }
+  expect(local()).toBe(100)
+  expect(grants.mock.calls.length).toBeLessThan(20)
+})
+
+test('every linearizable read asks, and those of one turn together', async () => {
+  const { read, grants } = await inWorker('linearizable')
+  for (let i = 0; i < 5; i++) await Promise.all([1, 2, 3].map(() => read({ level: 'linearizable' })))
+  expect(grants).toHaveBeenCalledTimes(5)
+})
+
+test('a follower forwards weak reads until it is busy', async () => {
+  const { query, local } = await inWorker('forwarded', second)
+  expect((await query('SELECT v FROM t')).servedBy).toBe(first.node.raftAddress)
+  expect(local()).toBe(0)
+  await vi.waitUntil(async () => (await query('SELECT v FROM t')) && local() > 0, {
+    interval: 0,
+    timeout: 20_000,
+  })
+})
+
+test('a read that starts again in the pool counts once', async () => {
+  const { query } = await inWorker('counted')
+  const requests = async () => (await first.node.namespaces.show('counted')).usage.requests
+  const before = await requests()
+  expect((await query('SELECT length(zeroblob(1000000))')).results).toMatchObject([{ values: [[1_000_000]] }])
+  expect((await query('SELECT * FROM missing')).results).toMatchObject([{ kind: 'error' }])
+  expect(await requests()).toBe(before + 2)
+})
+
+test('a new limit and a deletion end a permit', async () => {
+  const { query, read } = await inWorker('ending')
+  await read()
+  await first.node.namespaces.limit('ending', { valueBytes: 65_536 })
+  expect((await query('SELECT length(randomblob(100000))')).results).toMatchObject([{ kind: 'error' }])
+  await first.node.namespaces.limit('ending', { valueBytes: 1_000_000 })
+  await read()
+  await first.node.namespaces.delete('ending')
+  await expect(read()).rejects.toMatchObject({ code: 'NAMESPACE_DELETED' })
+})
+
+test("rqlite's permissions apply", async () => {
+  const { read, local } = await inWorker('permissions')
+  const as = (password: string) => ({
+    byPermissions: true,
+    principal: principalOf({ username: 'reader', password }),
+  })
+  expect(await read(as('right'))).toBe(0)
+  for (const options of [as('wrong'), { byPermissions: true, principal: ANONYMOUS }])
+    await expect(read(options)).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
+  expect(local()).toBe(1)
+})
+
+test('restricted callers use the pool while another share is active', async () => {
+  const { write, read, local } = await inWorker('shares')
+  await write("INSERT INTO debros_rules VALUES ('t', 'read', 'true')")
+  const restricted = { caller: { id: 'anna' } }
+  await vi.waitUntil(async () => (await read(restricted)) === 0 && local() > 0, { timeout: 20_000 })
+  const holderOf = first.services.identity.tenants.holderOf
+  vi.spyOn(first.services.identity.tenants, 'holderOf').mockImplementation(function (...args) {
+    return { ...holderOf.apply(this, args), isContended: () => true }
+  })
+  expect(await read(restricted)).toBe(0)
+  expect(local()).toBe(1)
+})
+
+test('a read-only transaction runs here if its batch ends it', async () => {
+  const { batches, local } = await inWorker('batches')
+  const options = { principal: NODE, namespace: 'batches' }
+  const batchOf = (...texts: string[]) => ({
+    steps: texts.map((sql) => ({ sql, positional: [], named: {} })),
+    state: NEW_SESSION,
+  })
+  const whole = batchOf('BEGIN TRANSACTION READONLY', 'SELECT v FROM t', 'COMMIT')
+  expect(await batches.run(whole, options)).toEqual(await first.services.batches.run(whole, options))
+  expect(local()).toBe(1)
+  const { transaction } = await batches.run(batchOf('BEGIN', 'SELECT v FROM t'), options)
+  expect(transaction).toBeDefined()
+  await batches.abandon(transaction, options)
+})
+
+test('a former leader has no permit for weak reads', async () => {
+  const { read, write } = await inWorker('deposed')
+  await read()
+  const expire = vi.spyOn(first.services.lookups, 'expire')
+  await first.node.cluster.transferLeadership()
+  expect(expire).toHaveBeenCalled()
+  await write('UPDATE t SET v = 1')
+  expect(await read()).toBe(1)
+})

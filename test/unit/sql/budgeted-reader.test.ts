@@ -1,0 +1,131 @@
+/** The reader of an I/O worker and the main thread's feed, without the messages between them. */
+import { expect, it, vi } from 'vitest'
+import { PublishedState } from '../../../src/sql/engine/publication.ts'
+import { type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
+import { sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
+import { BudgetedReader } from '../../../src/sql/threads/budgeted-reader.ts'
+import { FEED, VersionFeed } from '../../../src/sql/threads/version-feed.ts'
+import { binary, NAMESPACE, statementsOf } from './support.ts'
+
+const ROWS = 100
+const ALL = 'SELECT min(v), max(v) FROM t'
+const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
+
+// Only counted work ends a read here, however busy the machine is.
+vi.useFakeTimers({ toFake: ['performance'] })
+
+const readOf = (...sql: string[]) => ({ namespace: NAMESPACE, statements: statementsOf(sql) })
+
+class TwoThreads {
+  readonly #engine = new SqlEngine({ binary, isShared: true })
+  readonly #state = new PublishedState()
+  readonly #words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
+  readonly feed = new VersionFeed(this.#state, this.#words, () => {})
+  readonly reader = new BudgetedReader({ sqlite: sqliteCode(), words: this.#words, pageFile: undefined })
+  #index = 0
+
+  constructor() {
+    this.write('CREATE TABLE t (id INTEGER PRIMARY KEY, v, filling)')
+    for (let id = 1; id <= ROWS; id++) this.write(`INSERT INTO t VALUES (${id}, 0, zeroblob(1000))`)
+  }
+
+  get pinned(): number[] {
+    const inUse = new Set<number>()
+    this.feed.addVersions(inUse)
+    return [...inUse]
+  }
+
+  write(...sql: string[]): void {
+    const command: SqlApplyItem['command'] = {
+      ...{ namespace: NAMESPACE, mode: 'execute', statements: statementsOf(sql) },
+      ...{ transaction: false, timeMs: 0, seed: this.#index },
+    }
+    const readers = { newest: this.#state.version, inUse: this.pinned }
+    this.#engine.apply([{ index: ++this.#index, command, wantResults: true }], readers)
+    const publication = this.#engine.publish()
+    if (publication !== undefined) this.feed.publish(publication, this.#state.apply(publication))
+  }
+
+  overwrite(): void {
+    for (let i = 1; i <= 5; i++) this.write(`UPDATE t SET v = -${i}`)
+  }
+
+  values(...sql: string[]) {
+    return this.reader.query(readOf(...sql))?.map((result) => result.kind === 'rows' && result.values)
+  }
+
+  newest(...sql: string[]) {
+    let values: unknown
+    this.reader.move(this.feed.next(), () => (values = this.values(...sql)))
+    return values
+  }
+}
+
+it('a version stays as it is until the thread has read it', () => {
+  const threads = new TwoThreads()
+  for (let round = 1; round < 30; round++) {
+    threads.write(`UPDATE t SET v = ${round}`)
+    const update = threads.feed.next()
+    threads.overwrite() // while the message is on its way
+    threads.reader.move(update, () => expect(threads.values(ALL)).toEqual([[[round, round]]]))
+  }
+  expect(threads.pinned).toEqual([])
+})
+
+it('a version is pinned again while it is read again, and expires with the next one', () => {
+  const threads = new TwoThreads()
+  const { feed, reader } = threads
+  const update = feed.next()
+  reader.move(update, () => {})
+  expect(threads.pinned).toEqual([])
+  const values = reader.ifCurrent(update.stamp, () => {
+    threads.overwrite()
+    return threads.values(ALL)
+  })
+  expect(values).toEqual([[[0, 0]]])
+  expect(threads.pinned).toEqual([])
+  expect(reader.ifCurrent(update.stamp, () => 'read')).toBeUndefined()
+})
+
+it('runs several statements, joins and counts', () => {
+  const join = 'SELECT a.id, b.id FROM t a JOIN t b ON b.id = a.id + 1 ORDER BY a.id LIMIT 1'
+  expect(new TwoThreads().newest(join, 'SELECT count(*) FROM t')).toEqual([[[1, 2]], [[ROWS]]])
+})
+
+it.each([
+  ['instructions', ENDLESS],
+  ['a large value', 'SELECT length(randomblob(100000000))'],
+  ['a large text', "SELECT printf('%.*c', 1000000, 'x') IS NULL"],
+  ['a large aggregate', 'SELECT group_concat(hex(filling)) IS NULL FROM t'],
+  ['large results', 'SELECT filling, filling FROM t'],
+  ['a large stored value', 'SELECT length(CAST(v AS TEXT)) FROM large'],
+  ['an error', 'SELECT * FROM missing'],
+  ['a write', 'DELETE FROM t'],
+])('gives up on %s, and runs the next read', (_, sql) => {
+  const threads = new TwoThreads()
+  threads.write('CREATE TABLE large AS SELECT zeroblob(4000000) AS v')
+  expect(threads.newest(sql)).toBeUndefined()
+  expect(threads.newest(ALL)).toEqual([[[0, 0]]])
+})
+
+it('gives up on a large schema', () => {
+  const threads = new TwoThreads()
+  expect(threads.newest(ALL)).toBeDefined()
+  threads.write(`CREATE VIEW large AS SELECT '${'x'.repeat(3_000_000)}'`)
+  expect(threads.newest(ALL)).toBeUndefined()
+  threads.write('DROP VIEW large')
+  expect(threads.newest(ALL)).toBeDefined()
+})
+
+it('tries a text less and less often while it fails', () => {
+  const threads = new TwoThreads()
+  const sql = 'SELECT * FROM later'
+  const successes = (reads: number): boolean[] =>
+    Array.from({ length: reads }).flatMap(() =>
+      threads.reader.accepts(readOf(sql)) ? [threads.newest(sql) !== undefined] : [],
+    )
+  expect(successes(100).length).toBeLessThan(10)
+  threads.write('CREATE TABLE later (v)')
+  successes(100)
+  expect(successes(3)).toEqual([true, true, true])
+})
