@@ -4,6 +4,24 @@
  */
 const TWO_POW_32 = 0x1_0000_0000
 
+const SLAB_BYTES = 8 * 1024
+let slab = new ArrayBuffer(0)
+let slabUsed = 0
+
+/**
+ * Zeroed bytes for short-lived keys and records, whose own `ArrayBuffer` would cost more than their checksum. Not from
+ * Node's pool, where a buffered write would keep unrelated data alive.
+ */
+export function pooledBytes(length: number): Uint8Array {
+  if (length > SLAB_BYTES / 8) return new Uint8Array(length)
+  if (slabUsed + length > slab.byteLength) {
+    slab = new ArrayBuffer(SLAB_BYTES)
+    slabUsed = 0
+  }
+  slabUsed += length
+  return new Uint8Array(slab, slabUsed - length, length)
+}
+
 export function writeUint64(bytes: Uint8Array, value: number, at = 0): void {
   writeUint32(bytes, Math.floor(value / TWO_POW_32), at)
   writeUint32(bytes, value % TWO_POW_32, at + 4)

@@ -4,7 +4,7 @@
  * with `meta::`, which sorts before every namespace.
  */
 import { assert, DebrosError } from '../base/index.ts'
-import { readUint64, writeUint64 } from './bytes.ts'
+import { pooledBytes, readUint64, writeUint64 } from './bytes.ts'
 
 const encoder = new TextEncoder()
 
@@ -42,7 +42,7 @@ const OUTCOME_PREFIX = encoder.encode('meta::history::outcome::')
 
 /** The key for the outcome of the request applied at `index`. Outcomes are in log order. */
 export function outcomeKey(index: number): Uint8Array {
-  const key = new Uint8Array(OUTCOME_PREFIX.byteLength + 8)
+  const key = pooledBytes(OUTCOME_PREFIX.byteLength + 8)
   key.set(OUTCOME_PREFIX)
   writeUint64(key, index, OUTCOME_PREFIX.byteLength)
   return key
@@ -71,7 +71,10 @@ export function namespacePrefix(namespace: string): Uint8Array {
   if (!isStorableNamespace(namespace)) {
     throw new DebrosError('NAMESPACE_INVALID', `invalid namespace ${JSON.stringify(namespace)}`)
   }
-  return encoder.encode(`ns::${namespace}::`)
+  const text = `ns::${namespace}::`
+  const prefix = pooledBytes(text.length)
+  for (let i = 0; i < text.length; i++) prefix[i] = text.charCodeAt(i)
+  return prefix
 }
 
 const SEPARATOR = 0x3a
@@ -90,7 +93,7 @@ export function splitStoredKey(storedKey: Uint8Array): {
   readonly key: Uint8Array
 } {
   const separator = storedKey.indexOf(SEPARATOR, 4)
-  const namespace = Buffer.from(storedKey.subarray(4, separator)).toString('latin1')
+  const namespace = keyText(storedKey.subarray(4, separator))
   return { namespace, key: storedKey.subarray(separator + 2) }
 }
 
@@ -118,7 +121,7 @@ export function isInRange(key: Uint8Array, { gte, lt }: KeyRange): boolean {
 }
 
 export function concat(prefix: Uint8Array, rest: Uint8Array): Uint8Array {
-  const joined = new Uint8Array(prefix.byteLength + rest.byteLength)
+  const joined = pooledBytes(prefix.byteLength + rest.byteLength)
   joined.set(prefix)
   joined.set(rest, prefix.byteLength)
   return joined

@@ -8,7 +8,7 @@
  * Later formats will keep the checksum in its place, so that each version can tell corruption from an unknown format.
  */
 import { crc32 } from 'node:zlib'
-import { readUint32, readUint64, writeUint32, writeUint64 } from './bytes.ts'
+import { pooledBytes, readUint32, readUint64, writeUint32, writeUint64 } from './bytes.ts'
 import { describeKey } from './keys.ts'
 import type { KvEntry } from './types.ts'
 
@@ -33,7 +33,7 @@ function sealRecord(key: Uint8Array, record: Uint8Array): Uint8Array {
 }
 
 export function makeRecord(key: Uint8Array, content: Uint8Array): Uint8Array {
-  const record = new Uint8Array(CHECKSUM_BYTES + content.byteLength)
+  const record = pooledBytes(CHECKSUM_BYTES + content.byteLength)
   record.set(content, CHECKSUM_BYTES)
   return sealRecord(key, record)
 }
@@ -80,11 +80,11 @@ export function encodeStored(
   deadlineMs: number | undefined,
 ): Uint8Array {
   const valueAt = CHECKSUM_BYTES + REVISION_BYTES + (deadlineMs === undefined ? 0 : DEADLINE_BYTES)
-  const record = new Uint8Array(valueAt + value.byteLength)
-  writeUint64(record.subarray(CHECKSUM_BYTES), revision)
+  const record = pooledBytes(valueAt + value.byteLength)
+  writeUint64(record, revision, CHECKSUM_BYTES)
   if (deadlineMs !== undefined) {
     record[CHECKSUM_BYTES] = EXPIRES // no revision is that large
-    writeUint64(record.subarray(CHECKSUM_BYTES + REVISION_BYTES), deadlineMs)
+    writeUint64(record, deadlineMs, CHECKSUM_BYTES + REVISION_BYTES)
   }
   record.set(value, valueAt)
   return sealRecord(storedKey, record)

@@ -9,7 +9,7 @@
  *       can open the database until then
  */
 import { DebrosError } from '../../base/index.ts'
-import { readUint64, writeUint64 } from '../bytes.ts'
+import { readUint64, writeUint32, writeUint64 } from '../bytes.ts'
 import { APPLIED_KEY, RESTORING_KEY } from '../keys.ts'
 import type { KvDatabaseOperation } from '../leveldb/database.ts'
 import { Damage, makeRecord, verifyRecord } from '../record.ts'
@@ -34,12 +34,11 @@ export const NOTHING_APPLIED: AppliedMark = { index: 0, entriesSum: 0, outcomesS
 
 export function putApplied({ index, entriesSum, outcomesSum, clock }: AppliedMark): KvDatabaseOperation {
   const content = new Uint8Array(APPLIED_BYTES + (clock === undefined ? 0 : CLOCK_BYTES))
-  const view = new DataView(content.buffer)
-  view.setUint8(0, clock === undefined ? FORMAT : TIMED_FORMAT)
+  content[0] = clock === undefined ? FORMAT : TIMED_FORMAT
   if (clock !== undefined) content.set(encodeClock(clock), APPLIED_BYTES)
-  writeUint64(content.subarray(1), index)
-  view.setInt32(9, entriesSum)
-  view.setInt32(13, outcomesSum)
+  writeUint64(content, index, 1)
+  writeUint32(content, entriesSum, 9)
+  writeUint32(content, outcomesSum, 13)
   return { type: 'put', key: APPLIED_KEY, value: makeRecord(APPLIED_KEY, content) }
 }
 

@@ -69,7 +69,7 @@ export async function readPage(
 /** The next page starts after the last key of this one, even if that key is deleted meanwhile. */
 function cursorAt(entries: readonly KvEntry[]): Uint8Array {
   const last = entries.at(-1)?.key ?? new Uint8Array(0)
-  return concat(Uint8Array.of(CURSOR_VERSION), last)
+  return concat(Uint8Array.of(CURSOR_VERSION), last).slice() // callers get no pooled memory
 }
 
 function keyAfter(cursor: Uint8Array, namespaceStart: Uint8Array, range: KeyRange): Uint8Array {

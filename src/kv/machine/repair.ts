@@ -138,8 +138,8 @@ export class RepairingKvMachine implements KvMachine {
     }
   }
 
-  async get(namespace: string, key: Uint8Array): Promise<KvEntry | undefined> {
-    return await this.#read(() => this.#machine.get(namespace, key))
+  get(namespace: string, key: Uint8Array): Promise<KvEntry | undefined> {
+    return this.#read(() => this.#machine.get(namespace, key))
   }
 
   async exists(namespace: string, key: Uint8Array): Promise<boolean> {

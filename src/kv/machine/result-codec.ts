@@ -21,7 +21,7 @@
  *     …  code, message, as UTF-8
  */
 import { assertNever, DebrosError, viewOf } from '../../base/index.ts'
-import { readUint64, writeUint64 } from '../bytes.ts'
+import { readUint64, writeUint32, writeUint64 } from '../bytes.ts'
 import { describeBytes } from '../keys.ts'
 import type { KvCommand, KvEntry, KvResult } from '../types.ts'
 
@@ -79,8 +79,8 @@ export function decodeResult(bytes: Uint8Array): KvResult | undefined {
 function encodeApplied(revision: number, existed: readonly boolean[]): Uint8Array {
   const bytes = new Uint8Array(APPLIED_HEADER_BYTES + Math.ceil(existed.length / 8))
   bytes[0] = APPLIED
-  writeUint64(bytes.subarray(1), revision)
-  viewOf(bytes).setUint32(9, existed.length)
+  writeUint64(bytes, revision, 1)
+  writeUint32(bytes, existed.length, 9)
   for (const [i, did] of existed.entries()) {
     if (did) setBit(bytes, i)
   }

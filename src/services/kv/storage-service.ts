@@ -216,7 +216,8 @@ export class KvService implements GuardedStorage {
     checkKvCommand(command)
     const { shedders, featureLevel, quotas } = this.#components
     const values = operations.flatMap((operation) => ('value' in operation && operation.value) || [])
-    const write = { ...command, payer: quotas.check(options.principal, command.namespace, values) }
+    const { namespace } = command
+    const write = { namespace, operations, payer: quotas.check(options.principal, namespace, values) }
     const limits = limitsOf(options)
     const needed = requirementOf(operations)
     if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
