@@ -43,6 +43,8 @@ export interface LinkCall {
   readonly signal?: AbortSignal | undefined
 }
 
+type CallInit = Parameters<RpcCaller['call']>[0]
+
 const GREETING = 'hello'
 
 /** These mean that the node itself cannot help at the moment, but others may. */
@@ -187,22 +189,16 @@ export class ClusterLink {
   }
 
   async call(call: LinkCall): Promise<Uint8Array> {
-    if (call.isAtOnce === true) return await this.#call(call)
+    if (call.isAtOnce === true) return await this.#attempts(call, callOnce)
     call.signal?.throwIfAborted()
     const { length } = call.request
-    const deadlineMs = performance.now() + call.timeoutMs
     const turn = this.#window.enter(length, call)
-    if (turn !== undefined) await turn
+    const admitted = turn === undefined ? call : await afterTurn(call, turn)
     try {
-      const timeoutMs = turn === undefined ? call.timeoutMs : Math.max(1, deadlineMs - performance.now())
-      return await this.#call({ ...call, timeoutMs })
+      return await this.#attempts(admitted, callOnce)
     } finally {
       this.#window.leave(length)
     }
-  }
-
-  async #call(call: LinkCall): Promise<Uint8Array> {
-    return await this.#attempts(call, (caller, attempt) => caller.call(attempt))
   }
 
   /**
@@ -237,22 +233,22 @@ export class ClusterLink {
 
   async #attempts<T>(
     call: LinkCall,
-    attempt: (caller: RpcCaller, call: LinkCall, presented: Uint8Array) => Promise<T>,
+    attempt: (caller: RpcCaller, call: CallInit, presented: Uint8Array) => Promise<T>,
   ): Promise<T> {
     const { isRead, isUnnamed = false, timeoutMs, patienceMs = Number.POSITIVE_INFINITY, signal } = call
     const deadlineMs = performance.now() + timeoutMs
     const isGreeting = call.method === GREETING
     const ready = isGreeting ? undefined : this.#ready(call)
     if (ready !== undefined) await ready
-    const wrong = new Set<NodeLink>()
+    let wrong: Set<NodeLink> | undefined
     let mayHaveHappened = false
     let { method } = call
     /** The error after which the call may have been applied. */
     let doubt: DebrosError | undefined
     /** Why connections failed, unless there was only too little time. */
-    const refusals = new Map<NodeLink, unknown>()
+    let refusals: Map<NodeLink, unknown> | undefined
     /** The latest error at each node. */
-    const latest = new Map<NodeLink, DebrosError>()
+    let latest: Map<NodeLink, DebrosError> | undefined
     let pauseMs = PAUSE_MS
     for (let failures = 1; ; failures += 1) {
       signal?.throwIfAborted()
@@ -263,9 +259,12 @@ export class ClusterLink {
         node.heartbeat.begin()
         // An earlier credential must not replace the one presented since.
         const request = isGreeting ? presented : call.request
-        return await attempt(node.caller, within({ ...call, method, request }, leftMs), presented)
+        return await attempt(node.caller, within(call, method, request, leftMs), presented)
       } catch (error) {
         if (signal?.aborted || !(error instanceof DebrosError)) throw error
+        wrong ??= new Set()
+        refusals ??= new Map()
+        latest ??= new Map()
         if (!isRead && error.outcome === 'unknown') mayHaveHappened = true
         if (this.#closed.signal.aborted) throw failure(disconnected(), { isRead, mayHaveHappened })
         if (call.repeatAs !== undefined && mayHaveHappened) {
@@ -348,14 +347,23 @@ export class ClusterLink {
   }
 }
 
-function within(call: LinkCall, leftMs: number): LinkCall {
+function callOnce(caller: RpcCaller, attempt: CallInit): Promise<Uint8Array> {
+  return caller.call(attempt)
+}
+
+/** The call with the time that is left once it is its turn. */
+async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall> {
+  const deadlineMs = performance.now() + call.timeoutMs
+  await turn
+  return { ...call, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
+}
+
+function within({ head, signal }: LinkCall, method: string, request: Uint8Array, leftMs: number): CallInit {
   const timeoutMs = Math.max(1, Math.ceil(leftMs))
   const slackMs = Math.min(timeoutMs * ANSWER_SLACK, ANSWER_SLACK_MAX_MS)
-  return {
-    ...call,
-    timeoutMs,
-    head: { ...call.head, timeoutMs: Math.max(1, Math.floor(timeoutMs - slackMs)) },
-  }
+  const nodeMs = Math.max(1, Math.floor(timeoutMs - slackMs))
+  const timed = { namespace: head?.namespace, requestId: head?.requestId, timeoutMs: nodeMs }
+  return { method, request, head: timed, timeoutMs, signal }
 }
 
 /** A node's response explains more than a connection that failed after that. */

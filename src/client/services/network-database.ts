@@ -159,7 +159,7 @@ const SCHEMA = `
 export class StreamDatabase extends RemoteService implements NetworkDatabase {
   readonly #service = new RemoteDatabase(this.context)
   readonly #calls = new SqlCalls<RequestOptions>({
-    request: (statements, options) => runSql(this.context, 'request', statements, options),
+    request: (statements, options) => runSql(this.context, modeFor(statements, options), statements, options),
   })
 
   query<Row, Values extends readonly SqlValue[] = readonly SqlValue[]>(
@@ -323,6 +323,20 @@ export class RemoteDatabase
     const init = { method: 'feed/query', what: liveQueryToWire(statement), codec: QUERY_FEED, options }
     return await follow(this.context, init)
   }
+}
+
+/** A single SELECT: without a semicolon before its end, no other statement can follow. */
+const SELECT = /^\s*select\b[^;]*(?:;\s*)?$/i
+
+/**
+ * A `request` needs a request ID, and the node has to ask SQLite whether it writes. That is needless for a SELECT,
+ * unless it reads a replica that may lack the table: a `request` then goes to the leader.
+ */
+function modeFor(statements: readonly SqlStatement[], options: RequestOptions): Mode {
+  const { level = 'weak', requestId, transaction } = options
+  const isCurrent = level === 'weak' || level === 'linearizable'
+  const isPlain = isCurrent && requestId === undefined && !transaction && options.messages === undefined
+  return isPlain && statements.every(({ sql }) => SELECT.test(sql)) ? 'query' : 'request'
 }
 
 /** Blobs in the results are views of the response's buffer. */

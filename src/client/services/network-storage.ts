@@ -28,6 +28,7 @@ import {
   type NetworkWriteOptions,
   RemoteService,
   readCall,
+  type ServiceContext,
   writeCall,
 } from './service-call.ts'
 
@@ -164,7 +165,8 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
   readonly #service = new RemoteStorage(this.context)
 
   async get(key: NetworkBytes, options?: NetworkReadOptions): Promise<Uint8Array | undefined> {
-    return (await this.entry(key, options))?.value
+    const entry = (await read(this.context, { namespace: '', get: asBytes(key) }, options)).entries[0]
+    return entry && copyBytes(entry.value)
   }
 
   async entry(key: NetworkBytes, options?: NetworkReadOptions): Promise<NetworkEntry | undefined> {
@@ -177,7 +179,7 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
   }
 
   async put(key: NetworkBytes, value: NetworkBytes, options?: NetworkPutOptions): Promise<void> {
-    await this.set(key, value, options)
+    await this.#write([{ put: key, value, ttlMs: options?.ttlMs }], options)
   }
 
   /** Like `put`, and resolves with the revision. */
@@ -327,6 +329,18 @@ const LIST_LIMIT = 100
 type Read = NonNullable<ClientKvRead['read']>
 type Page = Awaited<ReturnType<StorageService['list']>>
 
+/** The entries are views of the response's buffer. */
+async function read(
+  context: ServiceContext,
+  what: Read,
+  options: StorageReadOptions = {},
+): Promise<KvReadResponse> {
+  const request = ClientKvRead.encode({ read: what, level: levelToWire(options.level ?? 'linearizable') })
+  return KvReadResponse.decode(
+    await context.link().call(readCall(context, { method: 'kv/read', request }, options)),
+  )
+}
+
 export class RemoteStorage extends RemoteService implements StorageService {
   async get(key: Uint8Array, options?: StorageReadOptions): Promise<KvEntry | undefined> {
     const { entries } = await this.#read({ namespace: '', get: asBytes(key) }, options)
@@ -345,10 +359,8 @@ export class RemoteStorage extends RemoteService implements StorageService {
     return await this.#read({ namespace: '', list: { prefix, limit, keysOnly, cursor } }, options)
   }
 
-  async #read(read: Read, options: StorageReadOptions = {}): Promise<Page> {
-    const request = ClientKvRead.encode({ read, level: levelToWire(options.level ?? 'linearizable') })
-    const call = readCall(this.context, { method: 'kv/read', request }, options)
-    const { entries, cursor } = KvReadResponse.decode(await this.context.link().call(call))
+  async #read(what: Read, options?: StorageReadOptions): Promise<Page> {
+    const { entries, cursor } = await read(this.context, what, options)
     return { entries: entries.map((entry) => ownEntry(kvEntryFromWire(entry))), cursor }
   }
 

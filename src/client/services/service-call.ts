@@ -38,30 +38,23 @@ export interface ServiceContext {
 
 export function readCall(
   context: ServiceContext,
-  call: Pick<LinkCall, 'method' | 'request'>,
+  { method, request }: Pick<LinkCall, 'method' | 'request'>,
   { signal, timeoutMs = context.timeoutMs, namespace = context.namespace }: NetworkCallOptions = {},
 ): LinkCall {
   if (!(timeoutMs > 0)) throw new DebrosError('REQUEST_INVALID', 'the time limit must be more than 0')
   const { isAtOnce, patienceMs, waitsForLeader } = context
-  return {
-    ...call,
-    isRead: true,
-    isAtOnce,
-    patienceMs,
-    waitsForLeader,
-    signal,
-    timeoutMs,
-    head: { namespace: checkNamespace(namespace) },
-  }
+  const head = { namespace: checkNamespace(namespace) }
+  return { method, request, head, isRead: true, isAtOnce, patienceMs, waitsForLeader, signal, timeoutMs }
 }
 
 export function writeCall(
   context: ServiceContext,
   call: Pick<LinkCall, 'method' | 'request'>,
-  { requestId = crypto.randomUUID(), ...options }: NetworkWriteOptions = {},
+  options: NetworkWriteOptions = {},
 ): LinkCall {
+  const { requestId = crypto.randomUUID() } = options
   const read = readCall(context, call, options)
-  return { ...read, isRead: false, head: { ...read.head, requestId } }
+  return { ...read, isRead: false, head: { namespace: read.head?.namespace, requestId } }
 }
 
 /** A service over the client protocol. */
@@ -114,7 +107,8 @@ export type NetworkBytes = Uint8Array | string
 
 /** Converts a value for sending. Throws `REQUEST_INVALID`, because callers may not use TypeScript. */
 export function asBytes(value: NetworkBytes): Uint8Array {
-  if (typeof value === 'string') return new TextEncoder().encode(value)
+  // A `Buffer` comes from a pool, which is several times as fast. Browsers have none.
+  if (typeof value === 'string') return globalThis.Buffer?.from(value) ?? new TextEncoder().encode(value)
   if (value instanceof Uint8Array) return value
   const given = value === null ? 'null' : typeof value
   throw new DebrosError('REQUEST_INVALID', `keys, values and messages are text or a Uint8Array, not ${given}`)
