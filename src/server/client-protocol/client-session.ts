@@ -135,11 +135,13 @@ export class ClientSession {
         if (principal === LOGGING_IN && LOGIN_METHODS[name] === undefined) {
           throw new DebrosError('AUTH_REQUIRED', 'this call requires a credential; log in first')
         }
-        this.#callers.note(call, principal, this.#node.identity)
-        const [services, beganMs] = [this.#node, performance.now()]
+        const services = this.#node
+        this.#callers.note(call, principal, services.identity)
+        const { peerId, version, host } = this.#init
+        const beganMs = performance.now()
         const parts = { principal, decider: services.identity, load: this.#load, signal }
         try {
-          return await method({ ...this.#init, services }, request, callOf(call, parts))
+          return await method({ services, peerId, version, host }, request, callOf(call, parts))
         } finally {
           // These two are not load: one keeps the connection alive, and the other waits on purpose.
           if (name !== 'ping' && name !== KV_WAIT) countCall(services.counters, beganMs)
@@ -229,7 +231,6 @@ interface SessionCallersInit {
  */
 class SessionCallers {
   readonly #init: SessionCallersInit
-  readonly #callers = new WeakMap<IncomingCall, Principal>()
   /** All callers that may have calls in progress, each with a function that stops watching its credential. */
   readonly #watched = new Map<Principal, () => void>()
   readonly #timers = new Set<NodeJS.Timeout>()
@@ -247,7 +248,7 @@ class SessionCallers {
     this.refusal = undefined
     this.#current = principal
     for (const [other, unwatch] of this.#watched) {
-      if (this.#init.isCalling((call) => this.#callers.get(call) === other)) {
+      if (this.#init.isCalling((call) => call.caller === other)) {
         identity.succeed(other, principal)
         continue
       }
@@ -259,7 +260,7 @@ class SessionCallers {
 
   /** Call this before the call is handled. */
   note(call: IncomingCall, principal: Principal, identity: Pick<IdentityService, 'watch'>): void {
-    this.#callers.set(call, principal)
+    call.caller = principal
     this.#watch(principal, identity)
   }
 
@@ -284,7 +285,7 @@ class SessionCallers {
         doubt === undefined
           ? new DebrosError('AUTH_INVALID', message, { outcome: 'unknown' })
           : new DebrosError(doubt.code, message, { outcome: 'unknown', retryable: true })
-      this.#init.refuse(error, (call) => this.#callers.get(call) === principal)
+      this.#init.refuse(error, (call) => call.caller === principal)
     }, FAREWELL_MS)
     this.#timers.add(timer)
   }

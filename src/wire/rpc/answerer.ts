@@ -34,6 +34,8 @@ export function addLoads(a: CallLoad, b: CallLoad): CallLoad {
 export interface IncomingCall extends CallHead {
   readonly method: string
   readonly sizeBytes: number
+  /** Who makes the call. For the stream's owner to set. */
+  caller?: object | undefined
 }
 
 /**
@@ -189,9 +191,10 @@ export class Answerer {
       other.receive(bytes)
     } else if (frame.request !== undefined) {
       if (call !== undefined) throw malformed(`call ${id} begins twice`)
-      const { method, sizeBytes, data, ...head } = frame.request
-      const name = checkName(method, 'method')
-      this.#begin(id, { ...head, method: name, sizeBytes: checkInteger(sizeBytes, 'request size') }, data)
+      const { namespace, timeoutMs, requestId, data } = frame.request
+      const method = checkName(frame.request.method, 'method')
+      const sizeBytes = checkInteger(frame.request.sizeBytes, 'request size')
+      this.#begin(id, { method, sizeBytes, namespace, timeoutMs, requestId, caller: undefined }, data)
     } else if (frame.requestPart !== undefined) {
       // The rest of a rejected call that was already on its way.
       if (call !== undefined) this.#take(call, frame.requestPart)
@@ -287,7 +290,7 @@ export class Answerer {
   #end(call: Call, reason: Error | undefined): void {
     if (!this.#calls.delete(call.id)) return
     if (reason !== undefined) call.abort.abort(reason)
-    if (call.response !== undefined) this.#sender.remove(call.response)
+    if (call.response?.finished === false) this.#sender.remove(call.response)
     if (reason === undefined || !call.running) this.#release(call)
   }
 

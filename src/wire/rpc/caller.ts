@@ -15,9 +15,9 @@ const OPEN_TIMEOUT_MS = 5_000
 
 /** The metadata of a call besides its method. Empty between members. */
 export interface CallHead {
-  readonly namespace?: string
-  readonly timeoutMs?: number
-  readonly requestId?: string
+  readonly namespace?: string | undefined
+  readonly timeoutMs?: number | undefined
+  readonly requestId?: string | undefined
 }
 
 export interface CallInit {
@@ -105,7 +105,7 @@ export class RpcCaller {
         else reject(result)
       }
       const release = (): void => signal?.removeEventListener('abort', onAbort)
-      const call = this.#newCall(init, { settle, release })
+      const call = this.#newCall(init, settle, release)
       const giveUp = (reason: unknown): void => {
         this.#end(call, reason)
         this.#cancel(call)
@@ -122,16 +122,18 @@ export class RpcCaller {
   }
 
   #newCall(
-    { method, request, head }: Pick<CallInit, 'method' | 'request' | 'head'>,
-    caller: Pick<Call, 'settle' | 'release'>,
+    { method, request, head = {} }: Pick<CallInit, 'method' | 'request' | 'head'>,
+    settle: Call['settle'],
+    release: Call['release'],
   ): Call {
+    const { namespace, timeoutMs, requestId } = head
     this.#lastId += 1
     const id = this.#lastId
     const call: Call = {
       id,
       request: new OutgoingMessage(request, {
         call: id,
-        head: { request: { method, sizeBytes: request.length, ...head } },
+        head: { request: { method, sizeBytes: request.length, namespace, timeoutMs, requestId } },
         onSent: () => {
           call.sent = true
         },
@@ -139,7 +141,8 @@ export class RpcCaller {
       sent: false,
       response: undefined,
       chunks: undefined,
-      ...caller,
+      settle,
+      release,
     }
     return call
   }
@@ -194,7 +197,7 @@ export class RpcCaller {
     const settle = (result: unknown): void => {
       if (result instanceof Uint8Array) this.#init.onGreeted?.(result)
     }
-    const call = this.#newCall(greeting, { settle, release: () => {} })
+    const call = this.#newCall(greeting, settle, () => {})
     this.#calls.set(call.id, call)
     sender.add(call.request)
   }
