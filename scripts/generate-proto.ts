@@ -34,6 +34,27 @@ function withCheapChoices(code: string): string {
   return code.replaceAll(/^( +)(delete (obj\.\w+))$/gm, '$1if ($3 !== undefined) $2')
 }
 
+/** The start of an encoder with a oneof, which clears all fields of it but one, and the rest of that encoder. */
+const CLEARING =
+  /^ {8}obj = \{ \.\.\.obj \}\n((?:\n {8}if \(obj\.\w+ != null\) \{\n(?: {10}obj\.\w+ = undefined\n)+ {8}\}\n)+)([\s\S]*?\n {6}\}, )/gm
+
+/** To write a oneof, protons copies the message and clears the other fields. This picks the same field without a copy. */
+function withoutCopies(code: string): string {
+  return code.replaceAll(CLEARING, (_, clearing: string, rest: string) => {
+    const names = [...clearing.matchAll(/if \(obj\.(\w+) /g)].map(([, name = '']) => name)
+    if (clearing.match(/= undefined/g)?.length !== names.length * (names.length - 1)) {
+      throw new Error('a message may have only one oneof')
+    }
+    const choice = names.map((name, i) => `obj.${name} != null ? ${i} : `).join('')
+    const writes = rest.replaceAll(
+      /^( {8}if \()obj\.(\w+) != null\)/gm,
+      (whole, start: string, name: string) =>
+        names.includes(name) ? `${start}chosen === ${names.indexOf(name)})` : whole,
+    )
+    return `        const chosen = ${choice}-1\n${writes}`
+  })
+}
+
 /** Nobody reads a message field by field. The code for that is a third of all. */
 function withoutStreams(code: string): string {
   return code
@@ -115,7 +136,7 @@ async function compile(directory: string): Promise<string[]> {
     await generate(join(sourceDir, source), { output: directory, strict: true, path: [sourceDir] })
     const name = codecOf(source)
     const code = await readFile(join(directory, name), 'utf8')
-    const ours = withOwnRuntime(withoutStreams(withCheapChoices(anyList(anyBuffer(code)))))
+    const ours = withOwnRuntime(withoutStreams(withoutCopies(withCheapChoices(anyList(anyBuffer(code))))))
     await writeFile(join(directory, name), header(source) + ours)
     names.push(name)
   }

@@ -166,35 +166,36 @@ export interface StreamContext {
 }
 
 export function encodeControl(message: ControlMessage, group: number): Uint8Array {
-  return ControlFrame.encode({ group, term: message.term, ...controlBody(message) })
+  return ControlFrame.encode(controlFrame(message, group))
 }
 
 export function encodePing(ping: number): Uint8Array {
   return ControlFrame.encode({ ping })
 }
 
-function controlBody(message: ControlMessage): Partial<ControlFrame> {
+function controlFrame(message: ControlMessage, group: number): Partial<ControlFrame> {
+  const { term } = message
   switch (message.type) {
     case 'pre-vote':
-      return { preVote: message }
+      return { group, term, preVote: message }
     case 'vote':
-      return { vote: message }
+      return { group, term, vote: message }
     case 'pre-vote-response':
-      return { preVoteResponse: message }
+      return { group, term, preVoteResponse: message }
     case 'vote-response':
-      return { voteResponse: message }
+      return { group, term, voteResponse: message }
     case 'append-response':
-      return { appendResponse: message }
+      return { group, term, appendResponse: message }
     case 'heartbeat':
-      return { heartbeat: message }
+      return { group, term, heartbeat: message }
     case 'heartbeat-response':
-      return { heartbeatResponse: message }
+      return { group, term, heartbeatResponse: message }
     case 'timeout-now':
-      return { timeoutNow: {} }
+      return { group, term, timeoutNow: {} }
     case 'read-index':
-      return { readIndex: message }
+      return { group, term, readIndex: message }
     case 'read-index-response':
-      return { readIndexResponse: message }
+      return { group, term, readIndexResponse: message }
     default:
       return assertNever(message)
   }
