@@ -60,11 +60,3 @@ export type LookupShare = {
   /** Call this when the thread has ended. */
   close(): void
 }
-
-export interface EncodedWrite {
-  /** From `encodePlainWrite`. It is not checked again. */
-  readonly content: Uint8Array
-  /** Both as in `content`. */
-  readonly namespace: string
-  readonly mode: 'execute' | 'request'
-}

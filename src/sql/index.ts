@@ -23,7 +23,7 @@ export {
   type SqlEntryHead,
 } from './engine/entry-codec.ts'
 export type { WantedBlock } from './engine/known-blocks.ts'
-export { decodeBranch, encodeBranch, encodePlainWrite, encodeSqlParts } from './engine/request-codec.ts'
+export { decodeBranch, encodeBranch, encodeSqlParts } from './engine/request-codec.ts'
 export {
   checkSqlSize,
   DEFAULT_SQL_LIMITS,

@@ -1,21 +1,17 @@
 /** The handwritten codec for commands in the log agrees with the one generated from `proto/command.proto`. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { sqlRequestFromWire, sqlRequestToWire, toStatement } from '../../src/api/index.ts'
+import { sqlRequestFromWire, sqlRequestToWire } from '../../src/api/index.ts'
 import { FIRST_LEVEL, NEWEST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../src/base/index.ts'
-import { prepare } from '../../src/cluster/log/prepare-request.ts'
-import { namedRequestId } from '../../src/cluster/log/requests.ts'
-import { EncodedRequest } from '../../src/services/sql/sql-leader.ts'
 import type { SqlEntry } from '../../src/sql/engine/entry-codec.ts'
 import {
-  encodePlainWrite,
   encodeSqlEntry,
   readSqlEntryHead,
   SqlEntryDecoder,
   type SqlParameter,
   type SqlStatement,
 } from '../../src/sql/index.ts'
-import { Command, SqlRequest } from '../../src/wire/index.ts'
+import { Command } from '../../src/wire/index.ts'
 import { runs } from '../runs.ts'
 
 // Excludes incomplete surrogate pairs. They are not text, each codec replaces them differently, and SQLite never
@@ -123,44 +119,6 @@ describe('sql entries', () => {
       }),
       { numRuns: runs(1_000) },
     )
-  })
-
-  it('are the same if a front thread has encoded the write, which the node would have accepted', () => {
-    const telling = fc.constantFrom(
-      'BEGIN',
-      'PRAGMA foreign_keys = 1',
-      'PRAGMA synchronous = 0',
-      "ATTACH '' AS a",
-    )
-    const statements = fc.array(fc.oneof({ arbitrary: statement, weight: 9 }, telling.map(toStatement)), {
-      maxLength: 4,
-    })
-    let encoded = 0
-    fc.assert(
-      fc.property(
-        entry,
-        statements,
-        fc.constantFrom('execute', 'request'),
-        ({ request, command }, statements, mode) => {
-          const { transaction, stepsMax, timeMs, seed, featureLevel } = command
-          const namespace = seed % 2 === 0 ? 'default' : 'other'
-          const content = encodePlainWrite({ namespace, mode, transaction, statements })
-          if (content === undefined) return
-          encoded++
-          const prepared = prepare(mode, statements, { transaction, namespace, requestId: 'name' })
-          // Or a write that is repeated through another thread would be applied twice.
-          expect(namedRequestId('name', namespace, content)).toBe(prepared.requestId)
-          expect(prepared.usesSession).toBe(false)
-          const stamp = { stepsMax, timeMs, seed, featureLevel }
-          const bytes = encodeSqlEntry({ request, command: { content, ...stamp } })
-          expect(bytes).toEqual(encodeSqlEntry({ request, command: { ...prepared.request, ...stamp } }))
-          const forwarded = sqlRequestToWire(new EncodedRequest({ content, namespace, mode }))
-          expect(SqlRequest.encode(forwarded)).toEqual(SqlRequest.encode(sqlRequestToWire(prepared.request)))
-        },
-      ),
-      { numRuns: runs(500) },
-    )
-    expect(encoded).toBeGreaterThan(0)
   })
 
   it('store a repeated text once', () => {

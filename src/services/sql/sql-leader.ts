@@ -3,7 +3,6 @@
 import { MAINTAINER } from '../../api/access/index.ts'
 import {
   type DatabaseResponse,
-  type EncodedWrite,
   type SqlRequest,
   sqlRequestFromWire,
   sqlRequestToWire,
@@ -37,7 +36,7 @@ import {
 } from '../../cluster/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
 import { encodeSqlEntry, inspectRequest, type SqlMachine, type SqlResult } from '../../sql/index.ts'
-import { SqlRequest as WireContent, DatabaseRequest as WireRequest } from '../../wire/index.ts'
+import { DatabaseRequest as WireRequest } from '../../wire/index.ts'
 import type { LocalReads } from './local-reads.ts'
 import type { TimeLimits } from './time-limits.ts'
 
@@ -92,13 +91,17 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     const { timeLimits, servedBy } = this.#init
     if (needsSessions(featureLevel, proposal)) await featureLevel.require(SESSION_LEVEL, limits)
     const timeMs = Date.now()
-    const content =
-      request instanceof EncodedRequest
-        ? { content: request.content }
-        : atLevel(request, featureLevel.inForce)
-    const asked = { ...content, ...timeLimits.ofWrite(request) }
-    const trial = limits.isTrial === true && trialOf(asked.stepsMax)
-    const command = { ...asked, ...trial, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
+    const limited = timeLimits.ofWrite(request)
+    const trial = limits.isTrial === true && trialOf(limited.stepsMax)
+    const level = featureLevel.inForce
+    const command = {
+      ...atLevel(request, level),
+      ...limited,
+      ...trial,
+      featureLevel: level,
+      timeMs,
+      seed: randomUint32(),
+    }
     const payer = request.isMaintenance ? undefined : payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
@@ -238,35 +241,4 @@ function timeOf(results: readonly SqlResult[]): number {
   let seconds = 0
   for (const result of results) if (result.kind !== 'error') seconds += result.time
   return seconds * 1_000
-}
-
-/** A write that an I/O worker has encoded. It is only decoded to forward it, or to report that it was slow. */
-export class EncodedRequest implements SqlRequest {
-  readonly namespace: string
-  readonly mode: EncodedWrite['mode']
-  readonly stepsMax = 0
-  readonly qualifyColumns = false
-  readonly content: Uint8Array
-  readonly publicCaller: SqlRequest['publicCaller']
-  #decoded: SqlRequest | undefined
-
-  constructor({ content, namespace, mode }: EncodedWrite, publicCaller?: SqlRequest['publicCaller']) {
-    this.publicCaller = publicCaller
-    this.namespace = namespace
-    this.mode = mode
-    this.content = content
-  }
-
-  get transaction(): boolean {
-    return this.#request.transaction
-  }
-
-  get statements(): SqlRequest['statements'] {
-    return this.#request.statements
-  }
-
-  get #request(): SqlRequest {
-    this.#decoded ??= sqlRequestFromWire(WireContent.decode(this.content))
-    return this.#decoded
-  }
 }

@@ -73,25 +73,7 @@ const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 
 const writer = new ByteWriter()
 
-/** The beginning of the message `SqlRequest`, which does not depend on the leader. */
-export type SqlContent = Pick<SqlCommand, 'namespace' | 'mode' | 'transaction' | 'statements'>
-
-export function encodeSqlContent(content: SqlContent): Uint8Array<ArrayBuffer> {
-  writer.begin()
-  putContent(content)
-  return writer.take()
-}
-
-/** `content`: see {@link encodeSqlContent}. */
-type EncodedCommand = Omit<SqlCommand, keyof SqlContent> & { readonly content: Uint8Array }
-
-export function encodeSqlEntry({
-  request,
-  command,
-}: {
-  readonly request: RequestTag
-  readonly command: SqlCommand | EncodedCommand
-}): Uint8Array<ArrayBuffer> {
+export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<ArrayBuffer> {
   writer.begin()
   writer.byte(COMMAND.requestId)
   writer.bytes(Buffer.from(request.id, 'latin1'))
@@ -102,8 +84,7 @@ export function encodeSqlEntry({
   putCount(COMMAND.featureLevel, featureLevel)
   writer.byte(featureLevel === FIRST_LEVEL ? COMMAND.sql : COMMAND.leveledSql)
   const from = writer.open()
-  if ('content' in command) writer.raw(command.content)
-  else putContent(command)
+  putContent(command)
   putCount(REQUEST.stepsMax, command.stepsMax ?? 0)
   putCount(REQUEST.qualifyColumns, Number(command.qualifyColumns ?? false))
   if (command.caller !== undefined) putCaller(command.caller)
@@ -122,7 +103,7 @@ export function encodeSqlEntry({
   return writer.take()
 }
 
-function putContent({ namespace, mode, transaction, statements }: SqlContent): void {
+function putContent({ namespace, mode, transaction, statements }: SqlCommand): void {
   if (namespace !== '') putText(REQUEST.namespace, namespace)
   putCount(REQUEST.mode, MODES.indexOf(mode))
   putCount(REQUEST.transaction, Number(transaction))

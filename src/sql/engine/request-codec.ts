@@ -1,17 +1,9 @@
-/** Encodings of requests besides a plain entry (`entry-codec.ts`): requests in parts, branches, and writes that I/O workers encode. */
+/** Encodings of requests besides a plain entry (`entry-codec.ts`): requests in parts, and branches. */
 import { assert, DebrosError } from '../../base/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import { checkSqlSize } from '../limits.ts'
-import { isPlainRequest } from '../text/inspect-request.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
-import {
-  encodeSqlContent,
-  encodeSqlEntry,
-  type SqlContent,
-  type SqlEntry,
-  SqlEntryDecoder,
-} from './entry-codec.ts'
+import { encodeSqlEntry, type SqlEntry, SqlEntryDecoder } from './entry-codec.ts'
 
 /** The approximate size of a part, unless a single statement is larger. */
 const PART_BYTES = 512 * 1024
@@ -81,17 +73,4 @@ export function decodeBranch(bytes: Uint8Array): Branch {
     // The same error as for any other text.
   }
   throw new DebrosError('REQUEST_INVALID', 'this does not say which database to copy')
-}
-
-/**
- * Encodes a write as its log entry will contain it. Undefined if it may have to be rejected or inspected: then it takes
- * the path of any other request.
- */
-export function encodePlainWrite(content: SqlContent): Uint8Array | undefined {
-  try {
-    checkSqlSize(content.statements)
-  } catch {
-    return undefined
-  }
-  return isPlainRequest(content.statements) ? encodeSqlContent(content) : undefined
 }
