@@ -1,5 +1,6 @@
 /** Wraps the Raft driver in promises for the services. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { CallOptions } from '../api/index.ts'
 import { type CallLimits, TIMER_MS_MAX, withinLimits } from '../base/index.ts'
 import type {
@@ -14,6 +15,8 @@ import type {
   SnapshotMeta,
 } from '../raft/index.ts'
 import { DEFAULT_TIMEOUT_MS } from './defaults.ts'
+
+const POLL_MS = 10
 
 /** Called when this node is about to transfer leadership. */
 export interface HandoverHooks {
@@ -58,6 +61,12 @@ export class Consensus {
   get appliedTerm(): number {
     const { applied, snapshot } = this.#driver.status()
     return this.#driver.termAt(applied) ?? (snapshot?.index === applied ? snapshot.term : 0)
+  }
+
+  /** Resolves once an entry of the current term is applied here, so its leader is at work, or when the time is up. */
+  async untilTermApplied(timeoutMs: number): Promise<void> {
+    const deadlineMs = performance.now() + timeoutMs
+    while (this.appliedTerm < this.status.term && performance.now() < deadlineMs) await sleep(POLL_MS)
   }
 
   /** This node is not a member, and waits until it is one again; see {@link RaftDriver.retire}. */
@@ -143,6 +152,11 @@ export class Consensus {
   /** See {@link RaftDriver.inherited}. */
   get inherited(): boolean {
     return this.#driver.inherited
+  }
+
+  /** See {@link RaftDriver.settingsApplied}. */
+  get settingsApplied(): boolean {
+    return this.#driver.settingsApplied
   }
 
   /** Whether {@link config} is committed; until then it may still be rolled back. */

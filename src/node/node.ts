@@ -35,6 +35,8 @@ import { recoverAtStart } from './recovery/recovery.ts'
  * The driver gives up after two election timeouts, so there is no point in waiting longer if these are long.
  */
 const HANDOVER_TIMEOUT_MS = 10_000
+/** The successor may need this node's vote and acknowledgement, and on a shared machine the CPU that closing takes. */
+const SUCCESSOR_WAIT_MS = 250
 
 /** Properties of a node that exist only while it runs. Otherwise, reading one throws `NODE_NOT_STARTED`. */
 const PART_NAMES = [
@@ -380,6 +382,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     if (!this.#init.stepdownOnShutdown || consensus?.isLeader !== true) return true
     try {
       await consensus.transferLeadership(undefined, { timeoutMs: HANDOVER_TIMEOUT_MS })
+      await consensus.untilTermApplied(SUCCESSOR_WAIT_MS)
       return true
     } catch (error) {
       this.#logger.debug({ error: errorMessage(error) }, 'leadership not handed over')

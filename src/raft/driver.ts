@@ -39,6 +39,9 @@ import { SnapshotSends } from './snapshot-sends.ts'
 import { StateShares } from './state-loss.ts'
 import type { Callback, RaftDriverComponents, RaftDriverInit, RaftStatus, StoredLog, Timer } from './types.ts'
 
+/** Decoding a longer backlog would take longer than the round trip that it saves. */
+const EXAMINED_MAX = 256
+
 export class RaftDriver {
   readonly #components: RaftDriverComponents
   readonly #init: RaftDriverInit
@@ -368,6 +371,15 @@ export class RaftDriver {
   get inherited(): boolean {
     const core = this.#core
     return core?.role === 'leader' && core.termAt(this.#state.index) === core.term
+  }
+
+  /** Whether no unapplied entry of the log, committed or not, can change the cluster's settings. False in doubt. */
+  get settingsApplied(): boolean {
+    const { scopes } = this.#components
+    const { index } = this.#state
+    if (scopes === undefined || !this.resumed || this.termAt(index) === undefined) return false
+    const entries = (this.#core as RaftCore).entriesAfter(index)
+    return entries.length <= EXAMINED_MAX && entries.every((entry) => scopes.of(entry) !== 'all')
   }
 
   /** Transfers leadership. Calls back when this node no longer leads. Errors: `RAFT_TRANSFER_FAILED`. */

@@ -94,7 +94,8 @@ export class FeatureLevel {
     const limits = { timeoutMs: TIMER_MS_MAX, signal: this.#role.signal }
     void consensus.holdFor(async (via) => {
       const leads = via.isLeader && !this.#isNew
-      if (!leads && applied.foreignKeys === this.#foreignKeys) return
+      // A leader's log has every committed entry. If none can change the setting, writes need not wait for a read index.
+      if (applied.foreignKeys === this.#foreignKeys && (!leads || via.settingsApplied)) return
       // It fails if the leader changes, and is then called again.
       const comparing = this.#compareForeignKeys(via, limits).catch(() => {})
       if (leads) await comparing

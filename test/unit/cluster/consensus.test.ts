@@ -51,6 +51,16 @@ describe('consensus', () => {
     expect(proposed).toEqual([1, 2, 3])
   })
 
+  test('a new term - is waited for until one of its entries is applied, but not beyond the timeout', async () => {
+    let applied = 0
+    const driver = { status: () => ({ term: 3, applied }), termAt: () => (++applied < 4 ? 2 : 3) }
+    const follower = new Consensus(driver as unknown as RaftDriver)
+    await follower.untilTermApplied(60_000)
+    expect(applied).toBe(4)
+    driver.termAt = () => 2
+    await follower.untilTermApplied(1)
+  })
+
   test('abort - the same', async () => {
     const controller = new AbortController()
     const limits = { timeoutMs: 60_000, signal: controller.signal }

@@ -52,6 +52,16 @@ function follower(settings: Partial<RaftSettings> = {}) {
   return { bench, store, examined, commit, read }
 }
 
+test('settings - count as applied unless an unapplied entry, even an uncommitted one, can change them', () => {
+  const { bench, commit } = follower()
+  commit(sql('a'), kv('a'))
+  expect(bench.driver.settingsApplied).toBe(true)
+  const raised = encodeCommand({ kind: 'rules-raised', featureLevel: NEWEST_LEVEL, foreignKeys: true })
+  const entries = [command(4, 2, raised)]
+  bench.receive({ type: 'append', ...FROM_LEADER, prevIndex: 3, prevTerm: 2, commit: 3, entries })
+  expect(bench.driver.settingsApplied).toBe(false)
+})
+
 describe('scoped reads', () => {
   const READS = {
     'sql a': sqlScope('a'),

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import {
   AUTO_UPGRADE_LEVEL_MAX,
   FIRST_LEVEL,
@@ -148,4 +148,18 @@ test('rules - a member of another revision prevents finalizing', async () => {
 
 test('rules - an entry of later rules names the version that is needed', () => {
   expect(() => decodeCommand(Uint8Array.of(0x7a, 2, 0x08, NEWEST_LEVEL + 1))).toThrow(/later version/)
+})
+
+test.for([
+  { settingsApplied: true, foreignKeys: false, reads: 0 },
+  { settingsApplied: false, foreignKeys: false, reads: 1 },
+  { settingsApplied: true, foreignKeys: true, reads: 1 },
+])('a new leader - holds writes only if the foreign key setting may differ: %o', async (known) => {
+  const { settingsApplied, foreignKeys, reads } = known
+  const readIndex = vi.fn(() => new Promise(() => {}))
+  const consensus = { isLeader: true, settingsApplied, readIndex, holdFor: (first) => first(consensus) }
+  const applied = { featureLevel: NEWEST_LEVEL, foreignKeys: false }
+  const components = { consensus, applied } as unknown as FeatureLevelComponents
+  new FeatureLevel(components, { selfId: 'self', bootstraps: false, foreignKeys }).roleChanged()
+  expect(readIndex).toHaveBeenCalledTimes(reads)
 })
