@@ -25,29 +25,27 @@ export interface NewKey extends KeyHash {
   readonly text: string
 }
 
-export interface PresentedKey extends KeyHash {
+export interface PresentedKey {
+  readonly id: string
+  readonly secret: string
   readonly namespace: string | undefined
 }
 
 export async function makeApiKey(namespace: string): Promise<NewKey> {
   const id = `ak_${randomText(ID_LENGTH)}`
   const secret = randomText(SECRET_LENGTH)
-  return { id, text: `${id}_${secret}:${namespace}`, hash: await hashOf(secret) }
+  const hash = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)))
+  return { id, text: `${id}_${secret}:${namespace}`, hash }
 }
 
-/** Undefined if the text has another form. */
-export async function parseApiKey(text: string): Promise<PresentedKey | undefined> {
+/** Undefined if the text has another form. Nodes hash the secret themselves, because Web Crypto takes a thread's round trip. */
+export function parseApiKey(text: string): PresentedKey | undefined {
   const [, id, secret, namespace] = TEXT.exec(text) ?? []
-  if (id === undefined || secret === undefined) return undefined
-  return { id, hash: await hashOf(secret), namespace }
+  return id === undefined || secret === undefined ? undefined : { id, secret, namespace }
 }
 
 export function isKeyHash({ id, hash }: KeyHash): boolean {
   return ID.test(id) && hash.byteLength === HASH_BYTES
-}
-
-async function hashOf(secret: string): Promise<Uint8Array> {
-  return new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)))
 }
 
 function randomText(length: number): string {

@@ -1,4 +1,5 @@
 /** Identifies callers, and decides what they may do (see IdentityService). */
+import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -256,13 +257,13 @@ export class Identity extends KeyAdministration implements IdentityService {
     const visited = visitedNamespace(text)
     if (visited !== undefined) return await this.#authenticateVisitor(visited)
     if (splitWalletKey(text) !== undefined) return await this.#authenticateWalletKey(text)
-    const presented = await parseApiKey(text)
+    const presented = parseApiKey(text)
     if (presented === undefined) throw authInvalid('this is not an API key')
     const key = await this.find(presented.id)
     const { namespace } = presented
     const isRight =
       key !== undefined &&
-      isSameDigest(key.hash, presented.hash) &&
+      isSameDigest(key.hash, hash('sha256', presented.secret, 'buffer')) &&
       (namespace === undefined || namespace === key.namespace)
     if (!isRight) throw authInvalid('there is no such API key')
     const ended = whyEnded(key, this.#nowMs)

@@ -121,7 +121,7 @@ async function credentialIn(headers: IncomingHttpHeaders): Promise<Credential> {
   const { token, keys, user } = readCredentials(headers)
   const [key] = keys
   if (token !== undefined) return { kind: 'token', text: token }
-  if (key !== undefined) return { kind: 'key', text: await keyTextOf(key) }
+  if (key !== undefined) return { kind: 'key', text: keyTextOf(key) }
   return user === undefined ? { kind: 'none' } : { kind: 'user', ...user }
 }
 

@@ -28,7 +28,15 @@ import { withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
-import { allowedMethods, type Call, type GatewayContext, type Route, RouteTable, routeFor } from './route.ts'
+import {
+  allowedMethods,
+  type Call,
+  type GatewayContext,
+  type JsonBody,
+  type Route,
+  RouteTable,
+  routeFor,
+} from './route.ts'
 import { type OpenSocket, type SocketCall, Sockets } from './sockets/connection.ts'
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
@@ -48,7 +56,7 @@ interface ApplicationParts
   readonly nodeWide: NodeWide
   readonly console?: HttpPart | undefined
   /** For an I/O worker, whose identity service cannot decide synchronously. @default it can */
-  readonly deciderFor?: (principal: Principal, namespace: string) => Promise<Decider>
+  readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
 }
 
 type RequestLine = Pick<HttpRequest, 'method' | 'url' | 'receivedAt'>
@@ -132,7 +140,8 @@ export class GatewayApplication implements HttpApplication {
     const { request } = upgrade
     const { headers, url = '' } = request
     const { remoteAddress } = noted
-    await this.#admit(remoteAddress, headers)
+    await this.#parts.nodeWide.admit(remoteAddress)
+    this.#origins.check(headers.origin)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_PATHS.get(path)
     if (open === undefined) throw notFound()
@@ -195,12 +204,6 @@ export class GatewayApplication implements HttpApplication {
     return this.#origins.isStrangePage(headers) ? pageAddress(remoteAddress) : address
   }
 
-  /** Throws if the caller sends too much, or is a web page that may not call. */
-  async #admit(remoteAddress: string, { origin }: IncomingHttpHeaders): Promise<void> {
-    await this.#parts.nodeWide.admit(remoteAddress)
-    this.#origins.check(origin)
-  }
-
   async answer(request: HttpRequest): Promise<HttpReply> {
     const { headers, remoteAddress } = request
     const noted = this.#locate(remoteAddress, headers)
@@ -239,7 +242,9 @@ export class GatewayApplication implements HttpApplication {
   async #answer(request: HttpRequest, noted: Noted): Promise<HttpReply> {
     const { method, url, headers } = request
     if (method === 'OPTIONS') return emptyReply(204, preflightHeaders(headers))
-    await this.#admit(noted.remoteAddress, headers)
+    const { remoteAddress } = noted
+    await this.#parts.nodeWide.admit(remoteAddress)
+    this.#origins.check(headers.origin)
     const [path = '', search = ''] = splitUrl(url)
     const found = this.#table.find(path)
     if (found === undefined) throw notFound()
@@ -249,63 +254,52 @@ export class GatewayApplication implements HttpApplication {
       throw new GatewayError('GATEWAY_METHOD_INVALID', 405, 'method not allowed', { headers: { allow } })
     }
     request.route = route.path
-    const parts = Object.fromEntries(
-      Object.entries(found.parts).map(([name, part]) => [name, decodePart(part)]),
-    )
-    const where = { parts, query: new URLSearchParams(search) }
-    return await this.#call(request, route, where, noted)
-  }
+    const parts: Record<string, string> = {}
+    for (const name in found.parts) parts[name] = decodePart(found.parts[name] as string)
+    const query = new URLSearchParams(search)
 
-  async #call(
-    request: HttpRequest,
-    route: Route,
-    where: Pick<Call, 'parts' | 'query'>,
-    noted: Noted,
-  ): Promise<HttpReply> {
     const gateway = this.#context
-    const services = gateway.services()
     const { authentication } = gateway
-    const { headers } = request
-    const { remoteAddress } = noted
+    const services = gateway.services()
     const isPublic = route.access === 'public'
     if (services === undefined && !isPublic) throw notConnected()
     const address = this.#addressOf(noted, headers)
-    const asked = { headers, query: where.query, isLasting: route.isLasting === true, address }
+    const asked = { headers, query, isLasting: route.isLasting === true, address }
     const caller =
       services === undefined || isPublic
         ? authentication.stranger
         : await authentication.identify(services, asked)
     noted.caller = caller
-    let decider: Decider | undefined
+    const body = route.body && parseBody(await request.body.read(), route.body, route.exactNumbers)
     // Rights may be taken away while a body arrives.
-    const decideAnew = async (): Promise<void> => {
-      decider = await this.#parts.deciderFor?.(caller.principal, caller.namespace)
-    }
-    const body =
-      route.body === undefined ? undefined : await readBody(request, route.body, route.exactNumbers)
-    await decideAnew()
-    return await route.handle({
+    const { deciderFor } = this.#parts
+    let decider = await deciderFor?.(caller.principal, caller.namespace)
+    const { may, check } = rightsOf(() => decider ?? connected(services).identity, caller)
+    const options = callerOptionsOf(request, caller)
+    const call: Call = {
       gateway,
       request,
       remoteAddress,
-      ...where,
+      parts,
+      query,
       caller,
-      ...rightsOf(() => decider ?? connected(services).identity, caller),
+      may,
+      check,
       recognize: async () => await authentication.recognize(connected(services), asked),
       body,
       readBody: async () => {
         const bytes = await request.body.read()
-        await decideAnew()
+        decider = await deciderFor?.(caller.principal, caller.namespace)
         return bytes
       },
-      options: {
-        ...callerOptionsOf(request, caller),
-        ...(route.isLasting && { signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }),
-      },
-      get services(): GatewayServices {
-        return connected(services)
-      },
-    })
+      options: route.isLasting
+        ? { ...options, signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }
+        : options,
+      services: services as GatewayServices, // or else replaced below
+    }
+    // A getter in the literal would make it a slow object for all requests.
+    if (services === undefined) Object.defineProperty(call, 'services', { get: () => connected(services) })
+    return await route.handle(call)
   }
 }
 
@@ -326,12 +320,7 @@ function decodePart(part: string): string {
   }
 }
 
-async function readBody(
-  request: HttpRequest,
-  { schema, refusal }: NonNullable<Route['body']>,
-  exactNumbers = false,
-): Promise<unknown> {
-  const bytes = await request.body.read()
+function parseBody(bytes: Buffer, { schema, refusal }: JsonBody, exactNumbers = false): unknown {
   let document: unknown
   try {
     const text = decodeText(bytes)

@@ -101,7 +101,7 @@ export class Authentication {
     const { apiKeys } = this.#settings
     for (const key of keys) {
       if (isConfigured(apiKeys, key)) await this.#nodeWide.untilKeys()
-      const text = await keyTextOf(key)
+      const text = keyTextOf(key)
       try {
         const principal = await services.identity.authenticate({ kind: 'key', text }, address)
         const { namespace } = isBound(principal) ? principal : this.#settings

@@ -13,9 +13,12 @@ export interface CallerPlace {
 
 export class ClientAddresses {
   readonly #proxies = new BlockList()
+  /** Checking even an empty list allocates a native object. */
+  readonly #hasProxies: boolean
 
   /** Takes IP addresses, and networks with the length of their prefix. */
   constructor(proxies: readonly string[]) {
+    this.#hasProxies = proxies.length > 0
     for (const proxy of proxies) {
       const [address = '', length] = proxy.split('/')
       const family = isIPv4(address) ? 'ipv4' : 'ipv6'
@@ -44,7 +47,11 @@ export class ClientAddresses {
   }
 
   #isTrusted(address: string): boolean {
-    return isIP(address) !== 0 && this.#proxies.check(address, isIPv4(address) ? 'ipv4' : 'ipv6')
+    return (
+      this.#hasProxies &&
+      isIP(address) !== 0 &&
+      this.#proxies.check(address, isIPv4(address) ? 'ipv4' : 'ipv6')
+    )
   }
 }
 

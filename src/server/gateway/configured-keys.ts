@@ -31,9 +31,9 @@ export function isConfigured(keys: readonly ConfiguredKey[], text: string): bool
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 
 /** The key that this text stands for: itself, if it has the form of a key. */
-export async function keyTextOf(text: string): Promise<string> {
+export function keyTextOf(text: string): string {
   if (visitedNamespace(text) !== undefined) return text
-  if (splitWalletKey(text) !== undefined || (await parseApiKey(text)) !== undefined) return text
+  if (splitWalletKey(text) !== undefined || parseApiKey(text) !== undefined) return text
   const [key = '', ...namespace] = text.split(':')
   const letters = (purpose: string, length: number): string => {
     const bytes = hash('sha512', `${purpose}:${key}`, 'buffer').subarray(0, length)
@@ -91,12 +91,13 @@ export class ConfiguredKeys {
 
   async #registerOne({ identity }: GatewayServices, { text, namespace }: ConfiguredKey): Promise<void> {
     const logger = this.#logger
-    const key = await parseApiKey(await keyTextOf(text))
+    const key = parseApiKey(keyTextOf(text))
     if (key === undefined) return
-    const { id, hash } = key
+    const { id } = key
     try {
       const init = { name: 'from the settings of a gateway' }
-      const stored = await identity.register({ id, hash }, init, { namespace })
+      const digest = new Uint8Array(hash('sha256', key.secret, 'buffer'))
+      const stored = await identity.register({ id, hash: digest }, init, { namespace })
       const fields = { id, namespace: stored.namespace }
       if (stored.revokedMs !== undefined)
         logger.warn(fields, 'a configured API key was revoked, and stays so')

@@ -133,7 +133,7 @@ class Exchange extends Served implements HttpRequest {
     return this.#connection.signal
   }
 
-  async #answer(): Promise<HttpReply> {
+  #answer(): HttpReply | Promise<HttpReply> {
     const { application, inFlight, isStopping, limits } = this.#shared
     const { headers, httpVersionMinor } = this.#request
     if (headers.host === undefined && httpVersionMinor > 0)
@@ -237,6 +237,7 @@ class Exchange extends Served implements HttpRequest {
     const seconds = (performance.now() - this.receivedAt) / 1_000
     const { logger, metrics } = this.#shared
     metrics.observe({ route, method, status, seconds, socket: this.#request.socket })
+    if (logger.wantsDebug?.() === false) return
     logger.debug({ method, path: this.#path, status, ms: Math.round(seconds * 1_000) }, 'request')
   }
 }

@@ -45,17 +45,18 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
       services: () => node.services as unknown as GatewayServices | undefined, // see ROUTES
       resolveName: async () => [], // only the proxy has names to resolve
       subscribe: (topic, options) => connected(node.services).subscribe(topic, options),
-      deciderFor: (principal, namespace) =>
-        connected(node.services).identity.deciderFor(principal, namespace),
+      deciderFor: (principal, namespace) => {
+        const { identity } = connected(node.services)
+        return identity.cachedDecider(principal, namespace) ?? identity.deciderFor(principal, namespace)
+      },
     },
     data.settings as GatewaySettings, // of server.ts
   )
   return {
     headers: application.headers,
-    answer: async (request) => {
-      if (!application.hasRoute(request.url)) return await main.answer(request)
-      if (node.services === undefined) await node.open()
-      return await application.answer(request)
+    answer: (request) => {
+      if (!application.hasRoute(request.url)) return main.answer(request)
+      return node.services ? application.answer(request) : node.open().then(() => application.answer(request))
     },
     upgrade: async (upgrade) => {
       await node.open()

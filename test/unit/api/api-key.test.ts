@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { isKeyHash, makeApiKey, parseApiKey } from '../../../src/api/index.ts'
 
@@ -9,21 +10,16 @@ test('api key - a presented key has the id and hash of the generated one, with o
     [text, 'shop'],
     [text.replace(':shop', ''), undefined],
   ] as const) {
-    const presented = await parseApiKey(given)
-    expect(presented).toEqual({ id, namespace, hash })
+    const { secret, ...presented } = parseApiKey(given)
+    expect(presented).toEqual({ id, namespace })
+    expect(new Uint8Array(createHash('sha256').update(secret).digest())).toEqual(hash)
   }
-})
-
-test('api key - a changed secret has another hash', async () => {
-  const { text, hash } = await makeApiKey('shop')
-  const other = text.replace(/.(?=:)/, (last) => (last === 'a' ? 'b' : 'a'))
-  expect((await parseApiKey(other))?.hash).not.toEqual(hash)
 })
 
 const OTHERS = ['', 'ak_', 'ak_abcdefghijkl', 'Bearer x', `ak_abcdefghijkl_${'a'.repeat(32)}:`]
 
-test.each(OTHERS)('api key - %j is not a key', async (text) => {
-  expect(await parseApiKey(text)).toBeUndefined()
+test.each(OTHERS)('api key - %j is not a key', (text) => {
+  expect(parseApiKey(text)).toBeUndefined()
 })
 
 test('api key - what clients send must look like a generated key', async () => {

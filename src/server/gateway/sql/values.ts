@@ -34,7 +34,11 @@ export function rowsOf(result: SqlResult | undefined) {
 }
 
 function itemOf(columns: readonly string[], row: readonly unknown[]): Record<string, unknown> {
-  return Object.fromEntries(columns.map((column, i) => [column, row[i]]))
+  if (columns.includes('__proto__')) return Object.fromEntries(columns.map((column, i) => [column, row[i]]))
+  // Several times as fast.
+  const item: Record<string, unknown> = {}
+  for (let i = 0; i < columns.length; i++) item[columns[i] as string] = row[i]
+  return item
 }
 
 export function changesOf(result: SqlResult | undefined): object {
