@@ -1,7 +1,7 @@
 export const DEFAULT_RQLITE_VERSION = '10'
 
 /** How many callers per second are rejected because the node is overloaded. Others wait for their turn. */
-export const REFUSALS_PER_SECOND = 4_000
+export const REFUSALS_PER_SECOND = 500
 
 /** Longer bodies, in characters, are read in steps; see `large-body.ts`. */
 export const LARGE_BODY_LENGTH = 256 * 1024

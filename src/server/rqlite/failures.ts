@@ -112,6 +112,8 @@ function documentFailure(message: string): HttpReply {
 }
 
 const TICK_MS = 5
+/** A queue that would take longer is drained faster. */
+const DRAIN_MS = 2_000
 
 /**
  * Limits how many requests per second are rejected because of overload. A rejection is cheap, but callers that retry
@@ -147,7 +149,8 @@ export class PacedRefusals {
 
   /** A tick that comes late, as it does on a busy node, counts for all the ticks that were missed. */
   #tick(): void {
-    const room = Math.max(1, Math.floor((performance.now() - this.#ticked) * this.#perMs))
+    const perMs = Math.max(this.#perMs, this.#waiting.length / DRAIN_MS)
+    const room = Math.max(1, Math.floor((performance.now() - this.#ticked) * perMs))
     const turn = this.#waiting.slice(0, room)
     this.#waiting = this.#waiting.slice(turn.length)
     this.#left = this.#waiting.length > 0 ? 0 : Math.min(room - turn.length, this.#perMs * TICK_MS)

@@ -23,3 +23,12 @@ test('paced refusals - a few go out at once, many in order and at a limited rate
   await vi.advanceTimersByTimeAsync(10)
   expect(vi.getTimerCount()).toBe(0)
 })
+
+test('paced refusals - a long queue is drained faster', async () => {
+  const refusals = new PacedRefusals(100)
+  let told = 0
+  for (let i = 0; i < 10_000; i++) void refusals.turn().then(() => told++)
+  await vi.advanceTimersByTimeAsync(1_000)
+  expect(told).toBeGreaterThan(3_000)
+  expect(told).toBeLessThan(5_000)
+})
