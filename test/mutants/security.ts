@@ -248,6 +248,13 @@ export const SECURITY: readonly Bug[] = [
         ],
       },
       {
+        what: 'an I/O worker serves any web page once it has served a program at the same address',
+        edits: [edit('src/server/workers/rqlite-api.ts', 'headers.origin !== undefined || ', '')],
+        caughtBy: [
+          unit('cluster/front-writes', 'is checked like any other, also after a valid one on its connection'),
+        ],
+      },
+      {
         what: 'a host name that ends in localhost counts as this machine',
         edits: [
           edit('src/server/http/origin.ts', '/^(?:.*\\.)?localhost$/.test(name)', '/localhost$/.test(name)'),
