@@ -150,6 +150,16 @@ export const CONSENSUS: readonly Bug[] = [
         ],
       },
       {
+        what: 'a key that was written is still read from the cache',
+        edits: [edit('src/kv/leveldb/write-buffer.ts', '      this.#cache.delete(name)\n', '')],
+        caughtBy: [
+          unit(
+            'unit/kv/leveldb/write-buffer',
+            'cache - a read that a write has overtaken is not cached, nor one that failed',
+          ),
+        ],
+      },
+      {
         what: 'a key is read first, and the quorum is asked afterwards',
         edits: [
           edit(

@@ -2,7 +2,7 @@
  * Saves round trips to the database, each of which costs as much as the rest of a command:
  * - Writes are buffered. Nothing depends on them being stored immediately: the Raft log has every command, and replays
  * them if the process ends first. Reads and snapshots include buffered writes.
- * - Concurrent reads of single keys are batched.
+ * - Concurrent reads of single keys are batched, and small values are cached until their key is written.
  * - A Bloom filter knows which keys may exist, so a new key needs no lookup.
  */
 
@@ -24,6 +24,10 @@ const BUFFERED_KEYS_MAX = 256
 const BUFFERED_BYTES_MAX = 256 * 1024
 /** While the database is being copied, writers go on until there is this much. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
+
+const CACHED_KEYS_MAX = 4_096
+/** For a key and its value together. */
+const CACHED_ENTRY_BYTES_MAX = 2_048
 
 /** Before and after all keys. */
 const BOUNDS = [Uint8Array.of(0), Uint8Array.of(0xff)] as const
@@ -79,6 +83,8 @@ class BufferedDatabase implements KvDatabase {
   #knowsKeys = false
   /** Single keys that are about to be read. */
   #read: BatchedRead | undefined
+  /** Recent reads, by the key as text. Unfinished ones are included, so that a write meanwhile removes them, too. */
+  readonly #cache = new Map<string, Promise<Uint8Array | undefined>>()
 
   constructor(db: KvDatabase) {
     this.#db = db
@@ -91,6 +97,7 @@ class BufferedDatabase implements KvDatabase {
   async close(): Promise<void> {
     await this.#flush().catch(() => {}) // the log replays it
     await this.#db.close()
+    this.#cache.clear()
   }
 
   async destroy(): Promise<void> {
@@ -146,11 +153,13 @@ class BufferedDatabase implements KvDatabase {
       for (const { key } of operations) this.#keys.add(keyText(key))
       await this.#flush()
       await this.#db.batch(operations, options)
+      this.#cache.clear()
       return
     }
     for (const operation of operations) {
       const name = keyText(operation.key)
       this.#buffer.set(name, operation)
+      this.#cache.delete(name)
       this.#bufferBytes += name.length
       if (operation.type === 'del') continue
       this.#bufferBytes += operation.value.byteLength
@@ -165,10 +174,20 @@ class BufferedDatabase implements KvDatabase {
 
   async get(key: Uint8Array, { snapshot }: KvDatabaseReadOptions): Promise<Uint8Array | undefined> {
     if (snapshot !== undefined) return await this.#db.get(key, { snapshot: await takenOf(snapshot) })
+    const name = keyText(key)
+    const value = await (this.#cache.get(name) ?? this.#readAndCache(key, name))
+    return value && new Uint8Array(value) // callers may change it
+  }
+
+  #readAndCache(key: Uint8Array, name: string): Promise<Uint8Array | undefined> {
     this.#read ??= this.#batchReads()
-    const { keys, values } = this.#read
-    const at = keys.push(key) - 1
-    return (await values)[at]
+    const at = this.#read.keys.push(key) - 1
+    const reading = this.#read.values.then((values) => values[at])
+    if (this.#cache.size >= CACHED_KEYS_MAX) this.#cache.clear()
+    this.#cache.set(name, reading)
+    const evict = (): boolean => this.#cache.delete(name)
+    reading.then((value) => name.length + (value?.length ?? 0) > CACHED_ENTRY_BYTES_MAX && evict(), evict)
+    return reading
   }
 
   /** Reads that have waited for the same thing, such as a read index, arrive one right after the other. */
@@ -228,6 +247,7 @@ class BufferedDatabase implements KvDatabase {
   async clear(range: KeyRange): Promise<void> {
     await this.#flush()
     await this.#db.clear(range)
+    this.#cache.clear()
     if (range === ALL_NAMESPACES) this.#knowsKeys = true
   }
 

@@ -51,6 +51,37 @@ async function contentOf(db: KvDatabase, snapshot?: ReturnType<KvDatabase['snaps
 }
 
 describe('write buffer', () => {
+  const get = async (db, key) => (await db.get(bytes(`ns::a::${key}`), {}))?.length
+
+  test('cache - a small value is read from the database once, until its key changes', async () => {
+    const { db, visits } = counted()
+    const store = buffered(() => db)()
+    await store.open()
+    await store.batch([put('small', 'tea'), put('large', 'x'.repeat(5_000))], { sync: true })
+    for (const _ of [1, 2]) expect([await get(store, 'small'), await get(store, 'large')]).toEqual([3, 5_000])
+    expect(visits.getMany).toBe(3)
+    await store.batch([put('small', 'milk')], { sync: true })
+    expect(await get(store, 'small')).toBe(4)
+    await store.clear(ALL_NAMESPACES)
+    expect(await get(store, 'small')).toBeUndefined()
+  })
+
+  test('cache - a read that a write has overtaken is not cached, nor one that failed', async () => {
+    const { db } = counted()
+    const store = buffered(() => db)()
+    await store.open()
+    await store.batch([put('x', 'tea')], { sync: true })
+    const { getMany } = db
+    db.getMany = () => Promise.reject(new Error('no disk'))
+    await expect(get(store, 'x')).rejects.toThrow('no disk')
+    db.getMany = async (keys) => {
+      const values = await getMany(keys)
+      await store.batch([put('x', 'milk')], { sync: false })
+      return values
+    }
+    expect([await get(store, 'x'), await get(store, 'x')]).toEqual([3, 4])
+  })
+
   test('a caller may change a value that it has read', async () => {
     const store = buffered(() => counted().db)()
     await store.open()
