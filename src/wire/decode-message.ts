@@ -2,7 +2,7 @@
  * Decodes messages with a faster reader than the runtime's. That one makes a list of the characters of every text, and
  * goes through two halves for every integer: a good part of what it takes to decode a small message.
  *
- * Replaced if the reader of `protons-runtime` does the same for short texts and small integers.
+ * Replaced if the reader of `protons-runtime` does the same for texts and small integers.
  */
 import { type Codec, type DecodeOptions as Options, type Reader, reader } from 'protons-runtime'
 import type { Uint8ArrayList } from 'uint8arraylist'
@@ -22,12 +22,13 @@ const RuntimeReader = reader(new Uint8Array()).constructor as new (bytes: Uint8A
 const SHORT = 24
 
 class QuickReader extends RuntimeReader {
-  /** The runtime reads everything that is not ASCII. Halves of surrogate pairs stay as they are, too. */
+  /** The runtime reads invalid UTF-8 and short texts that are not ASCII, so halves of surrogate pairs stay as they are. */
   override string(): string {
     const begin = this.pos
     const length = this.uint32()
     const end = this.pos + length
-    const text = length <= SHORT && end <= this.len ? shortAscii(this.buf, this.pos, end) : undefined
+    const read = length <= SHORT ? shortAscii : validText
+    const text = end <= this.len ? read(this.buf, this.pos, end) : undefined
     if (text !== undefined) {
       this.pos = end
       return text
@@ -37,15 +38,12 @@ class QuickReader extends RuntimeReader {
   }
 
   override sint64(): bigint {
-    const first = this.buf[this.pos] as number
-    if (first < 0x80) {
-      this.pos += 1
-      return BigInt((first >>> 1) ^ -(first & 1))
-    }
-    const second = this.buf[this.pos + 1] as number
-    if (second < 0x80) {
-      this.pos += 2
-      const bits = (first & 0x7f) | (second << 7)
+    // Four bytes fit into a small integer.
+    for (let i = 0, bits = 0; i < 4 && this.pos + i < this.len; i++) {
+      const byte = this.buf[this.pos + i] as number
+      bits |= (byte & 0x7f) << (7 * i)
+      if (byte >= 0x80) continue
+      this.pos += i + 1
       return BigInt((bits >>> 1) ^ -(bits & 1))
     }
     return super.sint64()
@@ -72,6 +70,13 @@ function shortAscii(bytes: Uint8Array, from: number, to: number): string | undef
     text += String.fromCharCode(code)
   }
   return text
+}
+
+const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
+
+function validText(bytes: Uint8Array, from: number, to: number): string | undefined {
+  const text = UTF8.decode(bytes.subarray(from, to))
+  return text.includes('\ufffd') ? undefined : text
 }
 
 export function decodeMessage<T>(

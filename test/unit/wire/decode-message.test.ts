@@ -13,12 +13,22 @@ const TEXTS = [
   '😀',
   '\ud800',
   '\u0000\u007f',
+  `\ufeff${'€😀'.repeat(9)}`,
+  `${'x'.repeat(30)}\ud800`,
+  `${'x'.repeat(30)}\ufffd`,
 ]
 
 test.each(TEXTS)('decoding - reads %j as the runtime does', (text) => {
   const bytes = SqlValue.encode({ text })
   expect(SqlValue.decode(bytes)).toEqual({ text })
   expect(SqlValue.decode(bytes)).toEqual(runtimeDecode(bytes, SqlValue.codec()))
+})
+
+test('decoding - integers of every length', () => {
+  for (let power = 1n; power < 1n << 63n; power *= 2n) {
+    for (const integer of [power - 1n, power, -power, -power - 1n])
+      expect(SqlValue.decode(SqlValue.encode({ integer }))).toEqual({ integer })
+  }
 })
 
 test('decoding - a message that was cut off is treated as the runtime treats it', () => {
@@ -47,6 +57,7 @@ test('codecs - the installed runtime can be replaced where it is slow', () => {
   const uint32 = vi.spyOn(Object.getPrototypeOf(writer()), 'uint32')
   try {
     expect(SqlValue.decode(SqlValue.encode({ text: 'ab' }))).toEqual({ text: 'ab' })
+    expect(SqlValue.decode(SqlValue.encode({ text: 'ä'.repeat(50) })).text).toHaveLength(50)
     expect(string).not.toHaveBeenCalled()
     expect(uint32).not.toHaveBeenCalled()
   } finally {
