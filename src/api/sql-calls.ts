@@ -95,7 +95,8 @@ function queryResultOf(result: SqlResult): QueryResult {
     case 'rows': {
       const { columns } = result
       const values = result.values.map((row) => row.map(ownValue))
-      return { ...NOTHING, columns, values, rows: values.map((row) => rowOf(columns, row)) }
+      const rows = values.map((row) => rowOf(columns, row))
+      return { columns, rows, values, rowsAffected: 0, lastInsertId: undefined }
     }
     case 'write':
       return { ...NOTHING, rowsAffected: result.rowsAffected, lastInsertId: result.lastInsertId }
@@ -118,7 +119,12 @@ export function plainValue(value: SqlParameter): SqlValue {
 }
 
 export function rowOf(columns: readonly string[], values: readonly SqlValue[]): RowValues {
-  return Object.fromEntries(columns.map((column, i) => [column, values[i] ?? null]))
+  // Assigning is faster, but would set the prototype.
+  if (columns.includes('__proto__'))
+    return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]))
+  const row: Record<string, SqlValue> = {}
+  for (let i = 0; i < columns.length; i++) row[columns[i] as string] = values[i] ?? null
+  return row
 }
 
 /**
