@@ -52,8 +52,8 @@ test: install ## Build and pass the tests, but for the long ones, which .ci/run 
 test-changed: install ## Pass the tests that your changes can reach, the nearest first, within a minute
 	@$(NPM_RUN) test:changed
 
-bench: install ## Measure against peers, in short (12 minutes)
-	$(NPM_RUN) bench -- --short --fetch-peers
+bench: install ## Measure the main table of docs/performance.md (10 minutes)
+	$(NPM_RUN) bench -- overview --short --seconds 0.8 --twin --fetch-peers
 
 lint: install ## Check formatting, lint rules and types
 	$(NPM_RUN) lint

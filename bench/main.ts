@@ -17,15 +17,15 @@ import type { Scenario, SystemName } from './types.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const RESULTS = join(ROOT, 'bench/results')
-const DOCUMENT = join(ROOT, 'docs/performance.md')
+const PAGES = { performance: join(ROOT, 'docs/performance.md'), readme: join(ROOT, 'README.md') }
 const INTERRUPTED = 130
 
 const HELP = `Measures three nodes of debros, as separate processes on this machine, side by side with its peers:
 the same load from the same generator, in turns.
 
   npm run bench -- [options] [scenario...]   runs these scenarios, or all of them
-  npm run bench -- report [--check]          updates docs/performance.md, bench/results/README.md and the
-                                             plots from the results, or only checks that they are up to date
+  npm run bench -- report [--check]          updates README.md, docs/performance.md, bench/results/README.md
+                                             and the plots from the results, or only checks them
 
 Running a scenario again replaces its results and keeps those of the others.
 
@@ -60,7 +60,7 @@ async function main(): Promise<void> {
   const to = destinationOf(command)
   const names = SCENARIOS.map(({ name }) => name)
   // Profiles change the timings, and a few rows must not replace the published ones.
-  const isStored = command.profile === undefined && (command.only === undefined || to.document === undefined)
+  const isStored = command.profile === undefined && (command.only === undefined || to.pages === undefined)
   const measured = await measure(command, scenarios, interrupted.signal, (report) => {
     if (!isStored) return
     const kept = mergeScenarios(readReport(to.results), [report], names)
@@ -87,7 +87,7 @@ function report(command: BenchCommand): void {
 
 function destinationOf({ out }: BenchCommand): Destination {
   const results = resolve(out ?? RESULTS)
-  return results === RESULTS ? { results, document: DOCUMENT } : { results }
+  return results === RESULTS ? { results, pages: PAGES } : { results }
 }
 
 function chosen({ scenarios: names, short }: BenchCommand): readonly Scenario[] {
@@ -108,7 +108,7 @@ async function measure(
 ): Promise<readonly ScenarioReport[]> {
   const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, only, gigabytes, short } =
     command
-  const systems = systemsAt({ root: ROOT, against, etcd, rqlited, nats })
+  const systems = systemsAt({ root: ROOT, against, twin: command.twin, etcd, rqlited, nats })
   await requireNamed(command, systems)
   if (command.fetchPeers && etcd === undefined) await fetchPeers()
   const machine = await describeMachine()

@@ -6,6 +6,7 @@ export interface BenchCommand extends BenchOptions {
   /** Names of scenarios. Empty: all, or those of the short run. */
   readonly scenarios: readonly string[]
   readonly against?: string
+  readonly twin: boolean
   readonly etcd?: string
   readonly rqlited?: string
   readonly nats?: string
@@ -24,7 +25,7 @@ export class UsageError extends Error {}
 const SHORT = { seconds: '1', pairs: '3', warmUpSeconds: 0.3 }
 const LONG = { seconds: '5', pairs: '5', warmUpSeconds: 1 }
 
-export const OPTIONS_HELP = `  --short            a shorter run, as in "make bench"
+export const OPTIONS_HELP = `  --short            shorter samples, and fewer scenarios and rows
   --seconds N        length of a sample (default ${LONG.seconds}, short ${SHORT.seconds})
   --pairs N          samples of each system, taken in turn (default ${LONG.pairs}, short ${SHORT.pairs})
   --clients A,B,...  how many clients write, or read (default: see each scenario)
@@ -32,9 +33,9 @@ export const OPTIONS_HELP = `  --short            a shorter run, as in "make ben
                      without --out
   --gigabytes N      size of the database in "large" (default 1); needs seven times as much disk
   --against DIR      another working copy of debros, built, to compare with as a peer
+  --twin             also measure a second cluster of this build (A/A), which shows the noise
   --etcd PATH        the etcd program (default: the newest of "etcd" in PATH and what --fetch-peers got)
-  --fetch-peers      put the newest etcd into ~/.cache/debros-bench: built with Go if that is installed (takes
-                     minutes, once per release), else Debian's; installs nothing
+  --fetch-peers      if there is no etcd, unpack Debian's package into ~/.cache/debros-bench; installs nothing
   --rqlited PATH     the rqlited program; without it rqlite is not measured
   --nats PATH        the nats-server program; without it NATS is not measured
   --out DIR          where the results go (default bench/results)
@@ -60,6 +61,7 @@ export function parseCommand(args: readonly string[]): BenchCommand {
     ...(values.etcd !== undefined && { etcd: values.etcd }),
     ...(values.rqlited !== undefined && { rqlited: values.rqlited }),
     ...(values.nats !== undefined && { nats: values.nats }),
+    twin: values.twin ?? false,
     fetchPeers: values['fetch-peers'] ?? false,
     ...(values.profile !== undefined && { profile: values.profile }),
     json: values.json ?? false,
@@ -99,6 +101,7 @@ function parse(args: readonly string[]) {
         only: { type: 'string' },
         gigabytes: { type: 'string' },
         against: { type: 'string' },
+        twin: { type: 'boolean' },
         etcd: { type: 'string' },
         rqlited: { type: 'string' },
         nats: { type: 'string' },

@@ -1,5 +1,5 @@
 /** Runs scenarios one after the other. A failed one is reported and does not end the others. */
-import { LoadProcess, type Plans } from './load/load-process.ts'
+import { LoadProcess } from './load/load-process.ts'
 import type { Machine } from './machine.ts'
 import { isSelected } from './options.ts'
 import type { ScenarioReport } from './report/types.ts'
@@ -54,17 +54,19 @@ class ScenarioRun implements Bench {
   readonly #scenario: Scenario
   readonly #init: RunInit
   readonly #clusters: Cluster[] = []
-  readonly #loads = new Map<string, LoadProcess<keyof Plans>>()
+  readonly #loads = new Map<Cluster | undefined, LoadProcess>()
+  readonly #systems: readonly SystemName[]
 
   constructor(scenario: Scenario, init: RunInit) {
     this.#scenario = scenario
     this.#init = init
+    this.#systems = scenario.systems.flatMap((name) => (name === 'against' ? [name, 'twin'] : [name]))
     this.options = init.options
     this.signal = init.signal
   }
 
   async lookForSystems(): Promise<void> {
-    for (const name of this.#scenario.systems) {
+    for (const name of this.#systems) {
       try {
         const version = await this.#init.systems.get(name)?.version()
         if (version !== undefined) this.versions[name] = version
@@ -93,17 +95,16 @@ class ScenarioRun implements Bench {
 
   async startAll(init: ClusterInit = {}): Promise<readonly Cluster[]> {
     const clusters: Cluster[] = []
-    for (const name of this.#scenario.systems) {
+    for (const name of this.#systems) {
       const cluster = await this.start(name, init)
       if (cluster !== undefined) clusters.push(cluster)
     }
     return clusters
   }
 
-  loadProcess<Program extends keyof Plans>(program: Program, owner?: Cluster): LoadProcess<Program> {
-    const key = `${program} ${owner && this.#clusters.indexOf(owner)}`
-    const process = this.#loads.get(key) ?? new LoadProcess(program)
-    this.#loads.set(key, process)
+  loadProcess(owner?: Cluster): LoadProcess {
+    const process = this.#loads.get(owner) ?? new LoadProcess()
+    this.#loads.set(owner, process)
     return process
   }
 

@@ -1,6 +1,6 @@
 /**
  * A B B A: machines are noisy, so the systems are measured in turns within one run, and compared pair by pair. Every
- * other pair runs in reverse order, so that no system is always first. All clusters stay up, with warm caches and
+ * other round runs in reverse order, and the order rotates, so that each system has every place equally often. All clusters stay up, with warm caches and
  * compiled code. Those that are not being measured are stopped (SIGSTOP), so that their heartbeats do not disturb the others.
  */
 import type { Cluster } from './systems/types.ts'
@@ -25,7 +25,9 @@ export async function alternate<T>(
   const samples = clusters.map((): T[] => [])
   if (clusters.length > 1) for (const cluster of clusters) cluster.pause()
   for (let pair = 0; pair < pairs; pair++) {
-    const order = [...clusters.entries()]
+    const entries = [...clusters.entries()]
+    const first = Math.floor(pair / 2) % entries.length
+    const order = [...entries.slice(first), ...entries.slice(0, first)]
     for (const [i, cluster] of pair % 2 === 0 ? order : order.reverse()) {
       bench.signal.throwIfAborted()
       if (clusters.length > 1) await cluster.resume()

@@ -1,10 +1,11 @@
 /** The input and output of scenarios. The output is stored as JSON. */
-import type { LoadProcess, Plans } from './load/load-process.ts'
+import type { LoadProcess } from './load/load-process.ts'
 import type { Cluster, ClusterInit } from './systems/types.ts'
 
-export type SystemName = 'debros' | 'against' | PeerName
+/** `against` is another build of debros, `twin` a second cluster of this build, and `floor` a bare Node program. */
+export type SystemName = 'debros' | 'against' | 'twin' | 'floor' | PeerName
 
-/** Other databases. `against`, another build of debros, is not one of them. */
+/** Other databases. */
 export type PeerName = 'etcd' | 'rqlite' | 'nats'
 
 /** Measures one question. Each has a file in scenarios/, and a line in scenarios/index.ts. */
@@ -14,11 +15,11 @@ export interface Scenario {
   readonly title: string
   /** What is measured and how, in one or two sentences. Shown above the results. */
   readonly method: string
-  /** The systems to measure. Those that are not available are reported as not measured. */
+  /** The systems to measure. Those that are not available are reported as not measured. `against` implies `twin`. */
   readonly systems: readonly SystemName[]
   /** The expected results, in words, for when it was not measured. @default none */
   readonly targets?: readonly string[]
-  /** Whether it is part of the short run of `make bench`. */
+  /** Whether it is part of a run with `--short` that names no scenario. */
   readonly short: boolean
   run(bench: Bench): Promise<Findings>
 }
@@ -26,6 +27,8 @@ export interface Scenario {
 export interface Findings {
   readonly rows: readonly Row[]
   readonly plots?: readonly Plot[]
+  /** Why the scenario ended early. */
+  readonly failure?: string
 }
 
 /** One measured number, with all its samples. */
@@ -118,8 +121,8 @@ export interface Bench {
   start(system: SystemName, init?: ClusterInit): Promise<Cluster | undefined>
   /** Starts each of the scenario's available systems. */
   startAll(init?: ClusterInit): Promise<readonly Cluster[]>
-  /** The scenario's process of this program, or that of `owner`. It starts on first use, and ends with the scenario. */
-  loadProcess<Program extends keyof Plans>(program: Program, owner?: Cluster): LoadProcess<Program>
+  /** The scenario's load process, or that of `owner`. It starts on first use, and ends with the scenario. */
+  loadProcess(owner?: Cluster): LoadProcess
   /** Prints a progress message. */
   note(text: string): void
 }

@@ -4,7 +4,7 @@ import type { ClosedLoopPlan } from './closed-loop.ts'
 export type AppApi = 'rqlite' | 'gateway' | 'hrana' | 'library'
 
 /** Each of the `inFlight` clients has its own connection. */
-export interface AppPlan extends ClosedLoopPlan {
+export interface AppWork extends Pick<ClosedLoopPlan, 'inFlight'> {
   readonly api: AppApi
   /** `host:port`, or a multiaddr for the library. */
   readonly address: string

@@ -1,12 +1,11 @@
-/** A load process with the clients of the app. A response only counts if it has the expected rows. */
+/** The clients of the app. A response only counts if it has the expected rows. */
 import type { newClient as NewClient } from '../../src/client/index.ts'
+import { bodyOf } from './answer-reader.ts'
 import { type AppRequest, appRequest, TEAMS } from './app-data.ts'
-import type { AppPlan } from './app-plan.ts'
+import type { AppWork } from './app-plan.ts'
 import { PROTOCOLS, type Protocol } from './app-protocols.ts'
-import { runClosedLoop } from './closed-loop.ts'
 import { HttpConnection } from './http-connection.ts'
-import { servePlans } from './serve-plans.ts'
-import type { LoadResult } from './types.ts'
+import type { Session } from './work.ts'
 
 /** Parsing every list would take a core from the nodes. The other lists are only searched for their last row. */
 const PARSED_ONE_IN = 7
@@ -21,7 +20,7 @@ function overHttp(protocol: Protocol, connection: HttpConnection): Client {
   return {
     async send(request, number) {
       const [path, body] = 'read' in request ? protocol.read(request.read) : protocol.write(request.write)
-      const json = await connection.post(path, JSON.stringify(body))
+      const json = bodyOf(await connection.post(path, JSON.stringify(body)))
       if ('write' in request) return eachChangedOneRow(protocol.changesIn(json))
       if (request.lastText !== undefined && number % PARSED_ONE_IN !== 0)
         return json.includes(request.lastText)
@@ -31,7 +30,7 @@ function overHttp(protocol: Protocol, connection: HttpConnection): Client {
   }
 }
 
-async function withLibrary({ library, address }: AppPlan, apiKey: string | undefined): Promise<Client> {
+async function withLibrary({ library, address }: AppWork, apiKey: string | undefined): Promise<Client> {
   const { newClient } = (await import(library)) as { newClient: typeof NewClient }
   const client = newClient({ appName: 'default', bootstrapPeers: [address], ...(apiKey && { apiKey }) })
   await client.connect()
@@ -63,28 +62,27 @@ function sameRows(...[found, expected]: (readonly (readonly unknown[])[])[]): bo
   return found?.join('\n') === expected?.join('\n')
 }
 
-async function run(plan: AppPlan): Promise<LoadResult> {
-  const { api, address, teams, withWrites } = plan
+export async function connectApp(work: AppWork): Promise<Session> {
+  const { api, address, teams, withWrites } = work
   const clients = await Promise.all(
-    Array.from({ length: plan.inFlight }, async (_, i) => {
+    Array.from({ length: work.inFlight }, async (_, i) => {
       const team = i % TEAMS
       const { id = '', apiKey } = teams[team] ?? {}
       const client =
         api === 'library'
-          ? await withLibrary(plan, apiKey)
+          ? await withLibrary(work, apiKey)
           : overHttp(PROTOCOLS[api], new HttpConnection(address, apiKey))
       return { team, id, client }
     }),
   )
-  const result = await runClosedLoop(plan, (number, i) => {
-    const caller = clients[i] as (typeof clients)[number]
-    return caller.client.send(appRequest(number, caller, withWrites), number).then(
-      (isRight) => (isRight ? undefined : 'a wrong result'),
-      (error: Error) => error.message,
-    )
-  })
-  await Promise.all(clients.map(({ client }) => client.close()))
-  return result
+  return {
+    call(number, i) {
+      const caller = clients[i] as (typeof clients)[number]
+      return caller.client.send(appRequest(number, caller, withWrites), number).then(
+        (isRight) => (isRight ? undefined : 'a wrong result'),
+        (error: Error) => error.message,
+      )
+    },
+    close: () => Promise.all(clients.map(({ client }) => client.close())),
+  }
 }
-
-await servePlans(run)

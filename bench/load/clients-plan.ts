@@ -2,8 +2,10 @@
 import type { ClosedLoopPlan } from './closed-loop.ts'
 import type { EmbeddedOperation } from './embedded-types.ts'
 
+export type ClientsPlan = LibraryWork & ClosedLoopPlan
+
 /** Each of the `inFlight` clients has its own connection. */
-export interface ClientsPlan extends ClosedLoopPlan {
+export interface LibraryWork extends Pick<ClosedLoopPlan, 'inFlight' | 'numbers'> {
   /** The module of the client library. */
   readonly library: string
   /** Multiaddrs of the nodes to use. */

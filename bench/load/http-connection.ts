@@ -1,6 +1,6 @@
 /** A keep-alive connection with one request at a time, which costs far less CPU than `fetch`. */
 import { connect, type Socket } from 'node:net'
-import { AnswerReader, bodyOf } from './answer-reader.ts'
+import { AnswerReader } from './answer-reader.ts'
 
 export class HttpConnection {
   readonly #address: string
@@ -8,7 +8,7 @@ export class HttpConnection {
   readonly #reader = new AnswerReader()
   readonly #buffer = Buffer.allocUnsafe(64 * 1024)
   #socket: Socket | undefined
-  #pending: PromiseWithResolvers<string> | undefined
+  #pending: PromiseWithResolvers<Buffer> | undefined
 
   constructor(address: string, apiKey?: string) {
     this.#address = address
@@ -16,12 +16,16 @@ export class HttpConnection {
     this.#headers = `Host: localhost\r\nContent-Type: application/json\r\n${credential}`
   }
 
-  /** Resolves with the body of a successful response. @param body In ASCII */
-  post(path: string, body: string): Promise<string> {
+  /** @param body In ASCII */
+  post(path: string, body: string): Promise<Buffer> {
+    return this.send(`POST ${path} HTTP/1.1\r\n${this.#headers}Content-Length: ${body.length}\r\n\r\n${body}`)
+  }
+
+  /** Resolves with a successful response, whose bytes are valid until the next request. */
+  send(request: string | Buffer): Promise<Buffer> {
     this.#pending = Promise.withResolvers()
     this.#socket ??= this.#open()
-    const head = `POST ${path} HTTP/1.1\r\n${this.#headers}Content-Length: ${body.length}\r\n\r\n`
-    this.#socket.write(head + body, 'latin1')
+    this.#socket.write(request, 'latin1')
     return this.#pending.promise
   }
 
@@ -49,7 +53,7 @@ export class HttpConnection {
   #arrived(bytes: Buffer): void {
     const verdict = this.#reader.take(bytes)
     if (verdict === undefined) return
-    if (verdict === '') this.#pending?.resolve(bodyOf(this.#reader.last))
+    if (verdict === '') this.#pending?.resolve(this.#reader.last)
     else this.#pending?.reject(new Error(verdict))
     if (this.#reader.wasLast) this.close()
   }

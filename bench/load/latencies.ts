@@ -22,6 +22,10 @@ export class Latencies {
     this.#count = 0
   }
 
+  list(): number[] {
+    return Array.from(this.#values.subarray(0, this.#count))
+  }
+
   summary(): Latency {
     const sorted = this.#values.slice(0, this.#count).sort()
     const at = (quantile: number): number =>

@@ -1,43 +1,44 @@
-/** A load process that runs one plan after another, so that its code is compiled once, and not during every sample. */
+/** Controls a process of sliced.ts. It serves a whole scenario, so that its code is not compiled during the samples. */
 import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { endProcess, spawnTracked } from '../../test/processes/children.ts'
-import type { AppPlan } from './app-plan.ts'
-import type { ClientsPlan } from './clients-plan.ts'
 import { parseResult } from './run-load.ts'
-import type { LoadPlan, LoadResult } from './types.ts'
+import type { LoadResult } from './types.ts'
+import type { Slice } from './work.ts'
 
-/** By the name of the program in this folder. */
-export interface Plans {
-  readonly app: AppPlan
-  readonly clients: ClientsPlan
-  readonly generator: LoadPlan
-}
+const PROGRAM = fileURLToPath(new URL('./sliced.ts', import.meta.url))
 
-export class LoadProcess<Program extends keyof Plans> implements AsyncDisposable {
+/** Takes one call at a time. */
+export class LoadProcess implements AsyncDisposable {
   readonly #child: ChildProcess
-  readonly #results: AsyncIterator<string>
+  readonly #lines: AsyncIterator<string>
   readonly #closed: Promise<unknown>
   #problems = ''
 
-  constructor(program: Program) {
-    const file = fileURLToPath(new URL(`./${program}.ts`, import.meta.url))
-    const child = spawnTracked(process.execPath, ['--disable-warning=ExperimentalWarning', file], {})
+  constructor() {
+    const child = spawnTracked(process.execPath, ['--disable-warning=ExperimentalWarning', PROGRAM], {})
     child.stderr?.on('data', (chunk: Buffer) => (this.#problems += chunk))
-    // If the process has ended, `run` reports it.
+    // If the process has ended, `#ask` reports it.
     child.stdin?.on('error', () => {})
-    this.#results = createInterface({ input: child.stdout as Readable })[Symbol.asyncIterator]()
+    this.#lines = createInterface({ input: child.stdout as Readable })[Symbol.asyncIterator]()
     this.#closed = new Promise((resolve) => child.once('close', resolve))
     this.#child = child
   }
 
-  /** One plan at a time. */
-  async run(plan: Plans[Program]): Promise<LoadResult> {
-    this.#child.stdin?.write(`${JSON.stringify(plan)}\n`)
-    const line = await this.#results.next()
-    if (line.done !== true) return parseResult(line.value)
+  async run(slice: Slice): Promise<LoadResult> {
+    return parseResult(await this.#ask(JSON.stringify(slice)))
+  }
+
+  async disconnect(): Promise<void> {
+    await this.#ask('')
+  }
+
+  async #ask(text: string): Promise<string> {
+    this.#child.stdin?.write(`${text}\n`)
+    const line = await this.#lines.next()
+    if (line.done !== true) return line.value
     throw new Error(`the load process ended with ${await this.#closed}: ${this.#problems}`)
   }
 

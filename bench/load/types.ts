@@ -46,6 +46,8 @@ export interface LoadResult {
   /** CPU time of all nodes per request, in microseconds. Undefined if it was not measured. */
   readonly cpuMicroseconds?: number
   readonly latency: Latency
+  /** Each single one, so that results can be added up. */
+  readonly latencies?: readonly number[]
   /** Failed responses by type: `HTTP 503`, `"error"`, `ECONNRESET`. */
   readonly errors: Readonly<Record<string, number>>
   /** The first failed response. */

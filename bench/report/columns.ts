@@ -1,6 +1,6 @@
 /** The columns that the tables in the terminal and on the pages share. */
 import type { Row, SystemName } from '../types.ts'
-import { reported, SYSTEMS } from './statistics.ts'
+import { CONTROLS, reported, SYSTEMS } from './statistics.ts'
 import { formatCpu, formatRatio, formatRatioToBetterPeer, formatSamples } from './text.ts'
 
 export interface Column {
@@ -13,11 +13,13 @@ const LABEL: Column = { head: '', cell: (row) => row.label }
 /** The results of each system, and how they compare. */
 export function measuredColumns(rows: readonly Row[], format = formatSamples): readonly Column[] {
   const systems = systemsIn(rows)
-  const against: Column = { head: '/ against', cell: (row) => formatRatio(reported(row), 'against') }
+  const ratios = systems
+    .filter((system) => CONTROLS.includes(system))
+    .map((system): Column => ({ head: `/ ${system}`, cell: (row) => formatRatio(reported(row), system) }))
   const columns: readonly Column[] = [
     LABEL,
     ...systemColumns(rows, format),
-    ...(systems.includes('against') ? [against] : []),
+    ...ratios,
     { head: '/ better peer', cell: (row) => formatRatioToBetterPeer(reported(row)) },
   ]
   return withoutEmpty(columns, rows)

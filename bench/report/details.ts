@@ -12,32 +12,46 @@ const INTRODUCTION = `<!-- Generated from latest.json by "npm run bench -- repor
 
 # Results
 
-[Performance](../../docs/performance.md) has the main results. This page has all of them, and how they were measured.
+[Performance](../../docs/performance.md) has the main results. This page has all of them, by date and build, and how they
+were measured.
 
 - A value is the median of its samples, with the lowest and highest in brackets. The row "kill -9, p99" shows the 99th
   percentile instead.
-- **/ better peer** is debros divided by the better of etcd and rqlite in that row: the median ratio of samples taken back
-  to back. For times, memory and bytes on disk, less than 1 is better.
+- **/ better peer** is debros divided by the better of etcd and rqlite in that row: the median ratio of samples taken in
+  turns. For times, memory and bytes on disk, less than 1 is better.
+- The other build, the second cluster and the floor are only in latest.json and in the main results.
 - **CPU** is the CPU time per request, summed over the three nodes. It is less sensitive than throughput to other load on
   the machine, so use it to compare two commits.
 `
 
 export function renderDetails(report: Report, scenarios: readonly Scenario[]): string {
-  const { compared, alone } = rowsByPeers(report)
   const measured = report.scenarios
   const unmeasured = scenarios.filter(({ name }) => !measured.some((found) => found.name === name))
   const sections = [
-    section(
-      'Compared with etcd and rqlite',
-      rowsTable(compared, [...measuredColumns(compared), TARGET, ...costColumns(compared)]),
-    ),
-    section('debros alone', rowsTable(alone, [...measuredColumns(alone), TARGET, ...costColumns(alone)])),
+    ...byBuild(measured).map(([title, scenarios]) => section(title, tablesOf({ ...report, scenarios }))),
     section('Scenarios', scenarios.map(methodItem).join('')),
     section('Not measured', [...missingItems(measured), ...unmeasured.map(unmeasuredItem)].join('')),
     section('Runs', runsTable(measured)),
     section('Plots', measured.flatMap(plotItems).join('')),
   ]
   return [INTRODUCTION, ...sections.filter((text) => text !== '')].join('\n')
+}
+
+/** Newest first. Figures of different builds or days are not comparable, so they never share a table. */
+function byBuild(measured: readonly ScenarioReport[]): [title: string, scenarios: ScenarioReport[]][] {
+  const newestFirst = measured.toSorted((a, b) => b.measuredAt.localeCompare(a.measuredAt))
+  const titleOf = ({ measuredAt, versions }: ScenarioReport): string =>
+    `${measuredAt.slice(0, 10)}, debros ${versions.debros}`
+  const groups = Map.groupBy(measured, titleOf)
+  return [...new Set(newestFirst.map(titleOf))].map((title) => [title, groups.get(title) ?? []])
+}
+
+function tablesOf(report: Report): string {
+  const { compared, alone } = rowsByPeers(report)
+  return [compared, alone]
+    .map((rows) => rowsTable(rows, [...measuredColumns(rows), TARGET, ...costColumns(rows)]))
+    .filter((text) => text !== '')
+    .join('\n')
 }
 
 function section(title: string, content: string): string {
@@ -59,8 +73,10 @@ function methodItem(scenario: Scenario): string {
 }
 
 function missingItems(measured: readonly ScenarioReport[]): readonly string[] {
-  const reasons = measured.flatMap(({ missing }) => Object.entries(missing))
-  const missing = reasons.map(([system, why]) => `- ${system}: ${why}\n`)
+  const reasons = measured.flatMap(({ name, missing }) =>
+    Object.entries(missing).map((entry) => [...entry, name]),
+  )
+  const missing = reasons.map(([system, why, name]) => `- ${system} in \`${name}\`: ${why}\n`)
   const failures = measured.flatMap(({ name, failure }) =>
     failure === undefined ? [] : [`- \`${name}\` ended early: ${firstLine(failure)}\n`],
   )

@@ -1,58 +1,113 @@
-/** The table of main results in docs/performance.md. The text around it is not generated. */
-import { measuredColumns } from './columns.ts'
-import { describeHardware, rowsByPeers, rowsTable } from './markdown.ts'
-import { measuredPeers, PEERS } from './statistics.ts'
-import { formatMedian } from './text.ts'
-import type { Report } from './types.ts'
+/** The main table in docs/performance.md and the README, from one run of `overview`. The text around it is not generated. */
+import type { Row, SystemName } from '../types.ts'
+import type { Column } from './columns.ts'
+import { describeHardware, rowsTable } from './markdown.ts'
+import { betterPeer, PEERS, pairRatios, summarize } from './statistics.ts'
+import { formatJudgement, formatMedian, formatRatio } from './text.ts'
+import type { Report, ScenarioReport } from './types.ts'
 
 const BEGIN = '<!-- Generated from bench/results/latest.json by "npm run bench -- report"; do not edit. -->\n'
 const END = '<!-- End of what is generated. -->\n'
 const GENERATED = new RegExp(`${BEGIN}[\\s\\S]*?${END}`)
 
-/** Row IDs by scenario: one client and many, both protocols, and losses as well as wins. details.ts lists all rows. */
-const MAIN_ROWS: Readonly<Record<string, readonly string[]>> = {
-  writes: ['leader-1', 'leader-64'],
-  reads: ['leader-linearizable-1', 'leader-weak-64'],
-  clients: ['kv-put-64', 'kv-get-64'],
-  mixed: ['weak'],
-  failover: ['kill', 'kill-p99', 'stop'],
-  restart: ['one-node-with-log-replay-read'],
-  memory: ['idle'],
+export type Form = 'full' | 'short'
+
+/** `against` is the name of an option. */
+function nameOf(system: SystemName): string {
+  return system === 'against' ? 'baseline' : system
+}
+
+/** A row with failed requests must not look like any other. Rejections under overload are not among them. */
+const WORK: Column = {
+  head: 'Work',
+  cell: ({ label, details = {} }) => {
+    const failed = Object.entries(details).filter(([, text]) => text.includes('FAILED'))
+    const names = failed.map(([system]) => nameOf(system as SystemName))
+    return names.length === 0 ? label : `${label} (**errors**: ${names.join(', ')})`
+  },
+}
+
+const TO_PEER: Column = {
+  head: '/ better peer',
+  cell: (row) => {
+    const peer = betterPeer(row)
+    return peer === undefined ? '' : `${medianRatio(row, peer)} x ${peer}`
+  },
+}
+
+const WANTED: Column = {
+  head: 'Wanted',
+  cell: (row) => {
+    if (row.target === undefined) return ''
+    const verdict = betterPeer(row) === undefined ? 'no peer' : formatJudgement(row)
+    return `${row.target.at === 'least' ? '>=' : '<='} ${row.target.bound}: ${verdict.replace('missed', '**missed**')}`
+  },
+}
+
+const TO_BASELINE: Column = { head: '/ baseline', cell: (row) => medianRatio(row, 'against') }
+const NOISE: Column = {
+  head: 'A/A',
+  cell: (row) => (row.samples.twin === undefined ? '' : formatRatio(row, 'twin')),
+}
+
+const COLUMNS: Readonly<Record<Form, readonly Column[]>> = {
+  full: [
+    WORK,
+    ...(['debros', 'against', ...PEERS, 'floor'] as const).map(valuesOf),
+    TO_BASELINE,
+    TO_PEER,
+    WANTED,
+    NOISE,
+  ],
+  short: [WORK, valuesOf('debros'), TO_PEER, WANTED, NOISE],
+}
+
+function valuesOf(system: SystemName): Column {
+  return {
+    head: nameOf(system),
+    cell: ({ samples, unit }) => (samples[system] === undefined ? '' : formatMedian(samples[system], unit)),
+  }
+}
+
+function medianRatio(row: Row, system: SystemName): string {
+  if (row.samples[system] === undefined) return ''
+  const { median } = summarize(pairRatios(row, system))
+  return Number.isFinite(median) ? median.toFixed(2) : '-'
 }
 
 /** Returns `page` with the part between its two marks replaced. */
-export function renderDocument(page: string, report: Report): string {
+export function renderDocument(page: string, report: Report, form: Form): string {
   const parts = page.split(GENERATED)
   if (parts.length !== 2) throw new Error('the page needs one place for what is generated')
-  return `${parts[0]}${BEGIN}\n${renderComparison(report)}\n${END}${parts[1]}`
+  const overview = report.scenarios.find(({ name }) => name === 'overview')
+  const text =
+    overview === undefined ? 'Not measured yet: run `make bench`.\n' : renderOverview(overview, form)
+  return `${parts[0]}${BEGIN}\n${text}\n${END}${parts[1]}`
 }
 
-function renderComparison(report: Report): string {
-  const scenarios = report.scenarios.map((scenario) => ({
-    ...scenario,
-    rows: scenario.rows.filter(({ id }) => MAIN_ROWS[scenario.name]?.includes(id)),
-  }))
-  const { compared } = rowsByPeers({ ...report, scenarios })
-  const rows = rowsTable(compared, measuredColumns(compared, formatMedian))
-  return [circumstances(report), rows].filter((text) => text !== '').join('\n')
+function renderOverview(overview: ScenarioReport, form: Form): string {
+  // The short form has the rows with a target.
+  const rows = overview.rows.filter(({ target }) => form === 'full' || target !== undefined)
+  return [circumstances(overview, form), rowsTable(rows, COLUMNS[form])]
+    .filter((text) => text !== '')
+    .join('\n')
 }
 
-/** `Measured: etcd 3.7.4, on a processor, 2 cores, 4 GiB, ext4. Not measured: rqlite.` */
-function circumstances({ scenarios }: Report): string {
-  const compared = scenarios.filter(({ rows }) =>
-    rows.some(({ samples }) => measuredPeers(samples).length > 0),
-  )
-  const versions = PEERS.flatMap((peer) => {
-    const measured = new Set(compared.flatMap((scenario) => scenario.versions[peer] ?? []))
-    return measured.size === 0 ? [] : [`${peer} ${[...measured].join(' and ')}`]
-  })
-  const machines = new Set(compared.map(({ machine }) => describeHardware(machine)))
-  const missing = PEERS.filter((peer) => !compared.some(({ versions }) => versions[peer] !== undefined))
-  const sentences = [
-    ...(versions.length === 0
-      ? []
-      : [`Measured: ${versions.join(', ')}, on ${[...machines].join(' and ')}.`]),
-    ...(missing.length === 0 ? [] : [`Not measured: ${missing.join(', ')}.`]),
+/** `One run on 2026-01-31 (a processor, 2 cores, 4 GiB, ext4): debros 0.2.0, etcd 3.7.4. Not measured: rqlite.` */
+function circumstances({ measuredAt, machine, versions, failure }: ScenarioReport, form: Form): string {
+  const systems: readonly SystemName[] = [
+    'debros',
+    ...(form === 'full' ? ['against' as const] : []),
+    ...PEERS,
   ]
-  return sentences.length === 0 ? '' : `${sentences.join(' ')}\n`
+  const measured = systems.flatMap((system) =>
+    system in versions ? [`${nameOf(system)} ${versions[system]}`] : [],
+  )
+  const missing = PEERS.filter((peer) => versions[peer] === undefined)
+  return [
+    `One run on ${measuredAt.slice(0, 10)} (${describeHardware(machine)}):\n${measured.join(', ')}.`,
+    ...(missing.length === 0 ? [] : [` **Not measured: ${missing.join(', ')}.**`]),
+    ...(failure === undefined ? [] : [' **The run ended early.**']),
+    '\n',
+  ].join('')
 }

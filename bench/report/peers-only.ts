@@ -1,8 +1,6 @@
-/**
- * Removes another build of debros (`--against`) from the page and its plots. It shows a developer the effect of a
- * change, but readers of the page compare databases.
- */
+/** Leaves only debros and other databases in the detailed results and their plots. */
 import type { SystemName } from '../types.ts'
+import { CONTROLS } from './statistics.ts'
 import type { Report, ScenarioReport } from './types.ts'
 
 export function peersOnly({ scenarios, ...report }: Report): Report {
@@ -13,24 +11,27 @@ function withPeersOnly(scenario: ScenarioReport): ScenarioReport {
   const { rows, plots, versions, missing } = scenario
   return {
     ...scenario,
-    versions: withoutAgainst(versions),
-    missing: withoutAgainst(missing),
+    versions: ofDatabases(versions),
+    missing: ofDatabases(missing),
     rows: rows.map(({ samples, cpu, details, ...row }) => ({
       ...row,
-      samples: withoutAgainst(samples),
-      ...(cpu !== undefined && { cpu: withoutAgainst(cpu) }),
-      ...(details !== undefined && { details: withoutAgainst(details) }),
+      samples: ofDatabases(samples),
+      ...(cpu !== undefined && { cpu: ofDatabases(cpu) }),
+      ...(details !== undefined && { details: ofDatabases(details) }),
     })),
     ...(plots !== undefined && {
       plots: plots.map((plot) => ({
         ...plot,
-        series: plot.series.filter(({ system }) => system !== 'against'),
+        series: plot.series.filter(({ system }) => isDatabase(system)),
       })),
     }),
   }
 }
 
-function withoutAgainst<T>(values: Readonly<Partial<Record<SystemName, T>>>): Partial<Record<SystemName, T>> {
-  const { against: _, ...others } = values
-  return others as Partial<Record<SystemName, T>>
+function ofDatabases<T>(values: Readonly<Partial<Record<SystemName, T>>>): Partial<Record<SystemName, T>> {
+  return Object.fromEntries(Object.entries(values).filter(([system]) => isDatabase(system as SystemName)))
+}
+
+function isDatabase(system: SystemName = 'debros'): boolean {
+  return !CONTROLS.includes(system)
 }

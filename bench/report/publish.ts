@@ -11,8 +11,8 @@ import type { Report } from './types.ts'
 
 export interface Destination {
   readonly results: string
-  /** The page with the comparison. Only for the results that are stored with the source. */
-  readonly document?: string
+  /** The pages with the main table. Only for the results that are stored with the source. */
+  readonly pages?: { readonly performance: string; readonly readme: string }
 }
 
 export function publish(report: Report, scenarios: readonly Scenario[], to: Destination): void {
@@ -36,13 +36,15 @@ export function outOfDate(report: Report, scenarios: readonly Scenario[], at: De
 }
 
 function filesOf(kept: Report, scenarios: readonly Scenario[], to: Destination): Map<string, string> {
-  const report = to.document === undefined ? kept : peersOnly(kept)
+  const report = to.pages === undefined ? kept : peersOnly(kept)
   const files = new Map<string, string>()
   for (const { name, plots = [] } of report.scenarios) {
     for (const plot of plots) files.set(join(to.results, plotFile(name, plot.name)), renderPlot(plot))
   }
-  if (to.document !== undefined) {
-    files.set(to.document, renderDocument(readFileSync(to.document, 'utf8'), report))
+  if (to.pages !== undefined) {
+    const { performance, readme } = to.pages
+    files.set(performance, renderDocument(readFileSync(performance, 'utf8'), kept, 'full'))
+    files.set(readme, renderDocument(readFileSync(readme, 'utf8'), kept, 'short'))
     files.set(join(to.results, DETAILS_FILE), renderDetails(report, scenarios))
   }
   return files

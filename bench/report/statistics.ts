@@ -2,8 +2,10 @@ import type { PeerName, Row, SystemName, Target } from '../types.ts'
 
 /** The databases. */
 export const PEERS: readonly PeerName[] = ['etcd', 'rqlite']
+/** Measured like peers, but no target refers to them. */
+export const CONTROLS: readonly SystemName[] = ['twin', 'against', 'floor']
 /** In the order of the reports. */
-export const SYSTEMS: readonly SystemName[] = ['debros', 'against', ...PEERS, 'nats']
+export const SYSTEMS: readonly SystemName[] = ['debros', ...CONTROLS, ...PEERS, 'nats']
 
 export interface Summary {
   readonly median: number

@@ -19,6 +19,4 @@ export interface ScenarioReport extends Findings {
   readonly versions: Readonly<Partial<Record<SystemName, string>>>
   /** Systems that should have been measured but were not available, with the reason. */
   readonly missing: Readonly<Partial<Record<SystemName, string>>>
-  /** Why the scenario ended early. */
-  readonly failure?: string
 }

@@ -1,13 +1,13 @@
 /** An ordinary app: lists with a join, counts, lookups and small transactions, over every API. */
 import type { newClient as NewClient } from '../../src/client/index.ts'
 import { APP_RULES, appSchema, TEAMS } from '../load/app-data.ts'
-import type { AppApi, AppPlan } from '../load/app-plan.ts'
-import type { LoadResult } from '../load/types.ts'
+import type { AppApi, AppWork } from '../load/app-plan.ts'
+import type { Work } from '../load/work.ts'
 import { isSelected } from '../options.ts'
-import type { Cluster, ClusterInit } from '../systems/types.ts'
-import { alternate, inTurns } from '../turns.ts'
+import { inSlices } from '../slices.ts'
+import type { Cluster, ClusterInit, ClusterNode } from '../systems/types.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
-import { execute, libraryOf, nextNumbers, warmSeconds, withCpu } from './common.ts'
+import { execute, libraryOf } from './common.ts'
 import { countOf, rateRow, ratioTarget } from './load-rows.ts'
 
 export const WITH_GATEWAY: ClusterInit = { settings: [], gateway: true }
@@ -68,29 +68,35 @@ export async function appRows(
   const selected = cases.filter(({ id }) => isSelected(bench.options, id))
   if (selected.length === 0) return []
   bench.note('loading the app')
-  const installed = new Map(
-    await Promise.all(clusters.map(async (one) => [one, await install(one)] as const)),
-  )
+  const installed = new Map<Cluster, Installed>()
+  for (const cluster of clusters) if (cluster.api === 'rqlite') installed.set(cluster, await install(cluster))
   const rows: Row[] = []
   for (const [i, appCase] of selected.entries()) {
     const { id, label, api, wanted } = appCase
     bench.note(label)
-    const able = clusters.filter(({ root }) => api === 'rqlite' || root !== undefined)
-    const sample = (cluster: Cluster, seconds = bench.options.seconds): Promise<LoadResult> =>
-      sampleOf(bench, cluster, installed.get(cluster) as Installed, appCase, seconds)
-    const isNewApi = selected[i - 1]?.api !== api
-    const seconds = warmSeconds(bench, i === 0 ? 8 : isNewApi ? 5 : 1)
-    await alternate(bench, able, (cluster) => sample(cluster, seconds), 1)
+    const turns = await inSlices(
+      bench,
+      [...installed.keys()].filter(({ root }) => api === 'rqlite' || root !== undefined),
+      (cluster, leader) => workOf(appCase, cluster, leader, installed.get(cluster) as Installed),
+      warmUpOf(appCase, selected[i - 1]),
+    )
     const target = api === 'rqlite' && { target: ratioTarget(wanted, ['rqlite']) }
-    rows.push(rateRow({ id, label, ...target }, await inTurns(bench, able, sample)))
+    rows.push(rateRow({ id, label, ...target }, turns))
   }
   return rows
 }
 
+/** In seconds: longer if the row uses code that the previous one did not. */
+function warmUpOf({ api, withWrites, withRules }: AppCase, previous?: AppCase): number {
+  if (previous === undefined) return 8
+  if (api !== previous.api || (withWrites && !previous.withWrites)) return 5
+  return withRules === previous.withRules ? 0 : 2
+}
+
 interface Installed {
-  readonly restricted: AppPlan['teams']
+  readonly restricted: AppWork['teams']
   /** All teams share the API key of a backend. */
-  readonly unrestricted: AppPlan['teams']
+  readonly unrestricted: AppWork['teams']
 }
 
 async function install(cluster: Cluster): Promise<Installed> {
@@ -118,23 +124,16 @@ async function issueKeys(cluster: Cluster): Promise<Installed> {
   }
 }
 
-async function sampleOf(
-  bench: Bench,
-  cluster: Cluster,
-  { restricted, unrestricted }: Installed,
+function workOf(
   { api, withRules, withWrites, clients }: AppCase,
-  seconds: number,
-): Promise<LoadResult> {
-  const { address, gatewayAddress = '', clientAddress = '' } = await cluster.leader()
+  cluster: Cluster,
+  { address, gatewayAddress = '', clientAddress = '' }: ClusterNode,
+  { restricted, unrestricted }: Installed,
+): Work {
   const teams = withRules ? restricted : unrestricted
-  const plan: AppPlan = {
-    ...{ api, withWrites, seconds, inFlight: clients, warmUpSeconds: bench.options.warmUpSeconds },
+  return {
+    ...{ kind: 'app', api, withWrites, inFlight: clients, library: libraryOf(cluster) },
     address: { rqlite: address, gateway: gatewayAddress, hrana: gatewayAddress, library: clientAddress }[api],
     teams: api === 'rqlite' ? teams.map(({ id }) => ({ id })) : teams,
-    library: libraryOf(cluster),
-    firstNumber: nextNumbers(),
   }
-  // Each cluster has its own process for the library, so that every build's code is compiled and warmed alike.
-  const process = bench.loadProcess('app', api === 'library' ? cluster : undefined)
-  return await withCpu(cluster, () => process.run(plan))
 }

@@ -77,6 +77,14 @@ async function run(bench: Bench): Promise<Findings> {
   return { rows, plots: [plotOf(rows)] }
 }
 
+export async function cleanStopRow(bench: Bench, clusters: readonly Cluster[]): Promise<Row> {
+  const rounds = new Rounds(bench)
+  await rounds.prepare(clusters)
+  const turns = await rounds.of(STOP, clusters)
+  await rounds.checkNothingLost(clusters)
+  return gapRow(STOP, turns)
+}
+
 class Rounds {
   readonly #bench: Bench
   readonly #acknowledged = new Map<Cluster, number[]>()

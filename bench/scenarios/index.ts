@@ -18,6 +18,7 @@ import { memory } from './memory.ts'
 import { mixed } from './mixed.ts'
 import { namespaces } from './namespaces.ts'
 import { overload } from './overload.ts'
+import { overview } from './overview.ts'
 import { pubsub } from './pubsub.ts'
 import { reads } from './reads.ts'
 import { reconnect } from './reconnect.ts'
@@ -31,6 +32,7 @@ import { wakeUps } from './wake-ups.ts'
 import { writes } from './writes.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
+  overview,
   app,
   writes,
   bulk,

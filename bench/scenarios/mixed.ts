@@ -1,10 +1,11 @@
 /** Nine reads for each write, which is typical for programs that store their data in a database. */
 import { etcdPut, etcdRange, insert, type Level, pointSelect } from '../load/templates.ts'
 import type { WeightedTemplate } from '../load/types.ts'
+import { isSelected } from '../options.ts'
+import { inSlices, overHttp } from '../slices.ts'
 import type { Cluster } from '../systems/types.ts'
-import { inTurns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
-import { fillWith, loadAt, warm } from './common.ts'
+import { fillWith, warm } from './common.ts'
 import { rateRow } from './load-rows.ts'
 
 const CLIENTS = 64
@@ -23,21 +24,24 @@ export const mixed: Scenario = {
 async function run(bench: Bench): Promise<Findings> {
   const clusters = await bench.startAll()
   for (const cluster of clusters) await fillWith(bench, cluster, ROWS)
-  await warm(bench, clusters, (cluster) => requestsOf(cluster, 'linearizable'))
+  await warm(bench, clusters, (cluster) => mixOf(cluster, 'linearizable'))
   const rows: Row[] = []
-  for (const level of LEVELS) rows.push(await mix(bench, clusters, level))
+  for (const level of LEVELS)
+    if (isSelected(bench.options, level)) rows.push(await mix(bench, clusters, level))
   return { rows }
 }
 
 async function mix(bench: Bench, clusters: readonly Cluster[], level: Level): Promise<Row> {
   bench.note(`reads at ${level}`)
-  const turns = await inTurns(bench, clusters, (cluster) =>
-    loadAt(bench, cluster, 'leader', { clients: CLIENTS, requests: requestsOf(cluster, level) }),
+  const turns = await inSlices(
+    bench,
+    clusters,
+    overHttp('leader', CLIENTS, (cluster) => mixOf(cluster, level)),
   )
   return rateRow({ id: level, label: `reads at ${level}` }, turns)
 }
 
-function requestsOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
+export function mixOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
   return api === 'etcd' ? etcdRequests(level) : sqlRequests(level)
 }
 

@@ -1,11 +1,11 @@
 /** Twice the load that the system can handle: how much is admitted and refused, and how fast the system recovers. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { etcdPut, insert } from '../load/templates.ts'
 import type { LoadResult } from '../load/types.ts'
 import type { Cluster, ClusterNode } from '../systems/types.ts'
 import { inTurns, samplesOf, type Turns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
 import { createTable, load, nodeAt } from './common.ts'
+import { writesOf } from './writes.ts'
 
 /** More clients do not increase the size of write batches. */
 const CLIENTS = 256
@@ -24,9 +24,13 @@ export const overload: Scenario = {
   run,
 }
 
-interface Sample {
+interface Flood {
+  readonly leader: ClusterNode
   readonly before: LoadResult
   readonly during: LoadResult
+}
+
+interface Sample extends Flood {
   readonly after: LoadResult
   readonly leaderKept: boolean
 }
@@ -37,15 +41,7 @@ async function run(bench: Bench): Promise<Findings> {
   const turns = await inTurns(bench, clusters, (cluster) => sample(bench, cluster))
   return {
     rows: [
-      row(
-        'admitted',
-        'acknowledged writes / capacity',
-        turns,
-        '',
-        'higher',
-        ({ before, during }) => during.perSecond / before.perSecond,
-        describe,
-      ),
+      admitted(turns),
       row('latency', 'acknowledged writes, p99', turns, 'ms', 'lower', ({ during }) => during.latency.p99),
       row(
         'shed',
@@ -71,17 +67,35 @@ async function run(bench: Bench): Promise<Findings> {
   }
 }
 
-async function sample(bench: Bench, cluster: Cluster): Promise<Sample> {
+/** Only the first row, on clusters that have the table. */
+export async function admittedRow(bench: Bench, clusters: readonly Cluster[]): Promise<Row> {
+  return admitted(await inTurns(bench, clusters, (cluster) => flood(bench, cluster)))
+}
+
+function admitted(turns: Turns<Flood>): Row {
+  const share = ({ before, during }: Flood): number => during.perSecond / before.perSecond
+  return row('admitted', 'acknowledged writes / capacity', turns, '', 'higher', share, describe)
+}
+
+async function flood(bench: Bench, cluster: Cluster): Promise<Flood> {
   const leader = await nodeAt(cluster, 'leader')
-  const requests = [{ template: cluster.api === 'etcd' ? etcdPut() : insert(), weight: 1 }]
-  const before = await load(bench, [leader], { clients: CLIENTS, requests })
+  const requests = writesOf(cluster)
+  // Time to accept the connections, and for the queues to fill, or to empty after the previous sample.
+  const warmUpSeconds = Math.max(bench.options.warmUpSeconds, 1)
+  const before = await load(bench, [leader], { clients: CLIENTS, requests, warmUpSeconds })
   const during = await load(bench, [leader], {
     clients: OVERLOAD_CLIENTS,
     requests,
     perSecond: FACTOR * before.perSecond,
+    warmUpSeconds,
   })
-  const after = await load(bench, [leader], { ...AFTER, requests })
-  return { before, during, after, leaderKept: await leadsStill(cluster, leader) }
+  return { leader, before, during }
+}
+
+async function sample(bench: Bench, cluster: Cluster): Promise<Sample> {
+  const flooded = await flood(bench, cluster)
+  const after = await load(bench, [flooded.leader], { ...AFTER, requests: writesOf(cluster) })
+  return { ...flooded, after, leaderKept: await leadsStill(cluster, flooded.leader) }
 }
 
 async function leadsStill(cluster: Cluster, leader: ClusterNode): Promise<boolean> {
@@ -97,14 +111,14 @@ function answersOf(result: LoadResult): number {
   return Math.max(1, result.done + failuresOf(result))
 }
 
-function row(
+function row<T>(
   id: string,
   label: string,
-  turns: Turns<Sample>,
+  turns: Turns<T>,
   unit: string,
   better: Row['better'],
-  pick: (sample: Sample) => number,
-  details?: (sample: Sample) => string,
+  pick: (sample: T) => number,
+  details?: (sample: T) => string,
 ): Row {
   const last = [...turns].map(([system, samples]) => [system, samples.at(-1)] as const)
   return {
@@ -121,7 +135,7 @@ function row(
   }
 }
 
-function describe({ before, during }: Sample): string {
+function describe({ before, during }: Flood): string {
   const perSecond = (result: LoadResult): string => `${Math.round(result.perSecond)}/s`
   const share = Math.round((100 * during.generatorCpuSeconds) / during.seconds)
   return `capacity ${perSecond(before)}, offered ${Math.round(FACTOR * before.perSecond)}/s, acknowledged ${perSecond(during)}; p50 ${during.latency.p50.toFixed(0)} ms (before ${before.latency.p50.toFixed(0)} ms); generator ${share} % of a core`

@@ -1,10 +1,11 @@
 /** One row by its key, at every read level, on the leader and on a follower. */
 import { etcdRange, type Level, pointSelect } from '../load/templates.ts'
 import type { WeightedTemplate } from '../load/types.ts'
+import { isSelected } from '../options.ts'
+import { inSlices, overHttp } from '../slices.ts'
 import type { Cluster } from '../systems/types.ts'
-import { inTurns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
-import { fillWith, loadAt, type Place, warm } from './common.ts'
+import { fillWith, type Place, warm } from './common.ts'
 import { countOf, rateRow, ratioTarget, seriesOf } from './load-rows.ts'
 
 /** A single client waits for each step in turn. With many, the cost of a read matters. */
@@ -37,7 +38,8 @@ async function run(bench: Bench): Promise<Findings> {
   const rows: Row[] = []
   for (const place of ['leader', 'follower'] as const) {
     for (const clients of short && place === 'follower' ? [most] : counts) {
-      for (const level of LEVELS) rows.push(await read(bench, clusters, { place, clients }, level))
+      const levels = LEVELS.filter((level) => isSelected(bench.options, `${place}-${level}-${clients}`))
+      for (const level of levels) rows.push(await read(bench, clusters, { place, clients }, level))
     }
   }
   const busiest = (place: Place): Row[] =>
@@ -65,7 +67,7 @@ interface Readers {
   readonly clients: number
 }
 
-function readsOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
+export function readsOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
   const template = api === 'etcd' ? etcdRange(ROWS, level !== 'linearizable') : pointSelect(level, ROWS)
   return [{ template, weight: 1 }]
 }
@@ -78,8 +80,10 @@ async function read(
 ): Promise<Row> {
   const label = `${level}, ${countOf(clients)}, ${place}`
   bench.note(label)
-  const turns = await inTurns(bench, clusters, (cluster) =>
-    loadAt(bench, cluster, place, { clients, requests: readsOf(cluster, level) }),
+  const turns = await inSlices(
+    bench,
+    clusters,
+    overHttp(place, clients, (cluster) => readsOf(cluster, level)),
   )
   const init = { id: `${place}-${level}-${clients}`, label }
   const bound = TARGETS[clients]

@@ -1,10 +1,12 @@
 /** Single-row writes over HTTP, by the number of clients, through the leader and through a follower. */
 import { etcdPut, insert } from '../load/templates.ts'
 import type { LoadResult, WeightedTemplate } from '../load/types.ts'
+import { isSelected } from '../options.ts'
+import { inSlices, overHttp } from '../slices.ts'
 import type { Cluster } from '../systems/types.ts'
-import { inTurns, type Turns } from '../turns.ts'
+import type { Turns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario, Target } from '../types.ts'
-import { createTable, loadAt, type Place, warm } from './common.ts'
+import { createTable, type Place, warm } from './common.ts'
 import { countOf, latencySeries, rateRow, ratioTarget, seriesOf } from './load-rows.ts'
 
 const CLIENTS = [1, 16, 64, 256]
@@ -77,11 +79,9 @@ async function sweep(
 ): Promise<Sweep> {
   const rows: Row[] = []
   const all: Turns<LoadResult>[] = []
-  for (const clients of counts) {
+  for (const clients of counts.filter((count) => isSelected(bench.options, `${place}-${count}`))) {
     bench.note(`${countOf(clients)}, through the ${place}`)
-    const turns = await inTurns(bench, clusters, (cluster) =>
-      loadAt(bench, cluster, place, { clients, requests: writesOf(cluster) }),
-    )
+    const turns = await inSlices(bench, clusters, overHttp(place, clients, writesOf))
     all.push(turns)
     const target = targetFor(place, clients)
     const label = `${countOf(clients)}, ${place}`
@@ -90,7 +90,7 @@ async function sweep(
   return { rows, turns: all }
 }
 
-function writesOf({ api }: Cluster): readonly WeightedTemplate[] {
+export function writesOf({ api }: Cluster): readonly WeightedTemplate[] {
   return [{ template: api === 'etcd' ? etcdPut() : insert(), weight: 1 }]
 }
 

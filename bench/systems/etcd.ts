@@ -3,20 +3,20 @@ import { join } from 'node:path'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { temporaryDirectory } from '../../test/processes/children.ts'
 import { newestOf } from './etcd-program.ts'
-import { fetchedEtcds } from './fetch-etcd.ts'
+import { fetchedEtcd } from './fetch-etcd.ts'
 import { MeasuredCluster, MeasuredNode } from './process-cluster.ts'
 import { type Cluster, type ClusterInit, NotAvailable, type System } from './types.ts'
 
 const NOT_THERE = 'no etcd in PATH (--fetch-peers gets one, --etcd PATH takes another)'
 
-/** @param given Path of the program. @default the newest of the one in PATH and those that were fetched */
+/** @param given Path of the program. @default the newest of the one in PATH and the fetched one */
 export function etcd(given?: string): System {
   let program = given ?? 'etcd'
   return {
     name: 'etcd',
     api: 'etcd',
     async version() {
-      const found = await newestOf(given === undefined ? ['etcd', ...fetchedEtcds()] : [given])
+      const found = await newestOf(given === undefined ? ['etcd', fetchedEtcd()] : [given])
       if (found === undefined)
         throw new NotAvailable(given === undefined ? NOT_THERE : `${given} is not an etcd that runs here`)
       program = found.command

@@ -5,8 +5,8 @@
 import { mkdir, readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { buildEtcd, newestEtcd } from './build-etcd.ts'
-import { compareVersions, newestOf } from './etcd-program.ts'
+import { removeDirectory, temporaryDirectory } from '../../test/processes/children.ts'
+import { newestOf } from './etcd-program.ts'
 import { runProgram } from './programs.ts'
 
 const PACKAGE = 'etcd-server'
@@ -16,40 +16,24 @@ function directory(): string {
   return join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'debros-bench')
 }
 
-function built(): string {
-  return join(directory(), 'etcd')
+export function fetchedEtcd(): string {
+  return join(directory(), 'usr/bin/etcd')
 }
 
-/** The possible paths of a fetched etcd. */
-export function fetchedEtcds(): readonly string[] {
-  return [built(), join(directory(), 'usr/bin/etcd')]
-}
-
-/**
- * Builds the newest etcd with Go. If that is not possible and there is none yet, fetches Debian's, which is older.
- * Rejects if neither works.
- */
+/** Unpacks Debian's package, unless there is an etcd already. */
 export async function fetchEtcd(note: (text: string) => void): Promise<void> {
-  const there = await newestOf(['etcd', ...fetchedEtcds()])
-  await mkdir(directory(), { recursive: true })
+  if ((await newestOf(['etcd', fetchedEtcd()])) !== undefined) return
+  note(`fetching Debian's ${PACKAGE} to ${directory()}`)
+  const downloads = await temporaryDirectory('bench-package')
   try {
-    const version = await newestEtcd()
-    if (there !== undefined && compareVersions(there.version, version) >= 0) return
-    note(`building etcd ${version} with Go, which takes some minutes`)
-    await buildEtcd(version, built())
-  } catch (error) {
-    note(`the newest etcd could not be built: ${(error as Error).message}`)
-    if (there === undefined) await unpackPackage(note)
+    await download(downloads)
+    const [file] = await readdir(downloads)
+    if (file === undefined) throw new Error('apt-get download left no package')
+    await mkdir(directory(), { recursive: true })
+    await runProgram('dpkg-deb', ['-x', join(downloads, file), '.'], { cwd: directory() })
+  } finally {
+    await removeDirectory(downloads)
   }
-}
-
-async function unpackPackage(note: (text: string) => void): Promise<void> {
-  const cwd = directory()
-  note(`fetching Debian's ${PACKAGE} to ${cwd}`)
-  await download(cwd)
-  const file = (await readdir(cwd)).find((name) => name.startsWith(`${PACKAGE}_`) && name.endsWith('.deb'))
-  if (file === undefined) throw new Error(`apt-get download left no package in ${cwd}`)
-  await runProgram('dpkg-deb', ['-x', file, '.'], { cwd })
 }
 
 async function download(cwd: string): Promise<void> {

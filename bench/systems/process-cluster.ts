@@ -93,6 +93,8 @@ export class MeasuredCluster implements Cluster {
   }
 
   pause(): void {
+    // rqlite's timeouts follow the clock, so a pause would cost it its leader.
+    if (this.system === 'rqlite') return
     for (const node of this.nodes) node.pause()
   }
 

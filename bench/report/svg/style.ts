@@ -8,10 +8,10 @@ export const AREA = { left: 70, right: WIDTH - 160, top: 72, bottom: HEIGHT - 56
 
 export const STYLE = `
 svg { --ink: #1f2328; --quiet: #59636e; --grid: #d1d9e0; --paper: #ffffff;
-  --debros: #0969da; --against: #8250df; --etcd: #bc4c00; --rqlite: #1a7f37; }
+  --debros: #0969da; --twin: #54aeff; --against: #8250df; --etcd: #bc4c00; --rqlite: #1a7f37; }
 @media (prefers-color-scheme: dark) {
   svg { --ink: #f0f6fc; --quiet: #9198a1; --grid: #30363d; --paper: #0d1117;
-    --debros: #58a6ff; --against: #bc8cff; --etcd: #f0883e; --rqlite: #3fb950; } }
+    --debros: #58a6ff; --twin: #1f6feb; --against: #bc8cff; --etcd: #f0883e; --rqlite: #3fb950; } }
 text { font: 13px system-ui, -apple-system, "Segoe UI", "Noto Sans", Helvetica, Arial, sans-serif; fill: var(--quiet); }
 .title { font-size: 17px; font-weight: 600; fill: var(--ink); }
 .paper { fill: var(--paper); }

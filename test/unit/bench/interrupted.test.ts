@@ -12,11 +12,10 @@ test('interrupted - removes what it made, however many signals come', async () =
   const [bin, data] = [join(directory, 'bin'), join(directory, 'data')]
   await mkdir(bin)
   await mkdir(data)
-  // The bench is interrupted while it fetches a peer. This fake Go leaves many files behind and never ends.
-  const go =
-    'case $1 in list) echo v9.9.9 ;; *) touch $(seq 5000); echo ready > ../ready; exec sleep 60 ;; esac'
-  await writeFile(join(bin, 'go'), `#!/bin/sh\nPATH=/usr/bin:/bin\n${go}\n`)
-  await chmod(join(bin, 'go'), 0o755)
+  // The bench is interrupted while it fetches a peer. This fake apt leaves many files behind and never ends.
+  const apt = 'touch $(seq 5000); echo ready > ../ready; exec sleep 60'
+  await writeFile(join(bin, 'apt-get'), `#!/bin/sh\nPATH=/usr/bin:/bin\n${apt}\n`)
+  await chmod(join(bin, 'apt-get'), 0o755)
   const env = { PATH: bin, TMPDIR: data, XDG_CACHE_HOME: join(directory, 'cache') }
   const bench = spawnTracked(process.execPath, ['--no-warnings', BENCH, 'writes', '--fetch-peers'], { env })
   await expect.poll(() => readdir(data)).toContain('ready')

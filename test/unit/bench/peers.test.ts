@@ -1,5 +1,5 @@
 /**
- * Checks which programs are used as peers. All programs, including Go and apt, are replaced by stand-ins in a separate
+ * Checks which programs are used as peers. All programs, including apt, are replaced by stand-ins in a separate
  * directory.
  */
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
@@ -38,18 +38,6 @@ function saysEtcd(version: string): string {
   return `echo "etcd Version: ${version}"`
 }
 
-/** Creates a fake Go that builds a program with this version. */
-async function goWith(version: string): Promise<void> {
-  const built = `#!/bin/sh\n${saysEtcd(version)}`
-  await program(
-    'go',
-    `case $1 in
-      list) echo v${version} ;;
-      build) printf '%s\\n' '${built.replace('\n', "' '")}' > "$4"; chmod +x "$4" ;;
-    esac`,
-  )
-}
-
 function fetched(): Promise<void> {
   return fetchEtcd((text) => notes.push(text))
 }
@@ -60,35 +48,19 @@ describe('etcd', () => {
     expect(sorted).toEqual(['3.4.23', '3.7.0-rc.1', '3.7.0', '3.7', '3.10.1'])
   })
 
-  test('fetching - builds the newest even if an older one is installed, and measures it', async () => {
-    await program('etcd', saysEtcd('3.4.23'))
-    await goWith('3.7.4')
+  test('fetching - does nothing if there is an etcd', async () => {
+    await program('etcd', saysEtcd('3.7.4'))
     await fetched()
-    expect(notes).toEqual([expect.stringContaining('building etcd 3.7.4')])
+    expect(notes).toEqual([])
     expect(await etcd().version()).toBe('3.7.4')
   })
 
-  test('fetching - does nothing if the newest is there', async () => {
-    await program('etcd', saysEtcd('3.7.4'))
-    await goWith('3.7.4')
-    await fetched()
-    expect(notes).toEqual([])
-  })
-
-  test("fetching - takes Debian's package where there is no Go", async () => {
+  test("fetching - unpacks Debian's package", async () => {
     await program('apt-get', 'touch etcd-server_3.4.deb')
     const unpack = 'mkdir -p usr/bin; printf "#!/bin/sh\\necho etcd Version: 3.4.23\\n" > usr/bin/etcd'
     await program('dpkg-deb', `${unpack}; chmod +x usr/bin/etcd`)
     await fetched()
-    expect(notes).toEqual([expect.stringContaining('could not be built'), expect.stringContaining('Debian')])
-    expect(await etcd().version()).toBe('3.4.23')
-  })
-
-  test('fetching - keeps the installed one if no newer one can be built', async () => {
-    await program('etcd', saysEtcd('3.4.23'))
-    await program('go', 'echo "no way to the modules" >&2; exit 1')
-    await fetched()
-    expect(notes).toEqual([expect.stringContaining('no way to the modules')])
+    expect(notes).toEqual([expect.stringContaining('Debian')])
     expect(await etcd().version()).toBe('3.4.23')
   })
 

@@ -6,7 +6,7 @@ import { mergeScenarios, renderReport } from '../../../bench/report/store.ts'
 import { renderScenario } from '../../../bench/report/table.ts'
 import { formatJudgement, formatNumber, formatRatio, formatSamples } from '../../../bench/report/text.ts'
 import type { Report, ScenarioReport } from '../../../bench/report/types.ts'
-import type { Scenario } from '../../../bench/types.ts'
+import type { Row, Scenario } from '../../../bench/types.ts'
 
 const MACHINE = {
   cpu: 'a processor',
@@ -53,6 +53,10 @@ const WRITES: ScenarioReport = {
   plots: [{ name: 'writes', title: 'Plot', x: { label: 'x' }, y: { label: 'y' }, series: [] }],
 }
 
+function overviewOf(row: Partial<Row>): ScenarioReport {
+  return { ...WRITES, name: 'overview', title: 'Overview', rows: [{ ...WRITES.rows[0]!, ...row }] }
+}
+
 const FAILOVER: Scenario = {
   name: 'failover',
   title: 'Failover',
@@ -96,27 +100,40 @@ describe('reports', () => {
     expect(text).toContain('ENDED EARLY: no leader')
   })
 
-  test('document - has the comparison', () => {
-    const report: Report = { format: 1, scenarios: [WRITES] }
-    const text = renderDocument(`by hand\n${GENERATED}gaps\n`, report)
+  test('document - shows only the run of the overview, and names the missing peer', () => {
+    const report: Report = { format: 1, scenarios: [overviewOf({}), WRITES] }
+    const text = renderDocument(`by hand\n${GENERATED}gaps\n`, report, 'full')
     expect(text).toMatch(/^by hand\n<!-- .*-->\ngaps\n$/s)
     expect(text).not.toContain('old')
     expect(text).toContain(
-      'Measured: etcd 3.4, on a processor, 2 cores, 4 GiB, ext4. Not measured: rqlite.\n',
+      '(a processor, 2 cores, 4 GiB, ext4):\ndebros 0.1.0 (abc), etcd 3.4. **Not measured: rqlite.**',
     )
-    expect(text).toContain('| Writes: 64 clients | 2,000/s | 1,000/s | 2.00 x etcd (1.00-3.00) |\n')
-    expect(text).not.toContain('packets dropped')
-    expect(renderDocument(text, report)).toBe(text)
+    expect(text.match(/^\| .*64 clients.*/gm)).toEqual([
+      '| 64 clients | 2,000/s | 1,000/s | 2.00 x etcd | >= 2.5: **missed** |',
+    ])
+    expect(renderDocument(text, report, 'full')).toBe(text)
+    expect(renderDocument(GENERATED, { format: 1, scenarios: [WRITES] }, 'full')).toContain(
+      'Not measured yet',
+    )
   })
 
-  test('document - has only the main rows; the details have all, with ratios and targets', () => {
-    const [main] = WRITES.rows
-    const rows = [main!, { ...main!, id: 'follower-16', label: '16 clients' }]
-    const report: Report = { format: 1, scenarios: [{ ...WRITES, rows }] }
-    expect(renderDocument(GENERATED, report)).not.toContain('16 clients')
-    expect(renderDetails(report, [])).toContain(
-      '| Writes: 16 clients | 2,000/s (1,000-3,000) | 1,000/s (1,000-1,000) | 2.00 x etcd (1.00-3.00) | >= 2.5 x better peer: **missed** |',
+  test('document - a row without a peer has no verdict, and one with errors says so', () => {
+    const row = { samples: { debros: [2], against: [1] }, details: { against: 'FAILED: 1 x a wrong result' } }
+    expect(renderDocument(GENERATED, { format: 1, scenarios: [overviewOf(row)] }, 'full')).toContain(
+      '| 64 clients (**errors**: baseline) | 2.00/s | 1.00/s | 2.00 | >= 2.5: no peer |',
     )
+  })
+
+  test('details - have ratios and targets, and a section for each build', () => {
+    const later = { ...overviewOf({}), measuredAt: '2026-12-01T00:00:00.000Z', versions: { debros: '0.2.0' } }
+    const text = renderDetails({ format: 1, scenarios: [WRITES, later] }, [])
+    expect(text).toContain(
+      '| Writes: 64 clients | 2,000/s (1,000-3,000) | 1,000/s (1,000-1,000) | 2.00 x etcd (1.00-3.00) | >= 2.5 x better peer: **missed** |',
+    )
+    expect(text.match(/^## 2.*/gm)).toEqual([
+      '## 2026-12-01, debros 0.2.0',
+      '## 2026-11-28, debros 0.1.0 (abc)',
+    ])
   })
 
   test('a p99 row - shows the percentile of each system, and the peer that is better by it', () => {
@@ -127,7 +144,6 @@ describe('reports', () => {
     const scenario: ScenarioReport = { ...WRITES, name: 'failover', title: 'Failover', rows: [row] }
     const report: Report = { format: 1, scenarios: [scenario] }
     const line = '| Failover: p99 | 108 ms | 590 ms | 216 ms | 0.50 x rqlite |\n'
-    expect(renderDocument(GENERATED, report)).toContain(line)
     expect(renderDetails(report, [])).toContain(line)
     expect(renderScenario(scenario)).toMatch(/p99 +108 ms +590 ms +216 ms +0\.50 x rqlite/)
   })
@@ -138,22 +154,22 @@ describe('reports', () => {
     expect(text).toContain('- `failover`; target: median <= 0.3 s\n')
     expect(text).toContain('[Plot](writes.svg)')
     expect(text).toContain('| Writes: packets dropped | not measured: needs root |')
-    expect(text).toContain('- rqlite: no rqlited was given\n')
+    expect(text).toContain('- rqlite in `writes`: no rqlited was given\n')
     expect(text).toContain('`npm run bench -- writes --short --seconds 2 --pairs 2 --clients 64`')
     expect(text).toContain('a processor, 2 cores, 4 GiB, ext4, Linux 6, Node v24')
   })
 
-  test('document - compares with both peers in one table, and each ratio names the better one', () => {
-    const [row] = WRITES.rows
-    const samples = { debros: [3_000], against: [1_500], etcd: [1_000], rqlite: [2_000] }
+  test('document - each ratio names the better peer, beside the baseline, the floor and the A/A spread', () => {
+    const others = { against: [15, 15], etcd: [10, 10], rqlite: [20, 20], floor: [60, 60] }
+    const samples = { debros: [30, 30], twin: [25, 30], ...others }
     const versions = { debros: '0.2.0', against: '0.1.0', etcd: '3.7.4', rqlite: '10.0.1' }
-    const both: ScenarioReport = { ...WRITES, versions, missing: {}, rows: [{ ...row!, samples }] }
-    const report = peersOnly({ format: 1, scenarios: [both] })
-    const page = renderDocument(GENERATED, report)
-    expect(page).toContain('Measured: etcd 3.7.4, rqlite 10.0.1, on a processor')
-    expect(page).toContain('|  | debros | etcd | rqlite | / better peer |\n')
-    expect(page).toContain('| 3,000/s | 1,000/s | 2,000/s | 1.50 x rqlite |\n')
-    expect(renderDetails(report, [])).not.toContain('against 0.1.0')
+    const report: Report = { format: 1, scenarios: [{ ...overviewOf({ samples }), versions }] }
+    const page = renderDocument(GENERATED, report, 'full')
+    expect(page).toContain('debros 0.2.0, baseline 0.1.0, etcd 3.7.4, rqlite 10.0.1.\n')
+    const ratios = '1.50 x rqlite | >= 2.5: **missed** | 1.10 (1.00-1.20) |\n'
+    expect(page).toContain(`| 30.0/s | 15.0/s | 10.0/s | 20.0/s | 60.0/s | 2.00 | ${ratios}`)
+    expect(renderDocument(GENERATED, report, 'short')).toContain(`| 64 clients | 30.0/s | ${ratios}`)
+    expect(renderDetails(peersOnly(report), [])).not.toContain('against 0.1.0')
   })
 
   test('targets - met against one peer counts only for that one while the other is missing', () => {
@@ -164,7 +180,7 @@ describe('reports', () => {
   })
 
   test('document - a page without the place for its table is not overwritten', () => {
-    expect(() => renderDocument('by hand\n', { format: 1, scenarios: [] })).toThrow('one place')
+    expect(() => renderDocument('by hand\n', { format: 1, scenarios: [] }, 'full')).toThrow('one place')
   })
 
   test('kept results - keep all measured digits, and are reproduced exactly', () => {

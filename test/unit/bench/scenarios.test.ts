@@ -2,13 +2,17 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { Latencies } from '../../../bench/load/latencies.ts'
+import { LoadProcess } from '../../../bench/load/load-process.ts'
 import { parseResult } from '../../../bench/load/run-load.ts'
 import { formatJudgement, formatMeasured, formatTarget } from '../../../bench/report/text.ts'
+import { app } from '../../../bench/scenarios/app.ts'
 import { rowsOf as clientRowsOf } from '../../../bench/scenarios/clients.ts'
 import { describeLoad } from '../../../bench/scenarios/load-rows.ts'
 import { reads } from '../../../bench/scenarios/reads.ts'
 import { writes } from '../../../bench/scenarios/writes.ts'
+import { sumOf } from '../../../bench/slices.ts'
 import type { Cluster, ClusterNode } from '../../../bench/systems/types.ts'
 import type { Bench, BenchOptions, Findings } from '../../../bench/types.ts'
 
@@ -38,8 +42,11 @@ function benchWith(options: BenchOptions): Bench {
     leader: () => Promise.resolve(nodes[0]),
     resume: () => Promise.resolve(),
   } as unknown as Cluster
+  const load = new LoadProcess()
+  onTestFinished(() => load[Symbol.asyncDispose]())
   return {
     options,
+    loadProcess: () => load,
     signal: new AbortController().signal,
     start: () => Promise.resolve(cluster),
     startAll: () => Promise.resolve([cluster]),
@@ -88,6 +95,29 @@ test('writes - by as many clients as were asked for, with their targets', async 
     '64 clients, leader: >= 1.4 x better peer',
     '64 clients, follower: >= 1.2 x better peer',
   ])
+})
+
+test('only - selects rows by whole parts of their ids', async () => {
+  const options = { ...SHORTEST, clients: [1, 16], only: ['leader-1'] }
+  expect(rowsOf(await writes.run(benchWith(options)))).toEqual(['1 client, leader: >= 1 x better peer'])
+})
+
+test('app - a 200 without the right rows is a failure', async () => {
+  const bench = benchWith({ ...SHORTEST, only: ['rqlite-mixed-4'] })
+  const [row] = (await app.run(bench)).rows
+  expect(row?.samples.debros).toEqual([0])
+  expect(row?.details?.debros).toMatch(/FAILED: \d+ x a wrong result$/)
+})
+
+test('slices - add up to one sample, weighted by their time and their requests', () => {
+  const slice = (seconds: number, latencies: number[], cpuMicroseconds: number) => ({
+    ...{ seconds, latencies, cpuMicroseconds, done: latencies.length, doneInAll: latencies.length },
+    ...{ perSecond: 0, latency: new Latencies().summary(), errors: { lost: 1 }, generatorCpuSeconds: 0 },
+  })
+  expect(sumOf([slice(0.5, [1, 2, 3], 100), slice(1.5, [90], 500)])).toMatchObject({
+    ...{ perSecond: 2, cpuMicroseconds: 200, errors: { lost: 2 } },
+    latency: { p50: 2, max: 90 },
+  })
 })
 
 test('clients - are compared with etcd, and with HTTP where that does the same', () => {

@@ -67,6 +67,17 @@ test('turns - one after the other while the rest stand still; a missing system i
   expect(report.failure).toBeUndefined()
 })
 
+test('turns - each system has every place equally often', async () => {
+  const order: string[] = []
+  await runWith([], async (bench) => {
+    const [cluster] = await bench.startAll()
+    const clusters = ['a', 'b', 'c'].map((system) => ({ ...cluster, system }) as unknown as Cluster)
+    await inTurns(bench, clusters, ({ system }) => Promise.resolve(order.push(system)), 6)
+    return { rows: [] }
+  })
+  expect(order.join('').match(/.../g)).toEqual(['abc', 'cba', 'bca', 'acb', 'cab', 'bac'])
+})
+
 test('a failing scenario - is reported, and whatever it started is closed', async () => {
   const happened: string[] = []
   const report = await runWith(happened, async (bench) => {
