@@ -24,17 +24,13 @@ export interface LookupRequest {
   readonly reads?: number
 }
 
-/** Further reads without a {@link LookupCaller} need no request, while the version and this revision are current. */
-export interface LookupPermit {
-  readonly revision: number
-}
-
 export interface LookupGrant {
   /** For the thread's `BudgetedReader`. It continues from the last one, so send it immediately. */
   readonly update: unknown
   /** For each caller. Undefined: the read was not counted, and the main thread has to serve it. */
   readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
-  readonly permit: LookupPermit | undefined
+  /** If set, reads without a {@link LookupCaller} need no request while the version and this revision are current. */
+  readonly permitRevision?: number | undefined
   readonly servedBy: string
 }
 

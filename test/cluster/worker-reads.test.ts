@@ -145,7 +145,9 @@ test('a read-only transaction runs here if its batch ends it', async () => {
     state: NEW_SESSION,
   })
   const whole = batchOf('BEGIN TRANSACTION READONLY', 'SELECT v FROM t', 'COMMIT')
-  expect(await batches.run(whole, options)).toEqual(await first.services.batches.run(whole, options))
+  const expected = await first.services.batches.run(whole, options)
+  // A slow read index sends it to the main thread.
+  for (let i = 0; i < 10 && local() === 0; i++) expect(await batches.run(whole, options)).toEqual(expected)
   expect(local()).toBe(1)
   const { transaction } = await batches.run(batchOf('BEGIN', 'SELECT v FROM t'), options)
   expect(transaction).toBeDefined()

@@ -59,12 +59,14 @@ export class Lookups implements LookupService {
   }
 
   share(): LookupShare {
-    const { sql, identity, stateMachine } = this.#components
+    const { consensus, identity, selfId, sql, stateMachine } = this.#components
     const share = sql.share()
     this.#shares.add(share)
     return {
       describe: () => ({ init: share.init, revision: identity.revision }),
-      grant: async (request) => {
+      grant: async (asked) => {
+        const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
+        const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
         // After a failure, each read is tried by itself, and reports the reason.
         const isFresh = await this.#untilFresh(request).catch(() => false)
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
@@ -83,16 +85,9 @@ export class Lookups implements LookupService {
     }
   }
 
-  #levelOf({ level }: LookupRequest): LookupRequest['level'] {
-    const { consensus, selfId } = this.#components
-    return level !== 'auto' ? level : consensus.config.learners.includes(selfId) ? 'none' : 'weak'
-  }
-
   /** Resolves with false if the reads belong on the leader. */
-  async #untilFresh(request: LookupRequest): Promise<boolean> {
+  async #untilFresh({ level, namespace, reads = 0 }: LookupRequest): Promise<boolean> {
     const { consensus, router } = this.#components
-    const { namespace, reads = 0 } = request
-    const level = this.#levelOf(request)
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
     // Even if it is readable: a follower then stops delaying entries, for longer than a permit lasts.
@@ -104,18 +99,17 @@ export class Lookups implements LookupService {
     return true
   }
 
-  #admit(request: LookupRequest): Pick<LookupGrant, 'admitted' | 'permit'> {
+  #admit(request: LookupRequest): Pick<LookupGrant, 'admitted' | 'permitRevision'> {
     const { admission, identity, stateMachine } = this.#components
     const { namespace, callers } = request
-    if (namespace === undefined || stateMachine.tombstones.has(namespace))
-      return { admitted: [], permit: undefined }
+    if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
-    if (!admitted.includes('trusted')) return { admitted, permit: undefined }
+    if (!admitted.includes('trusted')) return { admitted }
     admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
-    const isPermitted = !hasRate && this.#staysFresh(request)
-    return { admitted, permit: isPermitted ? { revision: Atomics.load(identity.revision, 0) } : undefined }
+    if (hasRate || !this.#staysFresh(request)) return { admitted }
+    return { admitted, permitRevision: Atomics.load(identity.revision, 0) }
   }
 
   #admitOne(namespace: string, caller: LookupCaller): LookupGrant['admitted'][number] {
@@ -133,9 +127,8 @@ export class Lookups implements LookupService {
   }
 
   /** Whether the newest version is also fresh enough for reads that come later. */
-  #staysFresh(request: LookupRequest): boolean {
+  #staysFresh({ level }: LookupRequest): boolean {
     const { consensus } = this.#components
-    const level = this.#levelOf(request)
     if (level === 'none') return consensus.readable
     return level === 'weak' && consensus.inherited && consensus.status.transferTarget === undefined
   }

@@ -182,11 +182,7 @@ export class ReaderPool implements SqlActivity {
     request: Extract<ReadRequest, { kind: K }>,
     signal?: AbortSignal,
   ): Promise<ReadResults[K]> {
-    if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
-    if (signal?.aborted === true) return Promise.reject(readAbandoned())
-    const { promise, resolve, reject } = Promise.withResolvers<ReadResults[K]>()
-    this.#ask(request, { holder: this.#holderFor(request), signal, resolve, reject })
-    return promise
+    return this.askAt<K>(request, signal).then(({ results }) => results)
   }
 
   #holderFor(request: ReadRequest): Holder | undefined {
@@ -195,15 +191,15 @@ export class ReaderPool implements SqlActivity {
     return this.#holderOf?.(request.namespace, of.caller ?? of.publicCaller)
   }
 
-  /** Also returns the index of the last log entry that the query saw. */
-  askAt(
-    request: Extract<ReadRequest, { kind: 'query' }>,
+  /** Also returns the index of the last log entry that the read saw. */
+  askAt<K extends ReadRequest['kind'] = 'query'>(
+    request: Extract<ReadRequest, { kind: K }>,
     signal?: AbortSignal,
-  ): ReturnType<SqlMachine['queryAt']> {
+  ): Promise<{ readonly index: number; readonly results: ReadResults[K] }> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
     if (signal?.aborted === true) return Promise.reject(readAbandoned())
     return new Promise((resolve, reject) => {
-      this.#ask<'query'>(request, {
+      this.#ask<K>(request, {
         holder: this.#holderFor(request),
         signal,
         resolve: (results, index) => resolve({ index, results }),

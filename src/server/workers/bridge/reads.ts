@@ -6,7 +6,7 @@
  * thread changes that word before it acknowledges a write, so every caller reads its own writes.
  */
 
-import type { LookupCaller, LookupLevel, LookupPermit } from '../../../api/index.ts'
+import type { LookupCaller, LookupLevel } from '../../../api/index.ts'
 import type { Counters, Remote } from '../../../base/index.ts'
 import {
   type BudgetedRead,
@@ -51,9 +51,8 @@ interface Group {
   waiting: Waiting[]
   requests: number
   reads: number
-  /** At the last {@link TEND_MS}. */
-  readsBefore: number
-  permit?: (LookupPermit & { readonly stamp: number; readonly endsMs: number }) | undefined
+  isIdle: boolean
+  permit?: { readonly revision: number | undefined; readonly stamp: number; readonly endsMs: number }
 }
 
 export class WorkerReads {
@@ -83,7 +82,8 @@ export class WorkerReads {
     if (!opened.reader.accepts(read)) return {}
     const group = this.#groupOf(level, read.namespace)
     group.reads++
-    const permitted = caller === undefined ? this.#runIfPermitted(opened, group, read) : undefined
+    group.isIdle = false
+    const permitted = this.#runIfPermitted(opened, group, read, caller)
     if (permitted !== undefined) return permitted
     // All reads of one turn of the event loop share a request.
     if (group.waiting.length === 0) setImmediate(() => void this.#serve(opened, group))
@@ -105,8 +105,8 @@ export class WorkerReads {
 
   async #tend({ share, reader }: Opened): Promise<void> {
     for (const [key, group] of this.#groups) {
-      if (group.reads === group.readsBefore) this.#groups.delete(key)
-      group.readsBefore = group.reads
+      if (group.isIdle) this.#groups.delete(key)
+      group.isIdle = true
     }
     if (!(await share.call('isStale', undefined))) return
     const grant = await share.call('grant', { level: 'none', callers: [] })
@@ -117,14 +117,14 @@ export class WorkerReads {
     const key = `${level} ${namespace}`
     let group = this.#groups.get(key)
     if (group === undefined) {
-      group = { level, namespace, waiting: [], requests: 0, reads: 0, readsBefore: 0 }
+      group = { level, namespace, waiting: [], requests: 0, reads: 0, isIdle: false }
       this.#groups.set(key, group)
     }
     return group
   }
 
-  #runIfPermitted(opened: Opened, { permit }: Group, read: BudgetedRead): ReadAttempt | undefined {
-    if (permit?.revision !== Atomics.load(opened.revision, 0)) return undefined
+  #runIfPermitted(opened: Opened, { permit }: Group, read: BudgetedRead, caller: LookupCaller) {
+    if (caller !== undefined || permit?.revision !== Atomics.load(opened.revision, 0)) return undefined
     if (performance.now() > permit.endsMs) return undefined
     return opened.reader.ifCurrent(permit.stamp, () => this.#run(opened, read, false))
   }
@@ -134,7 +134,7 @@ export class WorkerReads {
     if (group.requests >= REQUESTS_MAX) return
     // An earlier request may have brought a permit meanwhile.
     const waiting = group.waiting.splice(0).filter(({ read, caller, resolve }) => {
-      const permitted = caller === undefined ? this.#runIfPermitted(opened, group, read) : undefined
+      const permitted = this.#runIfPermitted(opened, group, read, caller)
       if (permitted !== undefined) resolve(permitted)
       return permitted === undefined
     })
@@ -148,7 +148,7 @@ export class WorkerReads {
       if (grant === undefined) return
       const update = grant.update as VersionUpdate
       this.servedBy = grant.servedBy
-      group.permit = grant.permit && { ...grant.permit, stamp: update.stamp, endsMs }
+      group.permit = { revision: grant.permitRevision, stamp: update.stamp, endsMs }
       opened.reader.move(update, () => this.#runAll(opened, waiting, grant.admitted))
     } catch {
       // The main thread reports why it cannot serve them.
