@@ -13,6 +13,9 @@ import { continueOnRead } from './body.ts'
 import type { HttpLimits, HttpTlsInit } from './types.ts'
 import { asksForWebSocket, type UpgradeListener } from './upgrade.ts'
 
+/** Node's default is 511. A busy thread accepts slowly, and a client beyond the backlog only retries after a second. */
+const BACKLOG = 4_096
+
 interface ListenersComponents {
   readonly logger: Logger
   readonly onRequest: http.RequestListener
@@ -68,8 +71,9 @@ export class Listeners {
 
   async #listen(host: string, port: number): Promise<AddressInfo> {
     const server = this.#createServer()
+    const options = { host, port, reusePort: this.#init.sharesPort, backlog: BACKLOG }
     await new Promise<void>((resolve, reject) => {
-      server.once('error', reject).listen({ host, port, reusePort: this.#init.sharesPort }, () => {
+      server.once('error', reject).listen(options, () => {
         server.off('error', reject)
         resolve()
       })
