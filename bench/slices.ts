@@ -19,19 +19,20 @@ const WARM_UP_SLICE_SECONDS = 1
 
 export type WorkOf = (cluster: Cluster, leader: ClusterNode) => Work
 
-/** @param warmUp Seconds of the same load for the JIT compiler in debros. Every system also gets the options' warm-up */
+/** @param warmUp Seconds of load for the JIT compiler in debros. Every system also gets the options' warm-up */
 export async function inSlices(
   bench: Bench,
   clusters: readonly Cluster[],
   workOf: WorkOf,
   warmUp = 0,
+  warmUpOf = workOf,
 ): Promise<Turns<LoadResult>> {
   const { seconds, warmUpSeconds, pairs } = bench.options
   const leaders = await Promise.all(clusters.map((cluster) => cluster.leader()))
   const used = new Set<LoadProcess>()
-  const run = (some: readonly Cluster[], total: number, count: number, rounds: number) => {
+  const run = (some: readonly Cluster[], total: number, count: number, rounds: number, of = workOf) => {
     const slice = (cluster: Cluster): Promise<LoadResult> => {
-      const work = workOf(cluster, leaders[clusters.indexOf(cluster)] as ClusterNode)
+      const work = of(cluster, leaders[clusters.indexOf(cluster)] as ClusterNode)
       // Each build's library needs a process of its own, or the code of one would be warmer than the other's.
       const usesLibrary = work.kind === 'library' || (work.kind === 'app' && work.api === 'library')
       const process = bench.loadProcess(usesLibrary ? cluster : undefined)
@@ -43,7 +44,7 @@ export async function inSlices(
   }
   const builds = clusters.filter(({ root }) => root !== undefined)
   const warm = warmSeconds(bench, warmUp)
-  if (warm > 0) await run(builds, warm, Math.ceil(warm / WARM_UP_SLICE_SECONDS), 1)
+  if (warm > 0) await run(builds, warm, Math.ceil(warm / WARM_UP_SLICE_SECONDS), 1, warmUpOf)
   if (warmUpSeconds > 0) await run(clusters, warmUpSeconds, 1, 1)
   const count = Math.ceil(seconds / SLICE_SECONDS)
   const slices = await run(clusters, seconds, count, pairs)

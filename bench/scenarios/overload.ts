@@ -88,6 +88,8 @@ async function flood(bench: Bench, cluster: Cluster): Promise<Flood> {
     requests,
     perSecond: FACTOR * before.perSecond,
     warmUpSeconds,
+    // In less time, the queues would absorb most of the excess.
+    seconds: Math.max(bench.options.seconds, 2),
   })
   return { leader, before, during }
 }

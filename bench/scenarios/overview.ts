@@ -34,6 +34,8 @@ interface Case extends Pick<Row, 'id' | 'label'> {
   /** Seconds. Longer where a row is the first to use some code. */
   readonly warmUp: number
   readonly workOf: WorkOf
+  /** The load of the warm-up. @default `workOf` */
+  readonly warmUpOf?: WorkOf
 }
 
 function writes(clients: number, wanted: number, warmUp: number): Case {
@@ -53,7 +55,15 @@ function mixed(level: Level, warmUp: number): Case {
 
 function reads(level: Level, place: 'leader' | 'follower', warmUp: number): Case {
   const names = { id: `reads-${place}-${level}`, label: `Reads: ${level}, 1 client, ${place}` }
-  return { ...names, wanted: 0.9, warmUp, workOf: overHttp(place, 1, (cluster) => readsOf(cluster, level)) }
+  const from = (clients: number): WorkOf => overHttp(place, clients, (cluster) => readsOf(cluster, level))
+  // One client would leave it to chance whether a follower's I/O workers start before the samples, or during them.
+  return {
+    ...names,
+    wanted: 0.9,
+    warmUp,
+    workOf: from(1),
+    ...(place === 'follower' && { warmUpOf: from(16) }),
+  }
 }
 
 type Operation = 'sql-insert' | 'kv-put' | 'kv-get'
@@ -113,10 +123,16 @@ async function measure(bench: Bench, rows: Row[]): Promise<void> {
   rows.push(...(await appRows(bench, clusters, APP)))
   for (const cluster of clusters) await fillWith(bench, cluster, KEYS)
   const databases = clusters.filter(({ system }) => system !== 'floor')
-  for (const { id, label, wanted, warmUp, workOf } of CASES.filter(({ id }) => wants(id))) {
+  for (const { id, label, wanted, warmUp, workOf, warmUpOf } of CASES.filter(({ id }) => wants(id))) {
     bench.note(label)
     if (id === 'library-kv-get') for (const cluster of clusters) await putKeys(bench, cluster)
-    const turns = await inSlices(bench, id.startsWith('library') ? databases : clusters, workOf, warmUp)
+    const turns = await inSlices(
+      bench,
+      id.startsWith('library') ? databases : clusters,
+      workOf,
+      warmUp,
+      warmUpOf,
+    )
     rows.push(rateRow({ id, label, target: ratioTarget(wanted) }, turns))
   }
   if (wants('overload')) {
