@@ -18,7 +18,7 @@ import {
   type RequestOutcome,
   type RequestTag,
 } from '../../raft/dedup/index.ts'
-import { encodeUint64, readUint64 } from '../bytes.ts'
+import { encodeUint64, pooledBytes, readUint64 } from '../bytes.ts'
 import { FORGOTTEN_KEY, outcomeIndex, outcomeKey } from '../keys.ts'
 import type { KvDatabaseOperation, KvDatabasePut } from '../leveldb/database.ts'
 import { addChecksum, makeRecord, recordCrc, takeChecksum } from '../record.ts'
@@ -61,7 +61,8 @@ export class OutcomeRecords {
     const first = outcomes[0]
     const last = outcomes.at(-1)
     if (first === undefined || last === undefined) return []
-    const put = putRecord(first.index, outcomes.map(encodeRecordedOutcome))
+    const encoded = outcomes.map((outcome) => encodeRecordedOutcome(outcome, pooledBytes))
+    const put = putRecord(first.index, encoded)
     const checksum = recordCrc(put.value)
     this.#records.push({ first: first.index, last: last.index, checksum })
     this.#sum = addChecksum(this.#sum, checksum)

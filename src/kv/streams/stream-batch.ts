@@ -57,7 +57,12 @@ export class StreamBatch {
         this.#sum = takeChecksum(this.#sum, checksum)
       },
     })
-    const keyOf = recordKeys(name)
+    // Every batch of writes opens the history of its keys, which rarely exists.
+    let keys: ReturnType<typeof recordKeys> | undefined
+    const keyOf = (offset: number): Uint8Array => {
+      keys ??= recordKeys(name)
+      return keys(offset)
+    }
     this.#streams.set(text, stream)
     return stream
   }

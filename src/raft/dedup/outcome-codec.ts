@@ -35,9 +35,12 @@ export const OUTCOME_HEADER_BYTES = LENGTH_AT + 4
 const TOO_LARGE = 0xffff_ffff
 const TWO_POW_32 = 0x1_0000_0000
 
-export function encodeRecordedOutcome(remembered: RecordedOutcome): Uint8Array {
-  const bytes = new Uint8Array(encodedBytes(remembered.outcome))
-  writeOutcome(new DataView(bytes.buffer), 0, remembered)
+export function encodeRecordedOutcome(
+  remembered: RecordedOutcome,
+  allocate = (length: number): Uint8Array => new Uint8Array(length),
+): Uint8Array {
+  const bytes = allocate(encodedBytes(remembered.outcome))
+  writeOutcome(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), 0, remembered)
   return bytes
 }
 
