@@ -13,6 +13,7 @@ import { openIoWorkers } from '../../src/server/spawn-worker.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import {
   ClientHello,
+  ClientKvRead,
   ClientReadLevel,
   ClientSqlRequest,
   DatabaseResponse,
@@ -92,7 +93,9 @@ async function serve() {
   const connect = async (greeting = {}) => {
     const client = clientOn(await dialFront(), greeting)
     const before = uses()
-    await vi.waitUntil(async () => (await client.sql('SELECT 1')) && uses() > before, SOON)
+    // It always asks the main thread for keys.
+    const read = ClientKvRead.encode({ read: { namespace: '', get: Uint8Array.of(1) } })
+    await vi.waitUntil(async () => (await client.call('kv/read', read)) && uses() > before, SOON)
     return client
   }
   const connectMain = async (greeting = {}) => clientOn((await dial(node.raftAddress)).connection, greeting)
