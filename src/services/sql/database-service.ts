@@ -41,6 +41,7 @@ import {
   OFFLINE_SYNC_LEVEL,
   RESTRICTED_CALLERS_LEVEL,
   ROW_SECURITY_LEVEL,
+  SESSION_LEVEL,
 } from '../../base/index.ts'
 import {
   type Admission,
@@ -89,7 +90,6 @@ import {
   classified,
   type LeaderRequest,
   needsSessions,
-  SESSION_LEVEL,
   SqlLeader,
   type SqlLeaderComponents,
 } from './sql-leader.ts'

@@ -8,7 +8,13 @@ import {
   sqlRequestToWire,
 } from '../../api/index.ts'
 import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
-import { checkNamespace, DebrosError, TENANT_LEVEL, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
+import {
+  checkNamespace,
+  DebrosError,
+  SESSION_LEVEL,
+  TENANT_LEVEL,
+  WRITE_EFFECTS_LEVEL,
+} from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
@@ -45,8 +51,6 @@ import type { TimeLimits } from './time-limits.ts'
  * thread, which delays heartbeats.
  */
 const FORWARDED_VALUES_MAX = 500_000
-/** The feature level from which a request has session state. */
-export const SESSION_LEVEL = 1
 
 export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' | 'asked'> {
   /** Whether it goes through the log. */
