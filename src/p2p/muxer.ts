@@ -8,18 +8,22 @@
  */
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import type { Uint8ArrayList } from 'uint8arraylist'
 import { YAMUX_OPTIONS } from './defaults.ts'
 
 /** A method that is only meant for libp2p's own classes. */
 interface Inside {
   onRemoteStream?: (stream: Stream) => void
+  onData?: (data: Uint8Array | Uint8ArrayList) => void
+  readonly decoder?: { readonly buffer?: Uint8ArrayList }
+  readonly streams: readonly { readonly streamId?: number; handleData?(frame: object): void }[]
 }
 type Writable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
 export function muxer(): StreamMuxerFactory {
   const factory: StreamMuxerFactory = yamux(YAMUX_OPTIONS)()
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = (connection) => keepingRequests(create(connection))
+  factory.createStreamMuxer = (connection) => readingInPlace(keepingRequests(create(connection)))
   return factory
 }
 
@@ -31,6 +35,30 @@ export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
   inside.onRemoteStream = (stream) => {
     keepRequest(stream)
     onRemoteStream(stream)
+  }
+  return muxer
+}
+
+const HEADER_BYTES = 12
+
+/**
+ * Passes a record that is exactly one data frame straight to its stream. Yamux would take it through lists and a
+ * generator, as it still does if a later version has a different structure.
+ */
+export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
+  const inside = muxer as unknown as Inside
+  const onData = inside.onData?.bind(inside)
+  const begun = inside.decoder?.buffer
+  if (onData === undefined || begun === undefined) return muxer
+  inside.onData = (data) => {
+    const length = data.byteLength - HEADER_BYTES
+    if (!Buffer.isBuffer(data) || length <= 0 || begun.byteLength !== 0) return onData(data)
+    // Version, type and flags are zero.
+    if (data.readUInt32BE(0) !== 0 || data.readUInt32BE(8) !== length) return onData(data)
+    const streamID = data.readUInt32BE(4)
+    const stream = inside.streams.find(({ streamId }) => streamId === streamID)
+    if (stream?.handleData === undefined) return onData(data)
+    stream.handleData({ header: { type: 0, flag: 0, streamID, length }, data: data.subarray(HEADER_BYTES) })
   }
   return muxer
 }

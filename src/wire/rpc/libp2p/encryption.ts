@@ -4,6 +4,7 @@ import type * as NodeCrypto from 'node:crypto'
 import { type ICryptoInterface, noise } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
+import { allocUnsafe } from 'uint8arrays/alloc'
 import { gatheringWrites } from './gathered-writes.ts'
 
 type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
@@ -85,6 +86,9 @@ type Data = Uint8Array | Uint8ArrayList
 /** Undocumented parts of the stream that Noise creates. */
 interface NoiseStream {
   readonly decoder?: { readonly buffer?: Uint8ArrayList; decode?: (data: Data) => Iterable<Data> }
+  readonly handshake?: { encrypt?(data: Data): Data; decrypt?(record: Data, into: Uint8Array): Data }
+  encrypt?: (data: Data) => Data
+  decrypt?: (record: Data) => Data
 }
 
 /**
@@ -100,6 +104,7 @@ export function readingCheaply(encrypter: ConnectionEncrypter): ConnectionEncryp
   const looking = async <T extends { connection: MessageStream }>(secured: Promise<T>): Promise<T> => {
     const result = await secured
     lookBeforeReading(result.connection as NoiseStream)
+    skipLists(result.connection as NoiseStream)
     return result
   }
   encrypter.secureInbound = (connection, options) => looking(secureInbound(connection, options))
@@ -127,6 +132,26 @@ function lookBeforeReading({ decoder }: NoiseStream): void {
     }
     return records
   }
+}
+
+/** Noise passes each record through several lists of buffers. A single one needs none. Optional, like the above. */
+function skipLists(stream: NoiseStream): void {
+  const { encrypt: seal, decrypt: open } = stream.handshake ?? {}
+  const [encrypt, decrypt] = [stream.encrypt?.bind(stream), stream.decrypt?.bind(stream)]
+  if (!seal || !open || !encrypt || !decrypt) return
+  stream.encrypt = (data) => {
+    if (data.byteLength >= NATIVE_FROM_BYTES) return encrypt(data)
+    const sealed = seal(data.subarray())
+    const record = allocUnsafe(LENGTH_BYTES + sealed.byteLength)
+    record[0] = sealed.byteLength >>> 8
+    record[1] = sealed.byteLength
+    record.set(sealed instanceof Uint8Array ? sealed : sealed.subarray(), LENGTH_BYTES)
+    return record
+  }
+  stream.decrypt = (record) =>
+    record instanceof Uint8Array && record.length > TAG.authTagLength
+      ? open(record, record.subarray(0, -TAG.authTagLength))
+      : decrypt(record)
 }
 
 /** The complete records, and the beginning of the next one. */

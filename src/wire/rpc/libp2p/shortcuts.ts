@@ -31,6 +31,9 @@ interface Inside extends Pick<AbstractMessageStream, Public> {
   readonly state?: number
   readonly recvWindow?: number
   readonly recvWindowCapacity?: number
+  readonly streamId?: number
+  sendWindowCapacity?: number
+  sendFrame?(header: object, data: Data): boolean
   sendWindowUpdate?(): void
   listenerCount(type: string): number
   addEventListener(type: string, listener: unknown, options?: unknown): void
@@ -102,7 +105,7 @@ function sendDirectly(stream: Inside): void {
     if (!isFree || stream.writeBuffer.byteLength > 0 || data.byteLength > maxMessageSize) return send(data)
     stream.sendingData = true
     try {
-      const { sentBytes, canSendMore } = stream.sendData(new Uint8ArrayList(data))
+      const { sentBytes, canSendMore } = sendData(stream, data)
       if (sentBytes < data.byteLength) stream.writeBuffer.append(new Uint8ArrayList(data).sublist(sentBytes))
       if (!canSendMore) stream.writableNeedsDrain = true
       return canSendMore
@@ -113,4 +116,14 @@ function sendDirectly(stream: Inside): void {
       stream.sendingData = false
     }
   }
+}
+
+/** Yamux cuts data into frames with several more lists, even if it fits in one. */
+function sendData(stream: Inside, data: Data): ReturnType<Inside['sendData']> {
+  const { state, streamId: streamID, sendWindowCapacity = 0 } = stream
+  const length = data.byteLength
+  const fits = state === YAMUX_ESTABLISHED && length > 0 && length <= sendWindowCapacity
+  if (!fits || stream.sendFrame === undefined) return stream.sendData(new Uint8ArrayList(data))
+  stream.sendWindowCapacity = sendWindowCapacity - length
+  return { sentBytes: length, canSendMore: stream.sendFrame({ type: 0, flag: 0, streamID, length }, data) }
 }

@@ -128,6 +128,20 @@ test('shortcuts - data that is too long for one message is split by libp2p', () 
   expect(stream.long).toEqual(['sent'])
 })
 
+test('shortcuts - data becomes one frame directly, as long as the window has room', () => {
+  const frames: object[] = []
+  const stream = Object.assign(new FakeStream(), {
+    ...{ state: 3, streamId: 7, sendWindowCapacity: 3 },
+    sendFrame: (header: object) => frames.push(header) > 0,
+  })
+  takeShortcuts(stream as unknown as MessageStream)
+  const { send } = stream as Shortened
+  send(Uint8Array.of(1, 2))
+  send(Uint8Array.of(3, 4))
+  expect(frames).toEqual([{ type: 0, flag: 0, streamID: 7, length: 2 }])
+  expect(stream.sent).toEqual([3, 4])
+})
+
 test('shortcuts - credit is granted in larger pieces, except when it opens a stream', () => {
   const grants: number[] = []
   const stream = Object.assign(new FakeStream(), {
