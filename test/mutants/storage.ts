@@ -98,11 +98,6 @@ export const STORAGE: readonly Bug[] = [
         caughtBy: [unit(DURABILITY_TESTS, UNDER_LOAD)],
       },
       {
-        what: 'two logs copy their writes into the same aligned memory',
-        edits: [edit(DISK_FILES, 'memory.set(part)', 'memory.set(part)\n    unusedMemory.push(memory)')],
-        caughtBy: [unit(FILE_TESTS, 'write - large ones to several files at once keep their own bytes')],
-      },
-      {
         what: "the log's writes count as done when they start",
         edits: [
           edit(

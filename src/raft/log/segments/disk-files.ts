@@ -33,29 +33,8 @@ declare const WebAssembly: {
  */
 let zeros: Uint8Array | undefined
 function alignedZeros(): Uint8Array {
-  zeros ??= alignedMemory(1)
+  zeros ??= new Uint8Array(new WebAssembly.Memory({ initial: 1 }).buffer)
   return zeros
-}
-
-/**
- * The log's writes bypass the cache, too: they are not read until the next start, and a small one takes a quarter less
- * time that way. Each is copied into aligned memory, in steps of 4 MiB. Only the part that was used takes up RAM.
- */
-const ALIGNED_PAGES = 64
-const unusedMemory: Uint8Array[] = []
-
-function alignedMemory(pages: number): Uint8Array {
-  return new Uint8Array(new WebAssembly.Memory({ initial: pages }).buffer)
-}
-
-/** Undefined if the file system cannot bypass the cache. */
-async function openDirect(path: string): Promise<FileHandle | undefined> {
-  try {
-    return WRITES_THROUGH ? await open(path, FILE_FLAGS | flags.O_DIRECT) : undefined
-  } catch (error) {
-    if (hasErrorCode(error, 'EINVAL')) return undefined
-    throw error
-  }
 }
 
 export function createDiskFiles(directory: string): LogFiles {
@@ -148,13 +127,8 @@ class DiskFiles implements LogFiles {
   async #openFile(name: string): Promise<LogFile> {
     const handle = await open(this.#pathOf(name), FILE_FLAGS)
     const { size } = await handle.stat()
-    const direct = await openDirect(this.#pathOf(name)).catch(async (error: unknown) => {
-      await handle.close()
-      throw error
-    })
     const file = new DiskFile(handle, {
       size,
-      direct,
       path: this.#pathOf(name),
       onClose: () => this.#open.delete(file),
     })
@@ -205,28 +179,19 @@ async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
   }
 }
 
-interface DiskFileInit {
-  readonly size: number
-  /** The same file, for writes that bypass the cache. */
-  readonly direct: FileHandle | undefined
-  readonly path: string
-  readonly onClose: () => void
-}
-
 class DiskFile implements LogFile {
   readonly size: number
   readonly #handle: FileHandle
-  readonly #direct: FileHandle | undefined
-  #isDirect: boolean
   readonly #path: string
   readonly #onClose: () => void
   #writing: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
-  constructor(handle: FileHandle, init: DiskFileInit) {
+  constructor(
+    handle: FileHandle,
+    init: { readonly size: number; readonly path: string; readonly onClose: () => void },
+  ) {
     this.#handle = handle
-    this.#direct = init.direct
-    this.#isDirect = init.direct !== undefined
     this.size = init.size
     this.#path = init.path
     this.#onClose = init.onClose
@@ -241,7 +206,7 @@ class DiskFile implements LogFile {
       done(error === null ? undefined : storageFailed(`cannot write to ${this.#path}`, this.#path, error))
     }
     const step = (at: number): void => {
-      this.#writePart(position + at, bytes.subarray(at), (error, written) => {
+      write(fd, bytes, at, bytes.byteLength - at, position + at, (error, written) => {
         if (error !== null) finish(error)
         else if (written === 0) finish(new Error('the disk accepts no more data'))
         else if (at + written < bytes.byteLength) step(at + written)
@@ -251,28 +216,6 @@ class DiskFile implements LogFile {
     }
     if (this.#closing === undefined) step(0)
     else setImmediate(finish, new Error('it is closed'))
-  }
-
-  /** Writes some or all of the bytes. */
-  #writePart(
-    position: number,
-    bytes: Uint8Array,
-    done: (error: Error | null, written: number) => void,
-  ): void {
-    if (this.#direct === undefined || !this.#isDirect) {
-      write(this.#handle.fd, bytes, 0, bytes.byteLength, position, done)
-      return
-    }
-    const memory = unusedMemory.pop() ?? alignedMemory(ALIGNED_PAGES)
-    const part = bytes.subarray(0, memory.byteLength)
-    memory.set(part)
-    write(this.#direct.fd, memory, 0, part.byteLength, position, (error, written) => {
-      unusedMemory.push(memory)
-      if (!hasErrorCode(error, 'EINVAL')) return done(error, written)
-      // The disk needs another alignment. It has rejected the call, so this is no retry of a failed sync.
-      this.#isDirect = false
-      this.#writePart(position, bytes, done)
-    })
   }
 
   async read(position: number, target: Uint8Array): Promise<void> {
@@ -294,7 +237,7 @@ class DiskFile implements LogFile {
   async #close(): Promise<void> {
     // The system may give the descriptor to another file at once.
     await this.#writing
-    await Promise.all([this.#handle.close(), this.#direct?.close()]).finally(this.#onClose)
+    await this.#handle.close().finally(this.#onClose)
   }
 
   async #run(what: string, run: () => Promise<void>): Promise<void> {

@@ -1,5 +1,4 @@
 /** The system calls of the log's files, and the handling of their results. */
-import { randomBytes } from 'node:crypto'
 import type * as FsModule from 'node:fs'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -34,8 +33,7 @@ vi.mock('node:fs', async (importOriginal) => {
 })
 
 const { createDiskFiles } = await import('../../../../src/raft/log/segments/disk-files.ts')
-const { write: realWrite, readFileSync, constants } = await vi.importActual<typeof FsModule>('node:fs')
-const { O_DIRECT, O_DSYNC } = constants
+const { write: realWrite } = await vi.importActual<typeof FsModule>('node:fs')
 
 let dir: string
 beforeEach(async () => {
@@ -78,35 +76,8 @@ test('write - the system writes less than it was given: the rest follows', async
   system.write = (fd, bytes, offset, length, position, done) =>
     realWrite(fd, bytes, offset, Math.min(length, 1000), position, done)
   await writeTo(file, 0, BYTES)
-  expect(system.calls).toBeGreaterThanOrEqual(5)
+  expect(system.calls).toBe(5)
   expect(await readWhole(file)).toEqual(Buffer.from(BYTES))
-  await files.close()
-})
-
-test('write - large ones to several files at once keep their own bytes', async () => {
-  const files = createDiskFiles(dir)
-  const size = 4 * 1024 * 1024 + 8192
-  const written = [randomBytes(size), randomBytes(size)]
-  const opened = await Promise.all(['a', 'b'].map((name) => files.create(name, size, 4096)))
-  await Promise.all(opened.map((file, i) => writeTo(file, 0, written[i]!)))
-  for (const [i, file] of opened.entries()) expect(written[i]!.equals(await readWhole(file))).toBe(true)
-  await files.close()
-})
-
-test.runIf(process.platform === 'linux')('write - uses the cache only if the disk demands it', async () => {
-  const files = createDiskFiles(dir)
-  const file = await files.create('a', 4096, 4096)
-  const used: number[] = []
-  system.write = (...args) => {
-    const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${args[0]}`, 'utf8'))![1]!
-    used.push(Number.parseInt(flags, 8) & (O_DIRECT | O_DSYNC))
-    if (used.length > 1) (realWrite as Write)(...args)
-    else setImmediate(args[5], Object.assign(new Error('unaligned'), { code: 'EINVAL' }), 0)
-  }
-  await writeTo(file, 0, BYTES)
-  expect(await readWhole(file)).toEqual(Buffer.from(BYTES))
-  await writeTo(file, 0, BYTES)
-  expect(used).toEqual([O_DIRECT | O_DSYNC, O_DSYNC, O_DSYNC])
   await files.close()
 })
 
