@@ -441,7 +441,7 @@ describe('hrana elsewhere', () => {
     let bridged = 0
     const ioWorkers = (data, listener) => {
       const onMessage = (messages) => {
-        bridged += messages.filter(({ method }) => method === 'use').length
+        bridged += messages.filter(({ method }) => method === 'use' || method === 'grant').length
         listener.onMessage(messages)
       }
       return pool(data, { ...listener, onMessage })
