@@ -83,9 +83,7 @@ export class WorkerReads {
     const group = this.#groupOf(level, read.namespace)
     group.reads++
     group.isIdle = false
-    const permitted = this.#runIfPermitted(opened, group, read, caller)
-    if (permitted !== undefined) return permitted
-    // All reads of one turn of the event loop share a request.
+    // The reads of one turn of the event loop share a request, and run together, which keeps SQLite in the CPU's caches.
     if (group.waiting.length === 0) setImmediate(() => void this.#serve(opened, group))
     return new Promise((resolve) => group.waiting.push({ read, caller, resolve }))
   }
@@ -132,7 +130,6 @@ export class WorkerReads {
   async #serve(opened: Opened, group: Group): Promise<void> {
     const { level, namespace, reads } = group
     if (group.requests >= REQUESTS_MAX) return
-    // An earlier request may have brought a permit meanwhile.
     const waiting = group.waiting.splice(0).filter(({ read, caller, resolve }) => {
       const permitted = this.#runIfPermitted(opened, group, read, caller)
       if (permitted !== undefined) resolve(permitted)
