@@ -92,6 +92,35 @@ test('a follower forwards weak reads until it is busy', async () => {
   })
 })
 
+test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {
+  const share = second.services.lookups.share()
+  onTestFinished(() => share.close())
+  vi.spyOn(second.services.consensus, 'readIndex').mockRejectedValueOnce(new Error('behind'))
+  const grant = (level: string) => share.grant({ level, namespace: 'behind', callers: [], reads: 1_000 })
+  expect(await grant('linearizable')).toBeUndefined()
+  expect(await grant('weak')).toBeUndefined()
+})
+
+test('the main thread serves the reads of a worker that has no reader', async () => {
+  const { read, local } = await inWorker('readerless')
+  vi.mocked(first.services.lookups.share).mockImplementation(() => {
+    throw new Error('out of memory')
+  })
+  expect([await read(), await read(), local()]).toEqual([0, 0, 0])
+})
+
+test("a namespace's own reads do not slow down its limited writes", async () => {
+  await inWorker('limited')
+  await first.node.namespaces.limit('limited', { writeTimeMs: 100 })
+  const share = first.services.lookups.share()
+  const noteTrusted = vi.spyOn(first.services.admission, 'noteTrusted')
+  const grant = (namespace: string) => share.grant({ level: 'weak', namespace, callers: [undefined] })
+  expect(await grant('limited')).toMatchObject({ admitted: ['trusted'] })
+  expect(noteTrusted).not.toHaveBeenCalled()
+  await grant('unlimited')
+  expect(noteTrusted).toHaveBeenCalled()
+})
+
 test('a read that starts again in the pool counts once', async () => {
   const { query } = await inWorker('counted')
   const requests = async () => (await first.node.namespaces.show('counted')).usage.requests

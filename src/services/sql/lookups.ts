@@ -26,6 +26,8 @@ import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
 
 /** A follower forwards weak reads, as rqlite does, until a thread has had this many. */
 const BUSY_READS = 32
+/** It also forwards them for this long after it has failed to catch up, because the leader can answer immediately. */
+const LAGGING_MS = 2_000
 
 interface LookupsComponents {
   readonly admission: Admission
@@ -43,6 +45,7 @@ export class Lookups implements LookupService {
   readonly #components: LookupsComponents
   readonly #servedBy: () => string
   readonly #shares = new Set<{ expire(): void }>()
+  #lagsUntilMs = 0
 
   constructor(components: LookupsComponents, servedBy: () => string) {
     this.#components = components
@@ -68,7 +71,10 @@ export class Lookups implements LookupService {
         const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
         const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
         // After a failure, each read is tried by itself, and reports the reason.
-        const isFresh = await this.#untilFresh(request).catch(() => false)
+        const isFresh = await this.#untilFresh(request).catch(() => {
+          this.#lagsUntilMs = performance.now() + LAGGING_MS
+          return false
+        })
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
         return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
       },
@@ -93,7 +99,7 @@ export class Lookups implements LookupService {
     // Even if it is readable: a follower then stops delaying entries, for longer than a permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
-    else if (level === 'weak' && reads <= BUSY_READS) return false
+    else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
     // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
     else await router.attempt((left) => consensus.readIndex(left, scope), limits, 'read')
     return true
@@ -105,7 +111,8 @@ export class Lookups implements LookupService {
     if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
     if (!admitted.includes('trusted')) return { admitted }
-    admission.noteTrusted()
+    // A namespace that takes turns in the log must not be slowed down for its own reads.
+    if (identity.tenants.sharerOf(ANONYMOUS, namespace, false) === undefined) admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
     if (hasRate || !this.#staysFresh(request)) return { admitted }

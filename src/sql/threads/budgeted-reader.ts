@@ -30,6 +30,11 @@ export const READ_BUDGET = Object.freeze({
 const SESSIONS_MAX = 16
 /** A text that was given up skips twice as many reads each time, up to this many. */
 const SKIPS_MAX = 1_024
+/**
+ * A page that is refused costs the instance of SQLite, and a new one takes as long as dozens of reads. With a database on
+ * disk, that can happen to any text. So the whole namespace then skips this many reads.
+ */
+const COLD_SKIPS = 128
 const TEXTS = 128
 
 /** From the main thread. */
@@ -50,6 +55,8 @@ export class BudgetedReader {
   readonly #budget: Budget
   readonly #engine: ReadEngine
   readonly #backoffs = new Recent<{ skips: number; left: number }>(TEXTS)
+  /** How many reads each namespace still skips. */
+  readonly #cold = new Recent<{ left: number }>(TEXTS)
   #place = 0
 
   constructor({ sqlite, words, pageFile }: BudgetedReaderInit) {
@@ -85,6 +92,8 @@ export class BudgetedReader {
   /** Whether the read is worth trying. Call this once for each. */
   accepts(read: BudgetedRead): boolean {
     if (stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
+    const cold = this.#cold.get(read.namespace)
+    if (cold !== undefined && cold.left-- > 0) return false
     const backoff = this.#backoffs.get(keyOf(read))
     return backoff === undefined || backoff.left-- <= 0
   }
@@ -92,6 +101,11 @@ export class BudgetedReader {
   /** Undefined if the reader pool has to run it. */
   query(read: BudgetedRead): readonly SqlResult[] | undefined {
     const results = this.#tryQuery(read)
+    if (this.#budget.hasRefusedPage) {
+      const cold = this.#cold.get(read.namespace)
+      if (cold === undefined) this.#cold.set(read.namespace, { left: COLD_SKIPS })
+      else cold.left = COLD_SKIPS
+    }
     const key = keyOf(read)
     const backoff = this.#backoffs.get(key)
     if (backoff !== undefined) {
@@ -130,6 +144,10 @@ class Budget extends Pages {
     this.#slices = READ_BUDGET.slices + statements
     this.#pages = READ_BUDGET.pages
     this.#endsMs = performance.now() + READ_BUDGET.ms
+  }
+
+  get hasRefusedPage(): boolean {
+    return this.#pages < 0
   }
 
   readonly isSpent = (): boolean => --this.#slices < 0 || this.#pages < 0 || performance.now() > this.#endsMs

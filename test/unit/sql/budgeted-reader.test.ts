@@ -1,7 +1,8 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
+import { Pages } from '../../../src/sql/pages/pages.ts'
 import { sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
 import { BudgetedReader } from '../../../src/sql/threads/budgeted-reader.ts'
 import { FEED, VersionFeed } from '../../../src/sql/threads/version-feed.ts'
@@ -115,6 +116,21 @@ it('gives up on a large schema', () => {
   expect(threads.newest(ALL)).toBeUndefined()
   threads.write('DROP VIEW large')
   expect(threads.newest(ALL)).toBeDefined()
+})
+
+it('leaves a namespace to the pool for a while after its pages were on disk', () => {
+  const threads = new TwoThreads()
+  const isInMemory = vi.spyOn(Pages.prototype, 'isInMemory').mockReturnValue(false)
+  onTestFinished(() => isInMemory.mockRestore())
+  let attempts = 0
+  for (let id = 0; id < 300; id++) {
+    const sql = `SELECT v FROM t WHERE id = ${id}`
+    if (!threads.reader.accepts(readOf(sql))) continue
+    attempts++
+    expect(threads.newest(sql)).toBeUndefined()
+  }
+  expect(attempts).toBe(3)
+  expect(threads.reader.accepts({ ...readOf(ALL), namespace: 'other' })).toBe(true)
 })
 
 it('tries a text less and less often while it fails', () => {

@@ -77,7 +77,10 @@ export class WorkerReads {
     const opened = this.#opened
     if (opened === undefined) {
       this.#opening ??= this.#open()
-      return this.#opening.then(() => this.attempt(level, read, caller))
+      return this.#opening.then(
+        () => this.attempt(level, read, caller),
+        () => ({}), // without a reader here, the main thread serves all reads
+      )
     }
     if (!opened.reader.accepts(read)) return {}
     const group = this.#groupOf(level, read.namespace)
