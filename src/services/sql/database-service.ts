@@ -387,8 +387,9 @@ export class SqlService implements GuardedDatabase {
   }
 
   /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */
-  #authorize(mode: SqlMode, options: SqlOptions, namespace = options?.namespace): SqlAccess {
+  #authorize(mode: SqlMode, options: SqlOptions): SqlAccess {
     const { identity, authorizer } = this.#components
+    const namespace = options?.namespace
     let access: SqlAccess = 'full'
     if (options?.byPermissions !== true) access = authorizeSql(identity, mode, options, namespace)
     else for (const permission of NEEDED[mode].permissions) checkPermission(authorizer, options, permission)
@@ -398,10 +399,10 @@ export class SqlService implements GuardedDatabase {
   }
 
   /** For writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */
-  authorizeWrite(options: CallOptions & SqlAccessOptions, namespace?: string): void {
-    if (this.#authorize('execute', options, namespace) === 'full') return
+  authorizeWrite(options: CallOptions & SqlAccessOptions): void {
+    if (this.#authorize('execute', options) === 'full') return
     // Decided again, for the reason.
-    this.#authorize('execute', { ...options, allRows: true }, namespace)
+    this.#authorize('execute', { ...options, allRows: true })
   }
 
   #sinceFirst(): ReturnType<typeof sinceFirst> {
