@@ -43,6 +43,8 @@ export class HttpConnection {
   #idleSinceMs = this.sinceMs
   /** Used for WebSockets now. */
   isUpgraded = false
+  /** The number of responses since the last one to a read. */
+  sinceRead = 0
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
     this.remoteAddress = remoteAddress

@@ -30,8 +30,8 @@ interface ExchangeInit {
   readonly connections: Connections
   readonly inFlight: SharedBudget
   readonly isStopping: () => boolean
-  /** Whether the connection closes after this response, so that the client reconnects to an I/O worker. */
-  readonly sendsAway: (isRead: boolean) => boolean
+  /** Whether the connection closes after this response, so that the client reconnects to another thread. */
+  readonly sendsAway: (sinceRead: number) => boolean
   readonly errorBody: HttpServerInit['errorBody']
 }
 
@@ -191,7 +191,9 @@ class Exchange extends Served implements HttpRequest {
 
   #isLast({ isRead = false }: HttpReply): boolean {
     const { isStopping, sendsAway } = this.#shared
-    return isStopping() || sendsAway(isRead) || this.#request.socket.readableEnded
+    const connection = this.#connection
+    connection.sinceRead = isRead ? 0 : connection.sinceRead + 1
+    return isStopping() || sendsAway(connection.sinceRead) || this.#request.socket.readableEnded
   }
 
   #fail(error: unknown): void {

@@ -320,7 +320,9 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,
-      sendsAway: (isRead) => this.#workers?.takeOver(isRead, this.#inFlight) === true,
+      sendsAway: (sinceRead) =>
+        this.#workers?.takeOver(sinceRead === 0, this.#inFlight) ??
+        sinceRead >= (this.#init.writesMax ?? Infinity),
       errorBody: this.#init.errorBody,
     })
   }

@@ -151,6 +151,8 @@ export interface HttpServerInit {
   readonly limits?: Partial<HttpLimits>
   /** I/O workers that serve the port, too. Only on Linux. @default none */
   readonly threads?: HttpWorkerPlan | undefined
+  /** In an I/O worker: closes a connection after this many responses without a read. @default never */
+  readonly writesMax?: number | undefined
 }
 
 /** PEM files, read again when they change. Clients need at least TLS 1.2. */

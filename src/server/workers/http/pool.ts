@@ -38,6 +38,8 @@ import { PassedRequests } from './passed-requests.ts'
 export const START_PER_SECOND = 500
 /** With fewer requests in progress, a worker only adds two wake-ups to each one that is not a read. */
 const CROWD = 8
+/** Without cores to spare, a connection that only writes is a quarter faster on the main thread, and is sent back. */
+export const WRITES_MAX = 64
 /** How long to wait for the threads' reports. A thread without a report is missing in the response. */
 const COLLECT_MS = 1_000
 /** How much longer than their grace time threads may take to stop. */
@@ -175,8 +177,9 @@ export class HttpWorkerPool implements HttpWorkers {
 
   #add(row: number): void {
     assert(!this.#workers.has(row), 'a worker is only replaced after it has ended')
-    const { open, part, settings, callable } = this.#init
-    const { logger, init, counts, application } = this.#server
+    const { open, part, settings, callable, when } = this.#init
+    const { logger, counts, application } = this.#server
+    const init = { ...this.#server.init, writesMax: when === 'for reads' ? WRITES_MAX : undefined }
     const { headers } = application
     const logsDebug = logger.wantsDebug?.() ?? true
     const data: HttpWorkerData = { part, thread: row, init, counts, headers, settings, logsDebug }

@@ -16,7 +16,7 @@ import {
   type HttpRequest,
   type HttpServerInit,
 } from '../../../../../src/server/http/index.ts'
-import { HttpWorkerPool, START_PER_SECOND } from '../../../../../src/server/workers/http/pool.ts'
+import { HttpWorkerPool, START_PER_SECOND, WRITES_MAX } from '../../../../../src/server/workers/http/pool.ts'
 
 const THREADS = 2
 const fixture = (name: string) => new URL(`../../../../fixtures/tls/${name}`, import.meta.url).pathname
@@ -288,6 +288,11 @@ test('I/O workers - start for frequent reads, and take only the connections that
   const patience = { interval: 20, timeout: 60_000 }
   await vi.waitUntil(async () => (await ask(reader, '/read')).isLast, patience)
   await vi.waitUntil(async () => !(await ask(reader, '/read')).isLast, patience)
-  await repeat(reader, '/read', 10)
-  await repeat(writer, '/write', 10)
+  await repeat(reader, '/read', 2 * WRITES_MAX)
+  await repeat(writer, '/write', 2 * WRITES_MAX)
+
+  await repeat(reader, '/write', WRITES_MAX - 1)
+  await repeat(reader, '/read', 1)
+  await repeat(reader, '/write', WRITES_MAX - 1)
+  expect((await ask(reader, '/write')).isLast).toBe(true)
 })
