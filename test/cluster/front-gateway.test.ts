@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { RATE_BURST, RATE_PER_SECOND, SOCKETS_PER_ADDRESS } from '../../src/server/gateway/limits.ts'
+import { Allowance } from '../../src/api/access/index.ts'
+import { RATE_BURST, SOCKETS_PER_ADDRESS } from '../../src/server/gateway/limits.ts'
 import { NOT_VALID } from '../../src/server/gateway/sockets/connection.ts'
 import { openIoWorkers } from '../../src/server/spawn-worker.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
@@ -219,7 +220,12 @@ describe('a front thread of the gateway', () => {
     })
     const agents = await Promise.all(Array.from({ length: 16 }, connect))
     const from = (address) => ({ 'x-forwarded-for': address })
-    const began = performance.now()
+    // Without a refill, because a busy machine may not send faster than the limit.
+    const { left } = Allowance.prototype
+    const unrefilled = vi.spyOn(Allowance.prototype, 'left').mockImplementation(function (caller, rate) {
+      return left.call(this, caller, caller === '192.0.2.1' ? { max: RATE_BURST, perSecond: 0 } : rate)
+    })
+    onTestFinished(() => unrefilled.mockRestore())
     let allowed = 0
     await Promise.all(
       agents.map(async (agent) => {
@@ -230,7 +236,7 @@ describe('a front thread of the gateway', () => {
           allowed++
       }),
     )
-    expect(allowed).toBeLessThanOrEqual(RATE_BURST + (RATE_PER_SECOND * (performance.now() - began)) / 1_000)
+    expect(allowed).toBe(RATE_BURST)
     await expect
       .poll(() => readFileSync(requestLog, 'utf8').split('"192.0.2.1"').length - 1)
       .toBe(allowed + agents.length)
