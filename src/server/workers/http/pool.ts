@@ -144,7 +144,7 @@ export class HttpWorkerPool implements HttpWorkers {
 
   #grow(count: number): void {
     if (count <= this.#started || this.#isStopping) return
-    this.#server.logger.info({ threads: count }, 'HTTP API gets threads of its own')
+    this.#server.logger.info({ threads: count }, 'starting I/O workers')
     while (this.#started < count) this.#add(++this.#started)
   }
 
