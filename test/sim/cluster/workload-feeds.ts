@@ -56,6 +56,7 @@ export class FeedWorkload implements Workload {
   /** The history may have ended, and must be renewed. */
   #isRenewalDue = false
   #values = 0
+  #isOver = false
   #failure: { readonly error: unknown } | undefined
 
   constructor(components: FeedWorkloadComponents) {
@@ -129,7 +130,9 @@ export class FeedWorkload implements Workload {
         const feed = followed.follow(feeds, from)
         this.#feeds.add(feed)
         const events: Told[] = []
-        while (!events.some(({ type }) => type === 'live')) events.push(...(await feed.read()))
+        // `judge` also closes feeds that never became live. Reading one would spin for ever.
+        while (!this.#isOver && !events.some(({ type }) => type === 'live'))
+          events.push(...(await feed.read()))
         return { feed, events }
       },
       ok: (opened) => {
@@ -190,6 +193,7 @@ export class FeedWorkload implements Workload {
   }
 
   judge(): number {
+    this.#isOver = true
     for (const feed of this.#feeds) void feed.close()
     if (this.#failure !== undefined) throw this.#failure.error
     const histories = [...this.#followers.values()].map(({ history }) => history)
