@@ -66,10 +66,9 @@ export const PROOFS: readonly Proof[] = [
         edits: [
           edit(
             'src/client/services/network-storage.ts',
-            'return (await this.entry(key, options))?.value',
-            `const entry = await this.entry(key, options)
-    if (entry === undefined) throw new RangeError('there is no such key')
-    return entry.value`,
+            'return entry && copyBytes(entry.value)',
+            `if (entry === undefined) throw new RangeError('there is no such key')
+    return copyBytes(entry.value)`,
           ),
         ],
       },
