@@ -251,7 +251,10 @@ export const SECURITY: readonly Bug[] = [
         what: 'an I/O worker serves any web page once it has served a program at the same address',
         edits: [edit('src/server/workers/rqlite-api.ts', 'headers.origin !== undefined || ', '')],
         caughtBy: [
-          unit('cluster/front-writes', 'is checked like any other, also after a valid one on its connection'),
+          unit(
+            'unit/server/workers/rqlite-api',
+            'rqlite API in a worker - requests of web pages are always checked by the main thread',
+          ),
         ],
       },
       {

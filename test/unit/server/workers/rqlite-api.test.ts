@@ -1,0 +1,21 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Counters } from '../../../../src/base/index.ts'
+import { BridgedNode } from '../../../../src/server/workers/bridge/index.ts'
+import { WorkerApi } from '../../../../src/server/workers/rqlite-api.ts'
+
+test('rqlite API in a worker - requests of web pages are always checked by the main thread', async () => {
+  const open = vi.spyOn(BridgedNode.prototype, 'open').mockImplementation(async function (this: BridgedNode) {
+    this.services = { database: { query: async () => ({ results: [], servedBy: '' }) } } as never
+    return this.services
+  })
+  onTestFinished(() => open.mockRestore())
+  const main = { answer: async ({ headers }) => ({ status: headers.origin === undefined ? 200 : 403 }) }
+  const context = { main, calls: { root: () => ({}) }, counters: new Counters(), host: {} }
+  const api = new WorkerApi(context as never, { headers: {} } as never)
+  const ask = (headers: object) =>
+    api.answer({ method: 'GET', url: '/db/query?q=SELECT+1', remoteAddress: '127.0.0.1', headers } as never)
+
+  expect(await ask({})).toEqual({ status: 200 })
+  expect(open).toHaveBeenCalledOnce() // the worker now serves this caller itself
+  expect((await ask({ origin: 'https://elsewhere.test' })).status).toBe(403)
+})
