@@ -140,8 +140,7 @@ export class GatewayApplication implements HttpApplication {
     const { request } = upgrade
     const { headers, url = '' } = request
     const { remoteAddress } = noted
-    await this.#parts.nodeWide.admit(remoteAddress)
-    this.#origins.check(headers.origin)
+    await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_PATHS.get(path)
     if (open === undefined) throw notFound()
@@ -204,6 +203,12 @@ export class GatewayApplication implements HttpApplication {
     return this.#origins.isStrangePage(headers) ? pageAddress(remoteAddress) : address
   }
 
+  /** Throws if the caller exceeds its rate limit, or is a web page from a disallowed origin. */
+  async #admit(remoteAddress: string, { origin }: IncomingHttpHeaders): Promise<void> {
+    await this.#parts.nodeWide.admit(remoteAddress)
+    this.#origins.check(origin)
+  }
+
   async answer(request: HttpRequest): Promise<HttpReply> {
     const { headers, remoteAddress } = request
     const noted = this.#locate(remoteAddress, headers)
@@ -243,8 +248,7 @@ export class GatewayApplication implements HttpApplication {
     const { method, url, headers } = request
     if (method === 'OPTIONS') return emptyReply(204, preflightHeaders(headers))
     const { remoteAddress } = noted
-    await this.#parts.nodeWide.admit(remoteAddress)
-    this.#origins.check(headers.origin)
+    await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const found = this.#table.find(path)
     if (found === undefined) throw notFound()

@@ -24,7 +24,7 @@ export function CopyAs(init: CopyAsInit): JSX.Element {
 export function CopyMenu({ about, ...init }: CopyAsInit & { readonly about: string }): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   return (
-    // biome-ignore lint/a11y/useSemanticElements: as above
+    // biome-ignore lint/a11y/useSemanticElements: a fieldset would be in the way of its form
     <span class="copy-as" role="group" aria-label={`Copy as: ${about}`}>
       <button type="button" class="plain quiet" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
         Copy as
