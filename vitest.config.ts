@@ -62,7 +62,7 @@ export default defineConfig({
     hookTimeout: 120_000,
     expect: { poll: { timeout: Number(process.env.PATIENCE_MS) } },
     reporters: ['default', failureList],
-    setupFiles: ['test/patience.ts', 'test/property-seed.ts'],
+    setupFiles: ['test/fresh-worker.ts', 'test/patience.ts', 'test/property-seed.ts'],
     // Built code needs no transformation.
     server: { deps: { external: [/\/dist\/build-/] } },
     projects: [

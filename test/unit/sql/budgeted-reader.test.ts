@@ -1,5 +1,5 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
 import { Pages } from '../../../src/sql/pages/pages.ts'
@@ -14,6 +14,7 @@ const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
 
 // Only counted work ends a read here, however busy the machine is.
 vi.useFakeTimers({ toFake: ['performance'] })
+afterAll(() => void vi.useRealTimers())
 
 const readOf = (...sql: string[]) => ({ namespace: NAMESPACE, statements: statementsOf(sql) })
 
