@@ -136,6 +136,8 @@ const NOT_PERMITTED = 'not permitted'
 class StreamClient implements NetworkClient {
   readonly #config: ResolvedClientConfig
   readonly #context: ServiceContext
+  /** Always the same object, because React's hooks resubscribe when it changes. */
+  #database: NetworkDatabase | undefined
   /** The last credential that a node has accepted, or the configured one. */
   #credential: ClientCredential
   /** Tickets of locks that are held or awaited. */
@@ -240,7 +242,8 @@ class StreamClient implements NetworkClient {
   }
 
   database(): NetworkDatabase {
-    return new StreamDatabase(this.#context)
+    this.#database ??= new StreamDatabase(this.#context)
+    return this.#database
   }
 
   storage(): NetworkStorage {
