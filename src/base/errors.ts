@@ -11,6 +11,18 @@ const PATTERNS: readonly (readonly [RegExp, SqlCode])[] = [
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
+/** SQLite words a duplicate primary key like any other duplicate, so both are `SQLITE_CONSTRAINT_UNIQUE`. */
+const SQLITE_CODES: readonly (readonly [RegExp, string])[] = [
+  [/^UNIQUE constraint failed/, 'SQLITE_CONSTRAINT_UNIQUE'],
+  [/^NOT NULL constraint failed/, 'SQLITE_CONSTRAINT_NOTNULL'],
+  [/^CHECK constraint failed/, 'SQLITE_CONSTRAINT_CHECK'],
+  [/^FOREIGN KEY constraint failed/, 'SQLITE_CONSTRAINT_FOREIGNKEY'],
+  [/^cannot store \w+ value in /, 'SQLITE_CONSTRAINT_DATATYPE'],
+  [/^datatype mismatch/, 'SQLITE_MISMATCH'],
+  [/^string or blob too big/, 'SQLITE_TOOBIG'],
+  [/^(?:near "|incomplete input|unrecognized token: |no such (?:table|column|function): )/, 'SQLITE_ERROR'],
+]
+
 /** Why a SQL statement failed. Replicas store only the message, so this is the one place that reads it. */
 export function sqlCodeOf(message: string): SqlCode {
   return PATTERNS.find(([pattern]) => pattern.test(message))?.[1] ?? 'other'
@@ -21,6 +33,15 @@ export function sqlCodeFor(code: string, message: string): SqlCode | undefined {
   return code === 'SQL_FAILED' || code === 'SQL_ERROR' || code === 'SQL_REFUSED'
     ? sqlCodeOf(message)
     : undefined
+}
+
+export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode'>
+
+/** The fields that describe a failed statement. Undefined for other errors. */
+export function sqlCodesFor(code: string, message: string): SqlCodes | undefined {
+  const sqlCode = sqlCodeFor(code, message)
+  const sqliteCode = sqlCode && SQLITE_CODES.find(([pattern]) => pattern.test(message))?.[1]
+  return sqlCode && { sqlCode, ...(sqliteCode && { sqliteCode }) }
 }
 
 /**
@@ -51,6 +72,8 @@ export class DebrosError extends Error {
   readonly outcome: Outcome
   /** Why a SQL statement failed. Other errors have none. */
   declare readonly sqlCode?: SqlCode
+  /** SQLite's result code, such as `SQLITE_CONSTRAINT_UNIQUE`, if its message identifies one. */
+  declare readonly sqliteCode?: string
 
   constructor(code: string, message: string, options: DebrosErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
@@ -58,8 +81,7 @@ export class DebrosError extends Error {
     this.retryable = options.retryable ?? false
     this.outcome = options.outcome ?? 'not-applied'
     // Derived here, so that it survives every thread and protocol that carries a code and a message.
-    const sqlCode = sqlCodeFor(code, message)
-    if (sqlCode !== undefined) this.sqlCode = sqlCode
+    Object.assign(this, sqlCodesFor(code, message))
   }
 }
 

@@ -27,8 +27,10 @@ export {
   ifExists,
   type Outcome,
   type SqlCode,
+  type SqlCodes,
   sqlCodeFor,
   sqlCodeOf,
+  sqlCodesFor,
   toError,
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'

@@ -14,7 +14,7 @@ import {
   statementOf,
   toStatements,
 } from '../../api/index.ts'
-import { type ArgsOf, DebrosError, type ResultOf, sqlCodeFor } from '../../base/index.ts'
+import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor } from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import type { Channel } from './channel.ts'
@@ -129,7 +129,7 @@ export interface LocalReplica extends AsyncDisposable {
   /** The last known status. */
   readonly status: ReplicaStatus
   /** Yields the status, initially and after each change. */
-  statusChanges(): AsyncIterable<ReplicaStatus>
+  statusChanges(options?: { readonly signal?: AbortSignal }): AsyncIterable<ReplicaStatus>
   /** Tries to reconnect immediately, for example when the network returns. */
   hurry(): Promise<void>
   /** Closes the replica. Pending writes stay stored and are sent when it is reopened. Idempotent. */
@@ -450,6 +450,5 @@ function undecided(cause: unknown): never {
 }
 
 function withSqlCode<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {
-  const sqlCode = outcome.kind === 'refused' ? sqlCodeFor(outcome.code, outcome.message) : undefined
-  return sqlCode === undefined ? outcome : { ...outcome, sqlCode }
+  return outcome.kind === 'refused' ? { ...outcome, ...sqlCodesFor(outcome.code, outcome.message) } : outcome
 }

@@ -11,7 +11,7 @@
 
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
-import { DebrosError, type SqlCode } from '../../../base/index.ts'
+import { DebrosError, type SqlCodes } from '../../../base/index.ts'
 import { tagOf } from '../../../sql/embedded.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
@@ -19,7 +19,7 @@ export type WriteOutcome =
   /** `counts`: the rows that each statement changed in the cluster. Missing if the replica no longer has the write. */
   | { readonly kind: 'done'; readonly counts?: readonly number[] }
   /** The cluster rejected the write, or the app cancelled it. */
-  | { readonly kind: 'refused'; readonly code: string; readonly message: string; readonly sqlCode?: SqlCode }
+  | ({ readonly kind: 'refused'; readonly code: string; readonly message: string } & SqlCodes)
   /** The write may or may not be in the cluster. */
   | { readonly kind: 'unknown'; readonly message: string }
 
