@@ -250,15 +250,16 @@ export class ChannelReplica implements LocalReplica {
   live<Row>(input: StatementInput, parameters?: StatementParameters): LocalLive<Row> {
     const statement = owned(statementOf(input, parameters))
     let open: { readonly id: number; readonly calls: HostCalls } | undefined
+    const end = (): void => void open?.calls.call('live/end', open.id).catch(() => {})
     const next = async (signal: AbortSignal): Promise<LiveUpdate | undefined> => {
       const both = AbortSignal.any([signal, this.#lifetime.signal])
-      const end = (): void => void open?.calls.call('live/end', open.id).catch(() => {})
-      signal.addEventListener('abort', end, { once: true })
+      signal.addEventListener('abort', end, { once: true }) // stays, because the query may be closed between reads
       try {
         for (;;) {
           const calls = open?.calls ?? (await this.#current())
           try {
-            open ??= { calls, id: await calls.call('live/open', statement, { signal: both }) }
+            open ??= { calls, id: await calls.call('live/open', statement) }
+            if (signal.aborted) end()
             return await calls.call('live/next', open.id, { signal: both })
           } catch (error) {
             if (!(await calls.hasEnded(error))) throw error
@@ -268,8 +269,6 @@ export class ChannelReplica implements LocalReplica {
       } catch (error) {
         if (signal.aborted) return undefined
         throw error
-      } finally {
-        signal.removeEventListener('abort', end)
       }
     }
     return new LocalLiveRows<Row>(next)
