@@ -1,0 +1,119 @@
+/** Files are values of rows, so a row's rules and transactions cover its files. */
+import { DebrosError } from '../base/index.ts'
+import type { SqlStatement, SqlValue } from '../sql/index.ts'
+import { quoteIdentifier as quote } from '../sql/portable/index.ts'
+
+type KeyValue = NonNullable<SqlValue>
+
+export interface FileRef {
+  readonly table: string
+  readonly column: string
+  /** The row's primary key, or values by column name that identify one row. */
+  readonly key: KeyValue | Readonly<Record<string, KeyValue>>
+}
+
+export interface RowFile {
+  /** For `src` and `href`. It never runs as a page of the app's origin. */
+  readonly url: string
+  readonly blob: Blob
+  /** Releases the URL, and with it the memory. */
+  revoke(): void
+}
+
+export interface FileRequest extends FileRef {
+  /** The digest of the content that the caller already has. */
+  readonly known?: string | undefined
+}
+
+export interface FileContent {
+  readonly digest: string
+  /** Undefined if the digest is the known one. */
+  readonly bytes: Uint8Array | undefined
+}
+
+export interface FileService<Options> {
+  /** Undefined if the row is missing or hidden, or the value is NULL. Rejects with `SQL_FAILED` for unknown names. */
+  readFile(request: FileRequest, options?: Options): Promise<FileContent | undefined>
+}
+
+export function isKeyValue(key: unknown): key is KeyValue {
+  return ['string', 'number', 'bigint'].includes(typeof key) || key instanceof Uint8Array
+}
+
+/** Returns only the fields of a reference. Throws `REQUEST_INVALID`. */
+export function checkFileRef(ref: FileRef): FileRef {
+  const { table, column, key } = ref ?? {}
+  const values = isKeyValue(key) || Array.isArray(key) ? [key] : Object.values(key ?? {})
+  const hasNames = [table, column].every((name) => typeof name === 'string' && name !== '')
+  if (hasNames && values.length > 0 && values.every(isKeyValue)) return { table, column, key }
+  throw invalid("a file is { table, column, key }, where key is the row's primary key or { column: value }")
+}
+
+export function selectPrimaryKey({ table }: FileRef): SqlStatement {
+  return { sql: 'SELECT name FROM pragma_table_info(?) WHERE pk', positional: [table], named: {} }
+}
+
+/** Selects the file, and then the `other` expressions. Names are qualified, or SQLite would take a typo for a string. */
+export function selectFile(ref: FileRef, primary: readonly SqlValue[], other: string[] = []): SqlStatement {
+  if (isKeyValue(ref.key) && primary.length !== 1)
+    throw invalid(
+      `${ref.table} is not a table with a one-column primary key: check its name, or name the key's columns`,
+    )
+  const key = isKeyValue(ref.key) ? { [String(primary[0])]: ref.key } : ref.key
+  const table = quote(ref.table)
+  const selected = [`CAST(${table}.${quote(ref.column)} AS BLOB)`, ...other]
+  const where = Object.keys(key).map((name) => `${table}.${quote(name)} = ?`)
+  const sql = `SELECT ${selected} FROM ${table} WHERE ${where.join(' AND ')} LIMIT 2`
+  return { sql, positional: Object.values(key), named: {} }
+}
+
+/** The row that {@link selectFile} has found. */
+export function fileRowOf<Row>(rows: readonly Row[]): Row | undefined {
+  if (rows.length > 1) throw invalid("the file's key matches several rows: name all columns of a unique key")
+  return rows[0]
+}
+
+/** SHA-256 in hex, computed off the calling thread. */
+export async function fileDigest(bytes: Uint8Array): Promise<string> {
+  const digest = new Uint8Array(await crypto.subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>))
+  return Array.from(digest, (byte) => byte.toString(16).padStart(2, '0')).join('')
+}
+
+/** An allowlist: browsers run no script of these types in the origin that shows them, whatever follows the signature. */
+const SIGNATURES = Object.entries({
+  'image/png': /^\x89PNG/,
+  'image/jpeg': /^\xff\xd8\xff/,
+  'image/gif': /^GIF8[79]a/,
+  'image/webp': /^RIFF.{4}WEBP/s,
+  'image/avif': /^.{4}ftypavi[fs]/s,
+  'image/heic': /^.{4}ftyp(?:hei[cx]|mif1)/s,
+  'audio/mp4': /^.{4}ftypM4A/s,
+  'audio/mpeg': /^(?:ID3|\xff[\xf2\xf3\xfb])/,
+  'audio/ogg': /^OggS/,
+  'audio/wav': /^RIFF.{4}WAVE/s,
+  'video/mp4': /^.{4}ftyp/s,
+  'video/webm': /^.E\xdf\xa3/s,
+  'application/pdf': /^%PDF-/,
+})
+
+/** Never empty, because browsers would then guess, and might guess HTML. */
+export function safeMediaType(bytes: Uint8Array): string {
+  const head = String.fromCharCode(...bytes.subarray(0, 12))
+  return SIGNATURES.find(([, signature]) => signature.test(head))?.[0] ?? 'application/octet-stream'
+}
+
+/** A request travels as the parameters of an empty statement, and so has the options of any other read. */
+export function fileRequestToWire(request: FileRequest): SqlStatement {
+  const { table, column, key } = checkFileRef(request)
+  const positional = [table, column, request.known ?? '', isKeyValue(key) ? key : null]
+  return { sql: '', positional, named: isKeyValue(key) ? {} : key }
+}
+
+export function fileRequestFromWire(statement: SqlStatement | undefined): FileRequest {
+  const [table, column, known, key] = statement?.positional ?? []
+  return { table, column, known, key: key ?? statement?.named } as FileRequest // the service checks it
+}
+
+function invalid(message: string): DebrosError {
+  return new DebrosError('REQUEST_INVALID', message)
+}
