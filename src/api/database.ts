@@ -4,6 +4,7 @@ import type { RowCaller } from '../sql/portable/index.ts'
 import type { Guarded, SqlAccessOptions } from './access/index.ts'
 import type { DeviceWrites } from './device-writes.ts'
 import type { Feed, FollowOptions } from './feed.ts'
+import type { FileService } from './files.ts'
 import type { CallOptions, ExecutionOptions, RequestOptions } from './options.ts'
 import type { TopicPost } from './pubsub.ts'
 
@@ -295,7 +296,10 @@ export interface DatabaseService extends DatabaseFeeds {
 }
 
 /** The database as servers get it. It decides from the principal, which for a restricted caller replaces `caller`. */
-export type GuardedDatabase = Guarded<DatabaseService, SqlAccessOptions>
+export type GuardedDatabase = Guarded<
+  DatabaseService & FileService<ReadOptions & RowSecurityOptions>,
+  SqlAccessOptions
+>
 
 export interface QueueOptions extends Omit<CallOptions, 'timeoutMs'>, RequestOptions {
   /** How long to wait for room in the queue. @default 10_000 */
