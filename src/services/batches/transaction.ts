@@ -4,7 +4,13 @@
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
 import { beginningOf, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
-import type { BatchStep, SessionState, SqlBatch, StepResult } from '../../sql/portable/index.ts'
+import {
+  type BatchStep,
+  BEGIN_REHEARSAL,
+  type SessionState,
+  type SqlBatch,
+  type StepResult,
+} from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
 /** The part of a call's time for the lease or the draft. The caller must still learn that nothing was applied. */
@@ -16,6 +22,7 @@ export class OpenTransaction {
   readonly #commitId: string
   /** It began with READONLY, so SQLite rejects its writes. */
   readonly #isReadOnly: boolean
+  readonly #isRehearsal: boolean
   #releaseSlot: (() => void) | undefined
   #lease: Lease | undefined
   #draft: Draft | undefined
@@ -26,12 +33,13 @@ export class OpenTransaction {
     this.#backend = backend
     this.#commitId = backend.newId()
     this.#isReadOnly = beginningOf(sql) === 'read-only'
+    this.#isRehearsal = sql === BEGIN_REHEARSAL
   }
 
   /** Opens the draft. Transactions that wait for the lease take no slot, because the lease's queue bounds them. */
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
-    if (call.mayWrite && !this.#isReadOnly) await this.#acquire(call)
+    if (call.mayWrite && !this.#isReadOnly && !this.#isRehearsal) await this.#acquire(call)
     this.#releaseSlot = slots.take(holder)
     if (this.#releaseSlot === undefined) {
       holder.count?.('rejections', 1)
@@ -48,7 +56,7 @@ export class OpenTransaction {
   /** May stop early: after the step that ends the transaction, or before a write that needs {@link prepareWrite}. */
   run(steps: readonly BatchStep[], { mayWrite, left }: RunningCall): Promise<DraftOutcome> {
     const hasLease = this.#isFresh || this.#lease?.isHeld === true
-    const stopsAtWrite = !this.#isReadOnly && !(mayWrite && hasLease)
+    const stopsAtWrite = !this.#isReadOnly && !(mayWrite && (hasLease || this.#isRehearsal))
     this.#isFresh = false
     const late = Promise.withResolvers<never>()
     const timer = this.#backend.clock.after(left().timeoutMs * WAIT_SHARE, () => late.reject(tooSlow()))
@@ -72,6 +80,7 @@ export class OpenTransaction {
     requestId = this.#commitId,
   ): Promise<StepResult> {
     if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
+    if (this.#isRehearsal) throw new DebrosError('SQL_REFUSED', 'a rehearsal cannot commit')
     // Under another id, the commit would wait for its own lease.
     if (requestId !== this.#commitId) this.#lease?.release()
     const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))

@@ -9,7 +9,8 @@ import { onlyReads } from '../batches/step-text.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
 import { DRAFT_WRITTEN_BYTES_MAX, SQL_RESULT_BYTES_MAX, type SqlLimits } from '../limits.ts'
 import { usedBytes } from '../pages/free-pages.ts'
-import { type BatchStep, isMet, type StepResult } from '../portable/index.ts'
+import { type BatchStep, BEGIN_REHEARSAL, isMet, RULE_CHECK, type StepResult } from '../portable/index.ts'
+import { pinnedRule, rulesIn } from '../row-security/rules-table.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
@@ -92,6 +93,9 @@ export class DraftSession {
   /** See `Draft.run`. */
   run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
     const recording = this.#recording
+    // A commit could not repeat this step, but a rehearsal has none.
+    if (steps.length === 1 && steps[0]?.sql === RULE_CHECK && this.recorded[0]?.sql === BEGIN_REHEARSAL)
+      return { results: [this.#limited(() => this.#brokenRules())], state: recording.state, isOpen: true }
     const results: StepResult[] = []
     for (const step of steps) {
       const isRun = isMet(step.condition, results, !recording.isInTransaction)
@@ -114,6 +118,16 @@ export class DraftSession {
     this.#isReusable = false
     this.#file.detach() // its version is no longer pinned
     this.#components.sessions.release(this.#session)
+  }
+
+  #brokenRules(): StepResult {
+    const { connection } = this.#session
+    const columns = ['table', 'action', 'problem'].map((name) => ({ name, declaredType: undefined }))
+    const values = rulesIn(connection).flatMap((rule) => {
+      const compiled = pinnedRule(connection, rule)
+      return 'problem' in compiled ? [[rule.table, rule.action, compiled.problem]] : []
+    })
+    return { kind: 'done', columns, values, rowsAffected: 0, lastInsertId: undefined }
   }
 
   #end(results: readonly StepResult[]): DraftOutcome {

@@ -30,6 +30,11 @@ export interface SessionState {
 
 export const NEW_SESSION: SessionState = { lastInsertId: 0n, changes: 0n, totalChanges: 0n, settings: {} }
 
+/** Begins a transaction that cannot commit. So it needs no write lease, and neither delays writers nor conflicts with them. */
+export const BEGIN_REHEARSAL = 'SAVEPOINT debros_rehearsal'
+/** In a rehearsal, as a batch of its own: lists the `table`, `action` and `problem` of each rule that does not compile. */
+export const RULE_CHECK = 'PRAGMA debros_rule_check'
+
 export interface SqlBatch {
   readonly steps: readonly BatchStep[]
   readonly state: SessionState
