@@ -8,6 +8,13 @@ export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
 export const TIMEOUT = /^(?:execute|query) timeout/
 
+/** Replicated state, so it cannot change, although it misleads about the last line of a table rebuild. */
+export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'
+/** Callers get this instead. */
+export const LATE_FOREIGN_KEYS_ADVICE =
+  'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
+  'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'
+
 /** Errors of SQLite's tokenizer and parser. Other errors depend on the contents of the database. */
 export const GRAMMAR_ERROR =
   /^(?:near ".*": syntax error|incomplete input|unrecognized token: .*|parser stack overflow)$/s

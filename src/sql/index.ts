@@ -24,6 +24,7 @@ export {
 } from './engine/entry-codec.ts'
 export type { WantedBlock } from './engine/known-blocks.ts'
 export { decodeBranch, encodeBranch, encodeSqlParts } from './engine/request-codec.ts'
+export { LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE } from './errors.ts'
 export {
   checkSqlSize,
   DEFAULT_SQL_LIMITS,

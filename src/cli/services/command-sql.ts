@@ -153,7 +153,7 @@ function ownTransaction(error: unknown): unknown {
   if (!(error instanceof DebrosError && IN_TRANSACTION.test(error.message))) return error
   const message =
     '"debros exec" runs all statements as one transaction, without BEGIN, COMMIT, ROLLBACK and PRAGMA foreign_keys. ' +
-    '"debros shell" runs scripts that have them, such as dumps'
+    '"debros shell" runs scripts that have them, such as dumps, and "debros migrate" applies migrations atomically'
   return new DebrosError('SQL_FAILED', message, { cause: error })
 }
 

@@ -8,7 +8,13 @@ import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } f
 import type { Identity, Tenant } from '../../auth/index.ts'
 import { SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
 import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
-import { type SqlResult, type SqlStreamOptions, stepsOfTexts } from '../../sql/index.ts'
+import {
+  LATE_FOREIGN_KEYS,
+  LATE_FOREIGN_KEYS_ADVICE,
+  type SqlResult,
+  type SqlStreamOptions,
+  stepsOfTexts,
+} from '../../sql/index.ts'
 
 type Target = Pick<
   SqlRequest,
@@ -77,8 +83,9 @@ export class TimeLimits {
     })
   }
 
-  /** Also counts the rejection. */
+  /** Also counts the rejection. The errors of all routes pass through here, so outdated wording is replaced here, too. */
   explain(request: Target, message: string): string {
+    if (message === LATE_FOREIGN_KEYS) return LATE_FOREIGN_KEYS_ADVICE
     const isTime = ENDED.test(message)
     if (!isTime && !TOO_BIG.test(message)) return message
     const tenant = this.#tenantOf(request)

@@ -13,7 +13,7 @@
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { CorruptionReport, Interrupted, StatementError, StepsInDoubt } from '../errors.ts'
+import { CorruptionReport, Interrupted, LATE_FOREIGN_KEYS, StatementError, StepsInDoubt } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import { KEPT } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
@@ -356,7 +356,7 @@ export class StatementRunner {
       throw new StatementError(`cannot ${what} - the transaction is that of the whole request`)
     }
     if (session === 'setting' && FOREIGN_KEYS.test(sql)) {
-      throw new StatementError('PRAGMA foreign_keys has no effect in a transaction: put it in front of it')
+      throw new StatementError(LATE_FOREIGN_KEYS)
     }
   }
 
