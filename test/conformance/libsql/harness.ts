@@ -101,6 +101,10 @@ export class Database {
     await this.#debros(['shell', '--bail', '--api', this.#node.url], script)
   }
 
+  async migrate(folder: string): Promise<void> {
+    await this.#debros(['migrate', folder, '--peers', this.#node.clientAddress])
+  }
+
   async restore(file: string): Promise<void> {
     await this.#debros(['restore', '--api', this.#node.url, file])
   }

@@ -1,5 +1,5 @@
 /** Tools that were written for libSQL work with a cluster, as the manual says. The programs in project/ assert. */
-import { readFile, rm } from 'node:fs/promises'
+import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ProcessCluster } from '../../processes/cluster.ts'
@@ -128,14 +128,19 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(schema).toMatch(/references\(\(\) => users\.id, \{ onDelete: "cascade"/)
   })
 
-  test('Prisma: migrations in the shell, the sample, nested writes and cascades', async () => {
+  test('Prisma: debros migrate, the sample, nested writes and cascades', async () => {
     // Generating needs no schema engine, but Prisma downloads one unless it is given a program.
     await database.run([process.execPath, 'node_modules/prisma/build/index.js', 'generate'], {
       PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
     })
-    await database.shell(await read('prisma-1.sql'))
+    const migrate = async (version: number) => {
+      const file = `prisma/migrations/${version}_step/migration.sql`
+      await cp(join(project.directory, `prisma-${version}.sql`), join(project.directory, file))
+      await database.migrate('prisma/migrations')
+    }
+    await migrate(1)
     await database.shell("INSERT INTO users (name) VALUES ('Bo'); INSERT INTO posts VALUES (1, 1, 'Notes');")
-    await database.shell(await read('prisma-2.sql'))
+    await migrate(2)
     expect(await database.rows('SELECT title FROM posts')).toEqual([['Notes']])
     await database.shell('DELETE FROM posts; DELETE FROM users; DELETE FROM sqlite_sequence;')
     await runSample('prisma.ts')

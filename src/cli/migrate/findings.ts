@@ -1,0 +1,16 @@
+/** The reasons to stop before applying migrations. `--allow` takes these names. */
+export const MIGRATION_CHECKS = [
+  'lost-rows',
+  'lost-triggers',
+  'broken-rules',
+  'foreign-keys',
+  'changed',
+  'missing',
+  'out-of-order',
+] as const
+
+export interface MigrationFinding {
+  readonly check: (typeof MIGRATION_CHECKS)[number]
+  readonly migration: string
+  readonly message: string
+}

@@ -1,0 +1,85 @@
+/** Finds the migrations in a folder: plain SQL files, or the layouts of drizzle-kit, Prisma and dbmate. */
+import { hash } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { DebrosError, errorMessage } from '../../base/index.ts'
+
+export interface MigrationFile {
+  /** That of the file without `.sql`, or of its folder. */
+  readonly name: string
+  readonly path: string
+  readonly text: string
+  /** SHA-256 with LF line ends, then with CRLF and as saved: Git converts them, and other tools hash what they find. */
+  readonly checksums: readonly [string, ...string[]]
+  /** When drizzle-kit generated it, according to the journal. */
+  readonly when: number | undefined
+  readonly isDbmate: boolean
+}
+
+const JOURNAL = z.object({ entries: z.array(z.object({ tag: z.string(), when: z.number() })) })
+const SQL = /(?:\.up)?\.sql$/i
+/** Hidden files, and the down migrations of golang-migrate and Flyway. */
+const IGNORED = /^\.|(?:^|\.)down\.sql$|^U[\d._]+__/i
+const NUMBERED = /^\d/
+
+/** In the order in which they are applied. */
+export function readMigrations(folder: string, warn: (message: string) => void): MigrationFile[] {
+  const entries = reading(folder, () => readdirSync(folder))
+    .filter((entry) => !IGNORED.test(entry))
+    .sort(new Intl.Collator('en', { numeric: true }).compare)
+  const journal = join(folder, 'meta', '_journal.json')
+  const hasJournal = existsSync(journal)
+  const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
+  const files = found.some(({ isDbmate }) => isDbmate)
+    ? found.filter(({ name }) => NUMBERED.test(name))
+    : found
+  for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {
+    if (files.some((file) => file.path === path)) continue
+    warn(`${path} is ignored, because it ${hasJournal ? `is not in ${journal}` : 'has no version number'}`)
+  }
+  if (files.length === 0)
+    throw invalidMigration(`${folder} has no migrations, such as 001_init.sql or 001_init/migration.sql`)
+  for (const [name, { length }] of Map.groupBy(files, (file) => file.name))
+    if (length > 1) throw invalidMigration(`${folder} has ${length} migrations named ${name}`)
+  return files
+}
+
+function listedIn(journal: string, folder: string): MigrationFile[] {
+  const { data } = JOURNAL.safeParse(reading(journal, () => JSON.parse(decode(readFileSync(journal)))))
+  if (data === undefined) throw invalidMigration(`${journal} is not a journal of drizzle-kit`)
+  return data.entries.map(({ tag, when }) => readFile(tag, join(folder, `${tag}.sql`), when))
+}
+
+function fileAt(folder: string, entry: string): MigrationFile | [] {
+  const path = join(folder, entry)
+  if (SQL.test(entry)) return readFile(entry.replace(SQL, ''), path)
+  const nested = join(path, 'migration.sql')
+  const isExpected = NUMBERED.test(entry) && reading(path, () => statSync(path)).isDirectory()
+  return isExpected || existsSync(nested) ? readFile(entry, nested) : []
+}
+
+function readFile(name: string, path: string, when?: number): MigrationFile {
+  const bytes = reading(path, () => readFileSync(path))
+  const text = reading(path, () => decode(bytes))
+  const ending = (end: string): string => hash('sha256', text.replaceAll(/\r?\n/g, end))
+  const checksums = [ending('\n'), ending('\r\n'), hash('sha256', bytes)] as const
+  return { name, path, text, checksums, when, isDbmate: /^--\s*migrate:up\b/m.test(text) }
+}
+
+/** Drops a byte order mark. Windows PowerShell redirects output as UTF-16. */
+function decode(bytes: Buffer): string {
+  return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8', { fatal: true }).decode(bytes)
+}
+
+function reading<T>(path: string, read: () => T): T {
+  try {
+    return read()
+  } catch (cause) {
+    throw new DebrosError('CONFIG_UNREADABLE', `cannot read ${path}: ${errorMessage(cause)}`, { cause })
+  }
+}
+
+export function invalidMigration(message: string): DebrosError {
+  return new DebrosError('CONFIG_INVALID', message)
+}

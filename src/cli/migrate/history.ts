@@ -1,0 +1,108 @@
+/** Which migrations a database has, according to `debros_migrations` and the tables of drizzle-kit, Prisma and dbmate. */
+import type { RowValues } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
+import { quoteString } from '../../sql/portable/index.ts'
+import type { MigrationConnection, MigrationStep } from './connection.ts'
+import type { MigrationFinding } from './findings.ts'
+import type { MigrationFile } from './folder.ts'
+
+const TABLE = 'debros_migrations'
+
+interface Applied {
+  readonly name: string
+  readonly checksum?: string
+  /** For tools that do not record names. */
+  readonly matches?: (file: MigrationFile) => boolean
+}
+
+const READERS: Readonly<Record<string, (row: RowValues) => Applied | []>> = {
+  [TABLE]: ({ name, checksum }) => ({ name: String(name), checksum: String(checksum) }),
+  __drizzle_migrations({ name, hash, created_at }) {
+    const when = Number(created_at)
+    // Without a journal, a folder's name begins with this time, to the second.
+    const stamp = (new Date(when).toJSON() ?? '').replaceAll(/\D/g, '').slice(0, 14)
+    const matches = (file: MigrationFile) =>
+      !name && (file.when === when || file.name.startsWith(`${stamp}_`))
+    return { name: String(name ?? stamp), ...(hash ? { checksum: String(hash) } : {}), matches }
+  },
+  _prisma_migrations({ migration_name: name, checksum, finished_at, rolled_back_at }) {
+    if (rolled_back_at !== null) return []
+    if (finished_at !== null) return { name: String(name), checksum: String(checksum) }
+    const advice = 'complete or undo it, and set its finished_at or rolled_back_at in _prisma_migrations'
+    throw new DebrosError('SQL_FAILED', `Prisma may have applied only a part of ${name}: ${advice}`)
+  },
+  schema_migrations: ({ version }) =>
+    version === undefined
+      ? []
+      : { name: String(version), matches: ({ name }) => Number.parseInt(name, 10) === Number(version) },
+}
+
+export interface MigrationHistory {
+  readonly pending: readonly MigrationFile[]
+  readonly findings: readonly MigrationFinding[]
+  /** The number of rows in `debros_migrations`. */
+  readonly recorded: number
+}
+
+export async function readMigrationHistory(
+  connection: MigrationConnection,
+  files: readonly MigrationFile[],
+): Promise<MigrationHistory> {
+  const tables = await connection.rows("SELECT name FROM sqlite_schema WHERE type = 'table'")
+  const done = new Set<MigrationFile>()
+  const findings: MigrationFinding[] = []
+  let recorded = 0
+  for (const [table, read] of Object.entries(READERS)) {
+    if (!tables.some(({ name }) => name === table)) continue
+    const rows = (await connection.rows(`SELECT * FROM ${table}`)).flatMap(read)
+    if (table === TABLE) recorded = rows.length
+    for (const [{ name, checksum }, file] of paired(rows, files)) {
+      if (file === undefined) {
+        findings.push({
+          check: 'missing',
+          migration: name,
+          message: `${table} lists it, but the folder lacks it`,
+        })
+        continue
+      }
+      done.add(file)
+      if (checksum === undefined || file.checksums.includes(checksum)) continue
+      const message = 'it was edited after it was applied; undo the edit, and put it in a new migration'
+      findings.push({ check: 'changed', migration: file.name, message })
+    }
+  }
+  const last = files.findLastIndex((file) => done.has(file))
+  for (const { name } of files.filter((file, at) => at < last && !done.has(file))) {
+    const message = `it comes before ${files[last]?.name}, which is already applied`
+    findings.push({ check: 'out-of-order', migration: name, message })
+  }
+  return { pending: files.filter((file) => !done.has(file)), findings, recorded }
+}
+
+/** Pairs the remaining rows by content, because files get renamed, for example by `drizzle-kit up`. */
+function paired(rows: readonly Applied[], files: readonly MigrationFile[]) {
+  const free = new Set(files)
+  const take = (fits: (file: MigrationFile) => unknown): MigrationFile | undefined => {
+    const file = [...free].find(fits)
+    if (file !== undefined) free.delete(file)
+    return file
+  }
+  return rows
+    .map((row) => [row, take((file) => file.name === row.name || row.matches?.(file))] as const)
+    .map(
+      ([row, file]) =>
+        [row, file ?? take(({ checksums }) => checksums.includes(row.checksum ?? ''))] as const,
+    )
+}
+
+/**
+ * The first steps of a migration's transaction. They fail unless exactly `recorded` migrations came before, so concurrent
+ * runners and retries need no lock.
+ */
+export function recordingSteps({ name, checksums, path }: MigrationFile, recorded: number): MigrationStep[] {
+  return [
+    `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL)`,
+    `INSERT INTO ${TABLE} SELECT CASE count(*) WHEN ${recorded} THEN ${quoteString(name)} END,
+      '${checksums[0]}', strftime('%Y-%m-%dT%H:%M:%fZ') FROM ${TABLE}`,
+  ].map((sql) => ({ sql, place: path }))
+}

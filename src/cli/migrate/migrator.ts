@@ -1,0 +1,111 @@
+/** Brings a database up to date: compares its history with the files, rehearses the pending ones, and applies them. */
+import { DebrosError } from '../../base/index.ts'
+import type { NetworkClient } from '../../client/index.ts'
+import { MigrationConnection } from './connection.ts'
+import type { MigrationFinding } from './findings.ts'
+import { invalidMigration, type MigrationFile } from './folder.ts'
+import { readMigrationHistory, recordingSteps } from './history.ts'
+import { rehearse } from './rehearsal.ts'
+import { type Migration, parseMigration } from './script.ts'
+
+export interface MigrateOptions {
+  readonly allow?: readonly string[]
+  readonly dryRun?: boolean
+  readonly baseline?: string
+}
+
+export interface MigrationProgress {
+  readonly name: string
+  /** `recorded`: by `--baseline`, without running it. `skipped`: another runner was faster. */
+  readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
+  readonly ms?: number
+  /** A log index shortly before the migration. */
+  readonly restorePoint?: number | undefined
+}
+
+export interface MigrationObserver {
+  warn(message: string): void
+  found(finding: MigrationFinding, isAllowed: boolean): void
+  progress(progress: MigrationProgress): void
+}
+
+type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'database'>
+
+/** Resolves with false if a finding has stopped it. */
+export async function migrateDatabase(
+  { batches, database }: Services,
+  files: readonly MigrationFile[],
+  { allow = [], dryRun = false, baseline }: MigrateOptions,
+  observer: MigrationObserver,
+): Promise<boolean> {
+  // dbmate's SQLite accepts strings in double quotes, so its files may have them.
+  const connection = new MigrationConnection(batches, !files.some(({ isDbmate }) => isDbmate))
+  const last = files.findIndex(({ name }) => name === baseline || `${name}.sql` === baseline)
+  if (baseline !== undefined && last < 0)
+    throw invalidMigration(`--baseline: there is no migration ${baseline}`)
+  const baselined = new Set(files.slice(0, last + 1).map(({ name }) => name))
+
+  for (;;) {
+    const plan = await connection.onDraft(prepare)
+    if (plan === undefined) return false
+    const { migrations, recorded, next } = plan
+    if (next !== undefined) {
+      const message = `${next.name} exceeds the limits of this rehearsal, and needs its own once the earlier migrations are applied`
+      if (dryRun) throw new DebrosError('SQL_TOO_LARGE', message)
+      observer.warn(message)
+    }
+    if (dryRun) return true
+    let isCurrent = true
+    for (const [at, migration] of migrations.entries()) isCurrent &&= await apply(migration, recorded + at)
+    if (isCurrent && next === undefined) return true
+  }
+
+  function passes(findings: readonly MigrationFinding[], allowed = allow): boolean {
+    for (const finding of findings) observer.found(finding, allowed.includes(finding.check))
+    return findings.every(({ check }) => allowed.includes(check))
+  }
+
+  async function prepare() {
+    const { pending, findings, recorded } = await readMigrationHistory(connection, files)
+    // During a rollout, an application's previous version must still start.
+    if (!passes(findings, pending.length === 0 ? [...allow, 'missing'] : allow)) return undefined
+    if (pending.length === 0) return { migrations: [], recorded }
+    const parsed = pending.map((file) =>
+      baselined.has(file.name) ? { ...file, statements: [] } : parseMigration(file, observer.warn),
+    )
+    const { migrations, findings: damage } = await rehearse(connection, parsed, recorded)
+    for (const { name, rehearsalMs: ms } of migrations)
+      if (!baselined.has(name)) observer.progress({ name, status: 'rehearsed', ms })
+    return passes(damage) ? { migrations, recorded, next: pending[migrations.length] } : undefined
+  }
+
+  /** Resolves with false if another runner has applied something else, which outdates the rehearsal. */
+  async function apply(migration: Migration, recorded: number): Promise<boolean> {
+    const { name, path, statements } = migration
+    // A strong read has its own place in the log.
+    const { raftIndex: restorePoint } = await database.query(['SELECT 1'], { level: 'strong' })
+    const startedMs = performance.now()
+    try {
+      await connection.commit([...recordingSteps(migration, recorded), ...statements], path)
+    } catch (error) {
+      if (!(error instanceof DebrosError)) throw error
+      const history = await readMigrationHistory(connection, files).catch(() => undefined)
+      const isThere =
+        history?.pending.every((file) => file.name !== name) &&
+        history.findings.every((finding) => finding.migration !== name)
+      if (error.outcome === 'not-applied') {
+        if (history === undefined || history.recorded === recorded) throw error
+        if (isThere) observer.progress({ name, status: 'skipped' })
+        return isThere === true && history.findings.length === 0
+      }
+      if (!isThere) {
+        // The entry may still be on its way.
+        observer.progress({ name, status: 'unknown', restorePoint })
+        throw error
+      }
+    }
+    const ms = Math.ceil(performance.now() - startedMs)
+    observer.progress({ name, status: baselined.has(name) ? 'recorded' : 'applied', ms, restorePoint })
+    return true
+  }
+}

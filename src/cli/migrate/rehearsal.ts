@@ -1,0 +1,169 @@
+/**
+ * Runs migrations on a draft, and finds the damage that each does. Problems that the database already had do not count. Nor
+ * do those that a later migration repairs, unless existing rows or triggers are lost: so a folder's whole history can be
+ * applied to a new database.
+ */
+import { queryResultOfStep } from '../../api/index.ts'
+import { hasErrorCode } from '../../base/index.ts'
+import { headOf, namesIn, wordsOf } from '../../sql/portable/index.ts'
+import { formatCount } from '../io.ts'
+import type { MigrationConnection, MigrationStep } from './connection.ts'
+import type { MigrationFinding } from './findings.ts'
+import { recordingSteps } from './history.ts'
+import type { Migration } from './script.ts'
+import { type DatabaseSurvey, surveyDatabase } from './survey.ts'
+
+interface Rehearsed {
+  /** Fewer than were given if they exceed the limits of one draft together. */
+  readonly migrations: readonly (Migration & { readonly rehearsalMs: number })[]
+  readonly findings: readonly MigrationFinding[]
+}
+
+interface Change {
+  readonly before: DatabaseSurvey
+  readonly after: DatabaseSurvey
+  /** The later name of each earlier table. Undefined if it was dropped, and not rebuilt. */
+  readonly successors: ReadonlyMap<string, string | undefined>
+  /** Named by DROP TRIGGER, so their removal is intended. */
+  readonly dropped: ReadonlySet<string | undefined>
+  readonly namesRules: boolean
+}
+
+interface Damage extends Omit<MigrationFinding, 'migration'> {
+  /** Called for each later migration, with the table's name after it. */
+  readonly isRepaired?: (change: Change, table: string) => boolean
+  readonly table: string
+}
+
+type Rename = readonly [from: string, to: string]
+
+/** A renamed table keeps its row in the catalog. */
+const CATALOG: MigrationStep = { sql: "SELECT rowid, lower(name) FROM sqlite_schema WHERE type = 'table'" }
+
+export async function rehearse(
+  connection: MigrationConnection,
+  pending: readonly Migration[],
+  recorded: number,
+): Promise<Rehearsed> {
+  const migrations: Rehearsed['migrations'][number][] = []
+  let found: (Damage & MigrationFinding)[] = []
+  let before = await surveyDatabase(connection)
+  let existing = [...before.rows.keys()]
+  for (const [at, migration] of pending.entries()) {
+    const change = await runFile(connection, migration, recorded + at, before).catch((error: unknown) => {
+      if (at === 0 || !hasErrorCode(error, 'SQL_TOO_LARGE')) throw error
+    })
+    if (change === undefined) break
+    found = found
+      .map((one) => ({ ...one, table: change.successors.get(one.table) ?? one.table }))
+      .filter(({ isRepaired, table }) => !isRepaired?.(change, table))
+    for (const damage of [...losses(change, existing), ...brokenRules(change), ...brokenKeys(change)])
+      found.push({ ...damage, migration: migration.name })
+    migrations.push({ ...migration, rehearsalMs: change.rehearsalMs })
+    existing = existing.flatMap((table) => change.successors.get(table) ?? [])
+    before = change.after
+  }
+  return {
+    migrations,
+    findings: found.map(({ check, migration, message }) => ({ check, migration, message })),
+  }
+}
+
+async function runFile(
+  connection: MigrationConnection,
+  migration: Migration,
+  recorded: number,
+  before: DatabaseSurvey,
+): Promise<Change & { readonly rehearsalMs: number }> {
+  const steps = [...recordingSteps(migration, recorded), ...migration.statements].flatMap((step) =>
+    headOf(step.sql, 1)[0] === 'ALTER' ? [CATALOG, step, CATALOG] : step,
+  )
+  const startedMs = performance.now()
+  const results = await connection.run(steps)
+  const rehearsalMs = Math.ceil(performance.now() - startedMs)
+  const catalogs = results
+    .filter((_, at) => steps[at] === CATALOG)
+    .map((result) => new Map(queryResultOfStep(result).values.map(([id, name]) => [id, String(name)])))
+  const renames: Rename[] = []
+  for (let at = 0; at < catalogs.length; at += 2) {
+    for (const [id, from] of catalogs[at] ?? []) {
+      const to = catalogs[at + 1]?.get(id) ?? from
+      if (to !== from) renames.push([from, to])
+    }
+  }
+  await connection.reset()
+  const after = await surveyDatabase(connection)
+  const successors = new Map(
+    [...before.rows.keys()].map((table) => [table, successorOf(table, renames, after)]),
+  )
+  const drops = migration.statements.filter(({ sql }) => headOf(sql, 2).join() === 'DROP,TRIGGER')
+  const dropped = new Set(drops.map(({ sql }) => wordsOf(sql).findLast(({ name }) => name)?.name))
+  const namesRules = migration.statements.some(({ sql }) => namesIn(sql).has('debros_rules'))
+  return { before, after, successors, dropped, namesRules, rehearsalMs }
+}
+
+/** The last of a table's names that still exists, because some rebuilds rename the old table before they drop it. */
+function successorOf(table: string, renames: readonly Rename[], after: DatabaseSurvey): string | undefined {
+  const names = [table]
+  for (const [from, to] of renames) if (names.includes(from)) names.splice(names.lastIndexOf(from) + 1, 0, to)
+  return names.findLast((name) => after.rows.has(name))
+}
+
+/** `existing`: the tables that the real database has. */
+function* losses(
+  { before, after, successors, dropped }: Change,
+  existing: readonly string[],
+): Generator<Damage> {
+  for (const table of existing) {
+    const successor = successors.get(table)
+    const had = before.rows.get(table) ?? 0
+    const lost = had - (after.rows.get(successor ?? '') ?? 0)
+    const how = successor === undefined ? 'is dropped with' : `loses ${lost.toLocaleString('en')} of`
+    if (lost > 0)
+      yield { check: 'lost-rows', table, message: `${table} ${how} its ${formatCount(had, 'row')}` }
+  }
+  for (const [name, owner] of before.triggers) {
+    const table = successors.get(owner)
+    if (table === undefined || after.triggers.has(name) || dropped.has(name.toLowerCase())) continue
+    const message = `${table} loses the trigger ${name}; create it again at the end of this migration`
+    // Writes between two migrations would miss the trigger.
+    const isRepaired = (later: Change, now: string): boolean =>
+      later.dropped.has(name.toLowerCase()) ||
+      !later.after.rows.has(now) ||
+      (!existing.includes(owner) && later.after.triggers.has(name))
+    yield { check: 'lost-triggers', table, message, isRepaired }
+  }
+}
+
+function* brokenRules(change: Change): Generator<Damage> {
+  for (const { table, action, problem } of change.after.brokenRules) {
+    const isBroken = (survey: DatabaseSurvey, name: string): boolean =>
+      survey.brokenRules.some((rule) => rule.table === name && rule.action === action)
+    // A dropped table leaves its rules behind, where they do no harm.
+    const isRepaired = ({ after, successors }: Change, now: string): boolean =>
+      successors.has(now) && successors.get(now) === undefined
+        ? true
+        : !isBroken(after, now) && !isBroken(after, table)
+    if (isBroken(change.before, table) || isRepaired(change, table)) continue
+    // A commit that writes an invalid rule is rejected, whatever follows.
+    yield { check: 'broken-rules', table, message: problem, ...(!change.namesRules && { isRepaired }) }
+  }
+}
+
+function* brokenKeys({ before, after, successors }: Change): Generator<Damage> {
+  const earlier = new Map([...before.violations].map(([table, count]) => [successors.get(table), count]))
+  for (const [table, count] of after.violations) {
+    const had = earlier.get(table) ?? 0
+    const isWorse = (now: number | string = 0): boolean =>
+      typeof now === 'string' ? typeof had !== 'string' : now > (Number(had) || 0)
+    if (!isWorse(count)) continue
+    const what = typeof count === 'string' ? count : `${formatCount(count, 'reference')} to missing rows`
+    const isRepaired = (later: Change, now: string): boolean => !isWorse(later.after.violations.get(now))
+    yield {
+      check: 'foreign-keys',
+      table,
+      message: `foreign_key_check fails for ${table}: ${what}`,
+      isRepaired,
+    }
+  }
+}

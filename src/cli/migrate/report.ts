@@ -1,0 +1,68 @@
+/** Prints the progress of `debros migrate` as it happens, or collects it for `--json`. */
+import { formatCount, type Io, prettyJson } from '../io.ts'
+import { visible } from '../shell/display.ts'
+import type { MigrationFinding } from './findings.ts'
+import type { MigrationObserver, MigrationProgress } from './migrator.ts'
+
+export type MigrateOutcome = 'done' | 'rehearsed' | 'stopped' | 'failed' | 'unknown'
+
+export class MigrationReport implements MigrationObserver {
+  readonly #io: Io
+  readonly #json: boolean
+  readonly #namespace: string
+  readonly #migrations = new Map<string, Pick<MigrationProgress, 'name' | 'status'>>()
+  readonly #findings: (MigrationFinding & { allowed: boolean })[] = []
+  #restorePoint: number | undefined
+
+  constructor(io: Io, json: boolean, namespace: string) {
+    this.#io = io
+    this.#json = json
+    this.#namespace = namespace
+  }
+
+  readonly warn = (message: string): void => this.#io.error(`debros: warning: ${visible(message)}`)
+
+  found(finding: MigrationFinding, allowed: boolean): void {
+    this.#findings.push({ ...finding, allowed })
+    const text = `${finding.migration}: ${finding.message} (${finding.check})`
+    if (allowed) this.warn(text)
+    else this.#io.error(`debros: ${visible(text)}`)
+  }
+
+  progress({ name, status, ms, restorePoint }: MigrationProgress): void {
+    const fields = {
+      [status === 'rehearsed' ? 'rehearsal_ms' : 'duration_ms']: ms,
+      restore_point: restorePoint,
+    }
+    this.#migrations.set(name, { ...this.#migrations.get(name), name, status, ...fields })
+    this.#restorePoint ??= restorePoint
+    const lines = {
+      rehearsed: `Rehearsed ${name} in ${ms?.toLocaleString('en')} ms`,
+      applied: `Applied ${name} in ${ms?.toLocaleString('en')} ms (restore point ${restorePoint})`,
+      recorded: `Recorded ${name} without running it`,
+      skipped: `Skipped ${name}, which another runner has just applied`,
+      unknown: `It is unknown whether ${name} was applied`,
+    }
+    if (!this.#json) this.#io.out(visible(lines[status]))
+  }
+
+  end(outcome: MigrateOutcome, error?: string): void {
+    const [namespace, findings, at] = [this.#namespace, this.#findings, this.#restorePoint]
+    const migrations = [...this.#migrations.values()]
+    const applied = migrations.filter(({ status }) => status === 'applied').length
+    const soFar =
+      applied === 0 ? 'Nothing was applied.' : `Only ${formatCount(applied, 'migration')} could be applied.`
+    const checks = [...new Set(findings.map(({ check }) => check))]
+    const lines = {
+      done: `The namespace ${namespace} is up to date.`,
+      rehearsed: `Dry run: ${formatCount(migrations.length, 'migration')} would be applied to the namespace ${namespace}.`,
+      stopped: `${soFar} If this is intended, run the command again with --allow ${checks.join()}`,
+      failed: soFar,
+      unknown: 'Run the command again: it never applies a migration twice.',
+    }
+    const undo = `To undo: debros restore --at ${at} --namespace ${namespace}\nRestoring also drops all later writes to the namespace.`
+    if (this.#json)
+      this.#io.out(prettyJson({ namespace, outcome, migrations, findings, restore_point: at, error }))
+    else this.#io.out(at === undefined ? lines[outcome] : `${lines[outcome]}\n${undo}`)
+  }
+}

@@ -1,0 +1,56 @@
+/** Turns a migration file into the statements of one transaction. */
+import { piecesOf, StatementCollector, transactionStepOf, wordsOf } from '../../sql/portable/index.ts'
+import { invalidMigration, type MigrationFile } from './folder.ts'
+
+export interface Migration extends MigrationFile {
+  /** `place`: the file and line, for errors. */
+  readonly statements: readonly { readonly sql: string; readonly place: string }[]
+}
+
+/** The markers of dbmate, goose and sql-migrate. Like those tools, this looks only at lines. */
+const SECTION = /^\s*--\s*(?:migrate:\s*|\+goose\s+|\+migrate\s+)(up|down)\b/i
+/** Drizzle ends a statement here, even without a semicolon. */
+const BREAKPOINT = /^--> statement-breakpoint/
+/** These maintain a local database file, and cannot run in a transaction. */
+const MAINTENANCE = new Set(['journal_mode', 'synchronous', 'wal_checkpoint', 'wal_autocheckpoint'])
+
+export function parseMigration(file: MigrationFile, warn: (message: string) => void): Migration {
+  const collector = new StatementCollector()
+  const pieces = Array.from(piecesOf(upSections(file.text)), (piece) => piece.replace(BREAKPOINT, ';'))
+  for (const line of pieces.join('').split('\n')) collector.push(line)
+  collector.end()
+  const statements: Migration['statements'][number][] = []
+  let begunAt: string | undefined
+  for (const { sql, line } of collector.take()) {
+    const place = `${file.path}:${line}`
+    if (sql === undefined) throw invalidMigration(`${place}: the statement is too long`)
+    const { kind } = transactionStepOf(sql)
+    if (kind === 'rollback') throw invalidMigration(`${place}: a migration cannot ROLLBACK; use a savepoint`)
+    const names = wordsOf(sql).flatMap(({ kind, name }) => (kind === 'symbol' || name === 'main' ? [] : name))
+    const [verb, subject = ''] = names
+    if (kind === 'begin' || kind === 'commit') {
+      // Without its semicolon, it would take the next statement with it.
+      if (!names.slice(1).every((name) => /^(?:deferred|immediate|exclusive|transaction)$/.test(name)))
+        throw invalidMigration(`${place}: expected a semicolon after ${verb?.toUpperCase()}`)
+      begunAt = kind === 'begin' ? place : undefined
+    } else if (
+      verb === 'pragma' ? MAINTENANCE.has(subject) && names.length <= 3 : names.join() === 'vacuum'
+    ) {
+      warn(`${place} is skipped, because nodes manage their own files: ${sql}`)
+    } else statements.push({ sql, place })
+  }
+  if (begunAt !== undefined) throw invalidMigration(`${begunAt}: BEGIN has no COMMIT; is the file complete?`)
+  return { ...file, statements }
+}
+
+/** Keeps the line numbers. */
+function upSections(text: string): string {
+  let isUp = true
+  const lines = text.split('\n').map((line) => {
+    const [, direction] = SECTION.exec(line) ?? []
+    if (direction === undefined) return isUp ? line : ''
+    isUp = direction.toLowerCase() === 'up'
+    return ';'
+  })
+  return lines.join('\n')
+}

@@ -1,0 +1,274 @@
+/** `debros migrate` against a real node that enforces foreign keys, so that any cascade would show. */
+import { hash } from 'node:crypto'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { type BatchService, toStatement } from '../../src/api/index.ts'
+import { DebrosError } from '../../src/base/index.ts'
+import { readMigrations } from '../../src/cli/migrate/folder.ts'
+import { migrateDatabase } from '../../src/cli/migrate/migrator.ts'
+import type { NetworkClient } from '../../src/client/index.ts'
+import { BEGIN_REHEARSAL, NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { debrosWith } from '../unit/cli/fake-io.ts'
+import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+
+let cluster: TestCluster
+let client: NetworkClient
+let namespace: string
+let folder: string
+
+beforeAll(async () => {
+  cluster = await startCluster({ nodes: 1, foreignKeys: true })
+})
+afterAll(() => cluster.close())
+beforeEach(() => {
+  namespace = `app-${crypto.randomUUID()}`
+  client = cluster.client({ namespace })
+  folder = temporaryDirectory()
+  return () => client.disconnect()
+})
+
+type Files = Record<string, string | Buffer>
+
+function write(files: Files) {
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true })
+    writeFileSync(join(folder, name), content)
+  }
+}
+
+function debros(...flags: string[]) {
+  const BOOTSTRAP_PEERS = cluster.nodes.flatMap(({ node }) => node.multiaddrs).join()
+  return debrosWith('', ['migrate', folder, '--namespace', namespace, ...flags], { BOOTSTRAP_PEERS })
+}
+
+async function migrate(files: Files = {}, ...flags: string[]) {
+  write(files)
+  const { code, out, error } = await debros('--json', ...flags)
+  const { migrations, findings }: Record<'migrations' | 'findings', Record<string, string>[]> =
+    JSON.parse(out)
+  const applied = migrations.filter(({ status }) => status === 'applied').map(({ name }) => name)
+  return { code, error, applied, checks: findings.map(({ check }) => check) }
+}
+
+/** Migrates, and lets `commit` decide what happens to each batch that applies a file. */
+async function migrateWith(
+  commit: (send: () => ReturnType<BatchService['run']>) => ReturnType<BatchService['run']>,
+) {
+  const { batches, database } = client.services()
+  const run: BatchService['run'] = (batch) =>
+    batch.steps[0]?.sql === 'BEGIN' ? commit(() => batches.run(batch)) : batches.run(batch)
+  const statuses: string[] = []
+  const files = readMigrations(folder, () => {})
+  const observer = { warn() {}, found() {}, progress: ({ status = '' }) => statuses.push(status) }
+  const isDone = await migrateDatabase({ database, batches: { ...batches, run } }, files, {}, observer)
+  return isDone && statuses.filter((status) => status !== 'rehearsed')
+}
+
+const values = async (sql: string) => (await client.database().query(sql)).values.flat()
+
+const BLOG = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);
+  CREATE TABLE posts (author REFERENCES users ON DELETE CASCADE);
+  INSERT INTO users VALUES (1, 'Ada'), (2, 'Bo'); INSERT INTO posts VALUES (1);
+  REPLACE INTO debros_rules VALUES ('users', 'read', 'name = caller()'), ('posts', 'update', 'old.author = new.author');`
+const TRIGGER = 'CREATE TRIGGER greet AFTER INSERT ON users BEGIN SELECT 1; END;'
+const rebuild = (select = 'SELECT "id", "name" FROM users') => `PRAGMA foreign_keys=OFF;
+  CREATE TABLE new_users (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+  INSERT INTO new_users ${select};
+  DROP TABLE users;
+  ALTER TABLE new_users RENAME TO users;
+  PRAGMA foreign_keys=ON;`
+const LOG = 'CREATE TABLE log (n);\n'
+const ADD = 'INSERT INTO log VALUES (1);\n'
+
+test('migrate - applies files in order and once, however they were saved', async () => {
+  write({
+    '1_a.sql': '\ufeffPRAGMA journal_mode=WAL;\r\nBEGIN;\r\nCREATE TABLE log (n);\r\nCOMMIT;\r\nVACUUM;',
+    '2_b.up.sql': Buffer.from("\ufeffINSERT INTO log VALUES ('é;--> statement-breakpoint')", 'utf16le'),
+    '2_b.down.sql': 'DROP TABLE log',
+    "10_it's.sql": ADD,
+    '11_empty.sql': '-- nothing',
+  })
+  expect((await debros()).out).toMatch(/^Rehearsed 1_a in \d.*restore --at \d+ .*drops all later writes/s)
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT n FROM log')).toEqual(['é;--> statement-breakpoint', 1])
+})
+
+test('migrate - rebuilds never cascade, even after PRAGMA foreign_keys=ON', async () => {
+  await migrate({ '1.sql': BLOG })
+  const twice = rebuild() + rebuild().replace('PRAGMA foreign_keys=OFF;', '')
+  expect(await migrate({ '2.sql': twice })).toMatchObject({ error: '', applied: ['2'] })
+  expect(await values('SELECT * FROM posts, pragma_foreign_keys')).toEqual([1, 1])
+  await expect(client.database().transaction(rebuild().split('\n'))).rejects.toThrow(
+    /omit the one that restores/,
+  )
+})
+
+test('migrate - the rehearsal finds damage, and nothing else', async () => {
+  await migrate({ '1.sql': BLOG + TRIGGER })
+  await client.database().transaction(['PRAGMA foreign_keys=OFF', 'INSERT INTO posts VALUES (99)'])
+  const cases: [first: string, second: string, ...checks: string[]][] = [
+    [rebuild() + TRIGGER, ''],
+    [rebuild(), '', 'lost-triggers'],
+    [rebuild(), TRIGGER, 'lost-triggers'],
+    [`DROP TRIGGER IF EXISTS main."Greet"; ${rebuild()}`, ''],
+    [rebuild('SELECT * FROM users WHERE id = 2') + TRIGGER, '', 'lost-rows', 'foreign-keys'],
+    ['ALTER TABLE users RENAME TO people; ALTER TABLE posts RENAME TO users', ''],
+    ['ALTER TABLE users RENAME TO people', 'DELETE FROM people WHERE id = 2', 'lost-rows'],
+    ['ALTER TABLE users RENAME name TO nick', 'ALTER TABLE users ALTER COLUMN nick TO nick TEXT NOT NULL'],
+    ['DROP TABLE posts; CREATE TABLE other AS SELECT * FROM users', '', 'lost-rows'],
+    [
+      'ALTER TABLE posts RENAME TO p; CREATE TABLE posts AS SELECT * FROM p; DROP TABLE p',
+      '',
+      'broken-rules',
+    ],
+    ['ALTER TABLE users DROP name', '', 'broken-rules'],
+    ['ALTER TABLE users DROP name', 'ALTER TABLE users RENAME TO people', 'broken-rules'],
+    ['ALTER TABLE users DROP name', "REPLACE INTO debros_rules VALUES ('users', 'read', '1')"],
+    ["REPLACE INTO debros_rules VALUES ('log', 'read', '1')", LOG, 'broken-rules'],
+    ['CREATE TABLE tags (name REFERENCES users (name))', '', 'foreign-keys'],
+    [LOG + ADD, 'DROP TABLE log'],
+    ['CREATE TEMP TABLE users (n); PRAGMA legacy_alter_table=ON', 'ALTER TABLE users RENAME TO people'],
+    ['CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIEW v AS SELECT * FROM nowhere', 'DROP TABLE f'],
+  ]
+  for (const [first, second, ...checks] of cases) {
+    const found = await migrate({ '2.sql': first, '3.sql': second }, '--dry-run')
+    expect.soft(found, `${first}; ${found.error}`).toMatchObject({ checks, code: checks.length > 0 ? 3 : 0 })
+  }
+  expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
+  const files = { '2.sql': LOG, '3.sql': 'DELETE FROM posts' }
+  expect(await migrate(files, '--allow', 'changed')).toMatchObject({ code: 3, applied: [] })
+  expect(await migrate(files, '--allow', 'lost-rows')).toMatchObject({ code: 0, applied: ['2', '3'] })
+})
+
+test.each([
+  [`BEGIN; ${LOG} COMMIT;\nINSERT INTO nowhere VALUES (1)`, 1, '2.sql:3: no such table'],
+  [`INSERT OR ROLLBACK INTO users VALUES (1, ''); ${LOG}`, 1, 'UNIQUE'],
+  [`RELEASE debros_rehearsal; ${LOG}`, 1, 'cannot commit'],
+  [rebuild('SELECT "id", "nick" FROM users'), 1, 'no such column'],
+  [`BEGIN; ${LOG}`, 2, 'no COMMIT'],
+  [`BEGIN\n${LOG} COMMIT`, 2, 'semicolon'],
+  [`ROLLBACK; ${LOG}`, 2, 'cannot ROLLBACK'],
+  [Buffer.from("SELECT 'é'", 'latin1'), 2, 'utf-8'],
+])('migrate - a bad file changes nothing (%#)', async (sql, code, why) => {
+  expect(await migrate({ '1.sql': BLOG, '2.sql': sql })).toMatchObject({
+    code,
+    error: expect.stringContaining(why),
+  })
+  expect(await values('SELECT name FROM sqlite_schema')).toEqual([])
+})
+
+test('migrate - changed, missing and out-of-order files stop it, but renamed ones do not', async () => {
+  expect(await migrate()).toMatchObject({ code: 2 })
+  await values(LOG)
+  expect(await migrate({ '1.sql': LOG, '3.sql': ADD }, '--baseline', '1')).toMatchObject({ applied: ['3'] })
+  expect(await migrate({ '3.sql': ADD + ADD })).toMatchObject({ code: 3, checks: ['changed'] })
+  rmSync(join(folder, '3.sql'))
+  expect(await migrate()).toMatchObject({ code: 0, checks: ['missing'] })
+  expect(await migrate({ '2.sql': '' })).toMatchObject({ code: 3, checks: ['missing'] })
+  const renamed = { '3_add/migration.sql': ADD.replace('\n', '\r\n') }
+  expect(await migrate(renamed)).toMatchObject({ code: 3, checks: ['out-of-order'] })
+  expect(await migrate({}, '--allow', 'out-of-order')).toMatchObject({ code: 0, applied: ['2'] })
+})
+
+const FOLDERS = { '20260101000000_a/migration.sql': LOG, '20260102000000_b/migration.sql': ADD }
+const SUM = `'${hash('sha256', LOG)}'`
+
+test.each<[string, Files, string]>([
+  [
+    "drizzle-kit's journal",
+    {
+      'meta/_journal.json': '{"entries": [{"tag": "0000_a", "when": 5}, {"tag": "0001_b", "when": 6}]}',
+      '0000_a.sql': LOG,
+      '0001_b.sql': `SELECT 1--> statement-breakpoint\n${ADD}/*${ADD}--> statement-breakpoint\n${ADD}*/`,
+      '0002_abandoned.sql': ADD,
+    },
+    `__drizzle_migrations AS SELECT ${SUM} hash, 5 created_at`,
+  ],
+  ["drizzle-kit's folders", FOLDERS, "__drizzle_migrations AS SELECT '' hash, 1767225600123 created_at"],
+  [
+    'Prisma',
+    { ...FOLDERS, 'migration_lock.toml': '' },
+    `_prisma_migrations AS SELECT '20260101000000_a' migration_name, ${SUM} checksum, 1 finished_at, NULL rolled_back_at
+      UNION SELECT '20260102000000_b', '', NULL, 1`,
+  ],
+  [
+    'dbmate',
+    {
+      '01_a.sql': `-- migrate:up\n${LOG}-- migrate:down\n`,
+      '02_b.sql': `-- migrate:up transaction:false\r\nSELECT "text"; ${ADD}-- migrate:down\r\nDROP TABLE log;`,
+      'schema.sql': LOG,
+    },
+    "schema_migrations AS SELECT '01' version",
+  ],
+])('migrate - continues the history of %s', async (_, files, table) => {
+  await values(`${LOG} CREATE TABLE ${table}`)
+  expect(await migrate(files)).toMatchObject({ code: 0, checks: [], applied: [expect.stringMatching(/_b$/)] })
+  expect(await migrate()).toMatchObject({ code: 0, checks: [], applied: [] })
+  expect(await values('SELECT n FROM log')).toEqual([1])
+})
+
+test('migrate - concurrent runners apply each file once', async () => {
+  write({ '1.sql': LOG, '2.sql': ADD, '3.sql': ADD })
+  const runs = await Promise.all([migrate(), migrate(), migrate(), migrate()])
+  expect(runs.map(({ code }) => code)).toEqual([0, 0, 0, 0])
+  expect(runs.flatMap(({ applied }) => applied).sort()).toEqual(['1', '2', '3'])
+  write({ '4.sql': ADD })
+  expect(await migrateWith((send) => migrate().then(send))).toEqual(['skipped'])
+  expect(await values('SELECT count(*) FROM log')).toEqual([3])
+})
+
+test('migrate - a runner with other files outdates the rehearsal', async () => {
+  await migrate({ '1.sql': LOG })
+  write({ '2.sql': ADD })
+  const other = "INSERT INTO debros_migrations VALUES ('2_other', '', '')"
+  expect(await migrateWith((send) => values(other).then(send))).toBe(false)
+  expect(await values('SELECT n FROM log')).toEqual([])
+})
+
+test('migrate - an unknown outcome is looked up, and a late entry has no effect', async () => {
+  const lost = () => Promise.reject(new DebrosError('CALL_TIMEOUT', 'lost', { outcome: 'unknown' }))
+  write({ '1.sql': LOG })
+  expect(await migrateWith((send) => send().then(lost))).toEqual(['applied'])
+  write({ '2.sql': ADD })
+  const late: (() => unknown)[] = []
+  await expect(migrateWith((send) => lost().finally(() => late.push(send)))).rejects.toMatchObject({
+    outcome: 'unknown',
+  })
+  expect(await migrate()).toMatchObject({ applied: ['2'] })
+  await late[0]!()
+  expect(await values('SELECT n FROM log')).toEqual([1])
+})
+
+test('migrate - a file that fails after its rehearsal is rolled back', async () => {
+  await migrate({ '1.sql': BLOG })
+  write({ '2.sql': `BEGIN; ${LOG} COMMIT; ${rebuild()}` })
+  const failing = migrateWith((send) => values('INSERT INTO users VALUES (3, NULL)').then(send))
+  await expect(failing).rejects.toThrow(/2.sql:4: NOT NULL/)
+  expect(await values("SELECT name FROM sqlite_schema WHERE name IN ('log', 'new_users')")).toEqual([])
+  expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
+})
+
+test('migrate - files that exceed a draft only together are rehearsed in turns', async () => {
+  await client.namespaces().limit(namespace, { writeTimeMs: 100 })
+  const slow =
+    'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 40000) SELECT max(i) FROM n'
+  write(Object.fromEntries(Array.from({ length: 6 }, (_, i) => [`${i}.sql`, slow])))
+  expect(await migrate({}, '--dry-run')).toMatchObject({ code: 1, applied: [] })
+  expect(await migrate()).toMatchObject({ code: 0, applied: { length: 6 } })
+})
+
+test('rehearsal - does not conflict with writers, and cannot commit', async () => {
+  await values(LOG)
+  const run = (sql: string[], transaction?: string) =>
+    client
+      .services()
+      .batches.run({ steps: sql.map((one) => toStatement(one)), state: NEW_SESSION, transaction })
+  const { transaction } = await run([BEGIN_REHEARSAL, 'SELECT * FROM log'])
+  await values(ADD)
+  expect((await run([ADD, 'COMMIT'], transaction)).results).toMatchObject([
+    { kind: 'done' },
+    { code: 'SQL_REFUSED' },
+  ])
+})
