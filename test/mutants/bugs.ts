@@ -16,6 +16,7 @@ import { HRANA_BUGS } from './hrana.ts'
 import { LOCK_BUGS } from './locks.ts'
 import { MACHINES } from './machines.ts'
 import { MEMBERSHIP } from './membership.ts'
+import { MIGRATIONS } from './migrations.ts'
 import type { Bug, BugId, Mutant } from './mutant.ts'
 import { OFFLINE_SYNC } from './offline-sync.ts'
 import { PAGES } from './pages.ts'
@@ -64,6 +65,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...COPIES,
   ...CHECKPOINTS,
   ...DELETION,
+  ...MIGRATIONS,
   ...DRAFTS,
   ...HRANA_BUGS,
 ]
