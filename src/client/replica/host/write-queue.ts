@@ -64,6 +64,7 @@ export const QUEUE_LIMITS = Object.freeze({
   waitingBytesMax: 64 * 1024 * 1024,
   /** Decided writes that are remembered, to deduplicate retries, and to send them again to a restored cluster. */
   doneMax: 1_000,
+  doneBytesMax: 32 * 1024 * 1024,
 })
 /** The file is written anew when it has grown by this much, and to twice its size. */
 const GROWTH_BYTES_MIN = 256 * 1024
@@ -364,7 +365,12 @@ export class ReplicaWriteQueue {
     this.#decided.push(...writes)
     this.#byId = undefined
     const settled = this.#decided.filter((write) => write.number <= this.#known && !isListed(write))
-    const forgotten = new Set(settled.slice(0, -QUEUE_LIMITS.doneMax))
+    let bytes = 0
+    const tooLarge = settled.findLastIndex((write) => {
+      bytes += write.bytes
+      return bytes > QUEUE_LIMITS.doneBytesMax
+    })
+    const forgotten = new Set(settled.slice(0, Math.max(tooLarge + 1, settled.length - QUEUE_LIMITS.doneMax)))
     for (const { number, outcome, timeMs } of forgotten) {
       if (outcome?.kind === 'done') this.#forgotten = Math.max(this.#forgotten, number)
       else if (this.#doneAfterMs !== undefined) this.#doneAfterMs = Math.max(this.#doneAfterMs, timeMs)

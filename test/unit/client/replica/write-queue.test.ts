@@ -148,3 +148,13 @@ test('write queue - looking up outcomes does not scan the queue each time', () =
   for (let number = 2; number < 202; number++) expect(queue.outcomeOf(named(number))).toBeUndefined()
   expect(reads).toBeLessThanOrEqual(200)
 })
+
+test('write queue - remembers only as many uploads as fit its limit', async () => {
+  const { queue } = newQueue()
+  const statements = [{ sql: '', positional: [new Uint8Array(QUEUE_LIMITS.doneBytesMax / 2)], named: {} }]
+  for (const number of [2, 3]) queue.add({ ...named(number), seed: new Uint8Array(16), statements })
+  queue.decide({ last: 3, mark: '', refused: [] })
+  await queue.settle(3)
+  expect([queue.find('2')?.id, queue.find('3')?.id]).toEqual([undefined, '3'])
+  expect(queue.outcomeOf(named(2))).toEqual({ kind: 'done' })
+})
