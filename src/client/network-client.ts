@@ -119,7 +119,8 @@ export interface ClientServices extends Pick<NodeServices, 'login' | 'apps' | 'p
   readonly database: Pick<
     DatabaseService,
     'execute' | 'query' | 'request' | 'changes' | 'live' | 'writeFromDevice'
-  >
+  > &
+    Pick<RemoteDatabase, 'readFile'>
   readonly batches: BatchService
   readonly identity: NetworkKeys
   /** Offline sync. Local replicas reconnect automatically when a node fails. */
@@ -282,6 +283,7 @@ class StreamClient implements NetworkClient {
     checkLogin()
     const init = {
       cluster: this.services().copies,
+      files: this.services().database,
       identify: (signal: AbortSignal) => this.#identify(signal),
       probe: (limits: { readonly timeoutMs: number }) => this.keys().whoAmI(limits),
       isRemoving,

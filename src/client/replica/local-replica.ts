@@ -6,8 +6,10 @@ import {
   type ClosedTable,
   type ClusterSide,
   type CopiedTable,
+  type FileRef,
   type QueryResult,
   queryResultsOf,
+  type RowFile,
   type RowValues,
   type StatementInput,
   type StatementParameters,
@@ -17,6 +19,7 @@ import {
 import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor } from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
+import { rowFileOf } from '../row-file.ts'
 import type { Channel } from './channel.ts'
 import { type ChannelCallOptions, ChannelCalls, plainError } from './channel-calls.ts'
 import { clusterHandlers } from './cluster-relay.ts'
@@ -24,6 +27,7 @@ import type { LiveUpdate } from './host/live-queries.ts'
 import type { HostHandlers, ReplicaIdentity } from './host/replica-host.ts'
 import type { WriteOutcome } from './host/write-queue.ts'
 import { type LocalLive, LocalLiveRows } from './local-live.ts'
+import { type FetchFile, replicaFile } from './replica-file.ts'
 import { tablesOf } from './replica-options.ts'
 
 export interface ReplicaStatus {
@@ -108,6 +112,11 @@ export interface LocalReplica extends AsyncDisposable {
    * stored. Rejects with `SQL_FAILED`, `REPLICA_QUEUE_FULL` or `REPLICA_STORAGE_FULL`, having changed nothing.
    */
   write(statements: StatementInput | readonly StatementInput[]): Promise<LocalWrite>
+  /**
+   * A row's file (docs/files.md), including pending writes. Undefined if there is no such row here, or the value is NULL.
+   * Omitted columns are fetched and cached. Rejects with `REPLICA_OFFLINE` if an uncached file cannot be fetched.
+   */
+  file(ref: FileRef, options?: { readonly signal?: AbortSignal }): Promise<RowFile | undefined>
   /** The pending writes, in order. */
   waiting(): Promise<readonly WaitingWrite[]>
   /** The rejected writes that have not been dismissed. */
@@ -147,6 +156,7 @@ export interface WriteResult {
 export interface ReplicaInit {
   readonly cluster: ClusterSide
   readonly what: ReplicaIdentity
+  readonly fetchFile?: FetchFile | undefined
   /** @default 10 s */
   readonly timeoutMs?: number
   /** Rejects if no node can be reached. @default this is not checked */
@@ -297,6 +307,17 @@ export class ChannelReplica implements LocalReplica {
         return ask()
       },
     }
+  }
+
+  async file(ref: FileRef, { signal }: ChannelCallOptions = {}): Promise<RowFile | undefined> {
+    const both = AbortSignal.any([this.#lifetime.signal, ...(signal ? [signal] : [])])
+    return rowFileOf(await replicaFile(this, this.#init.fetchFile, ref, both))
+  }
+
+  /** Disconnected, as opposed to still connecting. */
+  get isOffline(): boolean {
+    const { isConnected, problem } = this.#status
+    return !isConnected && (problem !== undefined || device.navigator?.onLine === false)
   }
 
   async waiting(): Promise<readonly WaitingWrite[]> {

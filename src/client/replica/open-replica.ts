@@ -1,7 +1,7 @@
 /** Opens the replica of tables that `client.replica` returns, as this platform can keep it. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import type { CopiedTable } from '../../api/index.ts'
+import type { CopiedTable, FileService } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type ClientCredential, isBrowser, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
@@ -53,6 +53,7 @@ export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'i
 }
 
 interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster' | 'probe'> {
+  readonly files?: FileService<{ readonly signal: AbortSignal }>
   readonly identify: BoundClusterInit['identify']
   /** Whether the cluster is likely to respond immediately. Then a stored replica is checked before it is shown. @default false */
   readonly isOnline?: boolean
@@ -103,11 +104,20 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
       replica.close().catch(() => {}) // the app's own `close` reports it
     },
   })
+  const { files } = init
   const replica: ChannelReplica = new ChannelReplica({
     cluster,
     what: { owner, tables, schema: options.schema },
     timeoutMs,
     probe: init.probe,
+    fetchFile:
+      files &&
+      (async (request, signal) => {
+        const { isCurrent } = await cluster.check(signal)
+        const file = await files.readFile(request, { signal })
+        if (!isCurrent()) await cluster.check(signal) // another caller's response must not reach this cache
+        return file
+      }),
     onStatus: options.onStatus,
     onClosed: async () => {
       closed.abort()

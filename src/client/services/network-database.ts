@@ -1,11 +1,16 @@
 /** The cluster's SQL database, over the client protocol. */
 
 import {
+  checkFileRef,
   type DatabaseResponse,
   type DatabaseService,
   type DeviceWrites,
   type Feed,
+  type FileContent,
+  type FileRef,
+  type FileRequest,
   type FollowOptions,
+  fileRequestToWire,
   type LiveChange,
   liveQueryToWire,
   ownValue,
@@ -14,6 +19,7 @@ import {
   type ReadLevel,
   ROW_FEED,
   type RowChange,
+  type RowFile,
   type RowFilter,
   type RowValues,
   rowFilterToWire,
@@ -34,6 +40,9 @@ import { DebrosError } from '../../base/index.ts'
 import type { SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters, quoteIdentifier, type RowCaller, rejectCaller } from '../../sql/portable/index.ts'
 import { ClientSqlRequest, SqlRowsResult, DatabaseResponse as WireResponse } from '../../wire/index.ts'
+import { CallWindow } from '../link/call-window.ts'
+import type { LinkCall } from '../link/cluster-link.ts'
+import { rowFileOf } from '../row-file.ts'
 import { remoteBatches } from './network-batches.ts'
 import { decodeStream, follow, type NetworkFollowOptions } from './network-feed.ts'
 import { sendDeviceWrites } from './remote-sync.ts'
@@ -145,6 +154,8 @@ export interface NetworkDatabase {
     parameters?: NetworkParameters,
     options?: Omit<NetworkFollowOptions, 'state'>,
   ): Promise<Feed<Row, LiveChange<Row>>>
+  /** Downloads a row's file (docs/files.md). Undefined if the row is missing or hidden, or the value is NULL. */
+  file(ref: FileRef, options?: NetworkQueryOptions): Promise<RowFile | undefined>
   createTable(ddl: string, options?: NetworkWriteOptions): Promise<void>
   dropTable(name: string, options?: NetworkWriteOptions): Promise<void>
   getSchema(options?: NetworkQueryOptions): Promise<{ readonly tables: readonly NetworkTable[] }>
@@ -181,23 +192,11 @@ export class StreamDatabase extends RemoteService implements NetworkDatabase {
   ): AsyncGenerator<NetworkRows> {
     const request = encodeSql('query', [statementOf(statement, parameters)], options)
     const call = readCall(this.context, { method: methodFor('sql/rows', options), request }, options)
-    const deadlineMs = performance.now() + call.timeoutMs
-    for (let read = 0; ; ) {
-      const timeoutMs = Math.max(1, deadlineMs - performance.now())
-      const chunks = await this.context.link().stream({ ...call, timeoutMs })
-      try {
-        for await (const part of partsIn(chunks)) {
-          read += part.values.length
-          yield part
-        }
-        return
-      } catch (error) {
-        if (!(error instanceof DebrosError && error.code === 'PEER_CALL_LOST')) throw error
-        this.context.link() // throws if the client was disconnected
-        // Another run may return other rows, so it can only replace one of which no row has been read.
-        if (read > 0 || performance.now() > deadlineMs) throw incomplete(read, error)
-      }
-    }
+    yield* streamParts(this.context, call)
+  }
+
+  async file(ref: FileRef, options?: NetworkQueryOptions): Promise<RowFile | undefined> {
+    return rowFileOf((await this.#service.readFile(checkFileRef(ref), options))?.bytes)
   }
 
   async changes<Row>(
@@ -253,6 +252,26 @@ export class StreamDatabase extends RemoteService implements NetworkDatabase {
   }
 }
 
+async function* streamParts(context: ServiceContext, call: LinkCall): AsyncGenerator<NetworkRows> {
+  const deadlineMs = performance.now() + call.timeoutMs
+  for (let read = 0; ; ) {
+    const timeoutMs = Math.max(1, deadlineMs - performance.now())
+    const chunks = await context.link().stream({ ...call, timeoutMs })
+    try {
+      for await (const part of partsIn(chunks)) {
+        read += part.values.length
+        yield part
+      }
+      return
+    } catch (error) {
+      if (!(error instanceof DebrosError && error.code === 'PEER_CALL_LOST')) throw error
+      context.link() // throws if the client was disconnected
+      // Another run may return other rows, so it can only replace one of which no row has been read.
+      if (read > 0 || performance.now() > deadlineMs) throw incomplete(read, error)
+    }
+  }
+}
+
 /** The rows in each message of the answer. */
 async function* partsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<NetworkRows> {
   let columns: readonly string[] | undefined
@@ -276,11 +295,16 @@ type RequestOptions = Omit<NonNullable<Parameters<DatabaseService['request']>[1]
 }
 type Mode = 'execute' | 'query' | 'request'
 
+/** Sizes are unknown in advance. At this one, four downloads run at a time, which a node can buffer. */
+const DOWNLOAD = { bytes: 8 * 1024 * 1024, waitMs: 600_000 } as const
+
 /** The same interface as that of an embedded node. */
 export class RemoteDatabase
   extends RemoteService
   implements Pick<DatabaseService, 'execute' | 'query' | 'request' | 'changes' | 'live' | 'writeFromDevice'>
 {
+  readonly #downloads = new CallWindow()
+
   execute(statements: readonly StatementInput[], options?: RequestOptions): Promise<DatabaseResponse> {
     return this.#run('execute', statements, options)
   }
@@ -304,6 +328,22 @@ export class RemoteDatabase
     }
     const { results, raftIndex } = await runSql(this.context, mode, statements.map(toStatement), options)
     return { results: results.map(ownResult), raftIndex: raftIndex || undefined, servedBy: '' }
+  }
+
+  async readFile(file: FileRequest, options: RequestOptions = {}): Promise<FileContent | undefined> {
+    const request = encodeSql('query', [fileRequestToWire(file)], { level: 'linearizable', ...options })
+    const call = readCall(this.context, { method: 'sql/file', request }, options)
+    await this.#downloads.enter(DOWNLOAD.bytes, {
+      timeoutMs: options.timeoutMs ?? DOWNLOAD.waitMs,
+      signal: call.signal,
+    })
+    try {
+      const [part] = await Array.fromAsync(streamParts(this.context, call))
+      const [digest, bytes] = (part?.values[0] ?? []) as readonly [string?, (Uint8Array | null)?]
+      return digest === undefined ? undefined : { digest, bytes: bytes ?? undefined }
+    } finally {
+      this.#downloads.leave(DOWNLOAD.bytes)
+    }
   }
 
   /** In several calls if there are many. */

@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import {
   deviceWritesOf,
+  fileRequestFromWire,
   kvEntryToWire,
   type NodeRegistration,
   type SqlRequest,
@@ -143,6 +144,14 @@ export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
     'sql/rows': readRows,
     // With an explicit restricted caller.
     'sql/rows-limited': readRows,
+    // A stream, because a download may take longer than a call.
+    'sql/file': async ({ services }, bytes, call) => {
+      const { statements, reading } = readSql(bytes, call)
+      const file = await services.database.readFile(fileRequestFromWire(statements[0]), reading)
+      const values = file === undefined ? [] : [[file.digest, file.bytes ?? null]]
+      const rows = { columns: ['digest', 'bytes'], types: ['text', 'blob'], values }
+      return encodedParts({ rows, release: call.hold(rowsBytes(values)) }, async () => undefined)
+    },
     'sql/from-device': async ({ services }, bytes, call) => {
       const { sql } = decodeFrame('writes of a device', () => ClientSqlRequest.decode(bytes))
       const { device, statements, caller } = sql === undefined ? NO_WRITES : sqlRequestFromWire(sql)
@@ -205,7 +214,7 @@ interface HeldRows {
 async function* encodedParts(
   first: HeldRows | undefined,
   take: () => Promise<HeldRows | undefined>,
-  end: () => unknown,
+  end?: () => unknown,
 ): AsyncGenerator<Uint8Array> {
   let held = first
   try {
@@ -216,7 +225,7 @@ async function* encodedParts(
     }
   } finally {
     held?.release()
-    await end()
+    await end?.()
   }
 }
 

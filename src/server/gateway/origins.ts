@@ -17,12 +17,13 @@ const COMMON = {
 }
 
 /**
- * Headers that pages may send besides the usual ones: those of safe retries, of clients for server-sent events, and of
- * tracing.
+ * Headers that pages may send besides the usual ones: those of safe retries, of clients for server-sent events, of
+ * tracing, and of downloads.
  */
 const ON_REQUEST = [
   ...['Idempotency-Key', 'Last-Event-ID', 'Cache-Control', 'Pragma', 'X-Requested-With'],
   ...['Traceparent', 'Tracestate', 'Baggage'],
+  ...['Range', 'If-Range', 'If-Match', 'If-None-Match'],
 ]
 
 /** Some clients compare the usual list literally, so others are only added on request. */

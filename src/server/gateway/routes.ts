@@ -3,6 +3,7 @@
 import { APP_ROUTES } from './apps.ts'
 import { documentationRoutes } from './documentation.ts'
 import { FEED_ROUTES } from './feeds.ts'
+import { FILE_ROUTE } from './files.ts'
 import { HEALTH_ROUTES, NETWORK_ROUTES } from './health.ts'
 import { HRANA_ROUTES } from './hrana/routes.ts'
 import { LOCK_ROUTES } from './locks.ts'
@@ -27,6 +28,7 @@ const DESCRIBED: readonly Route[] = [
   ...APP_ROUTES,
   ...NETWORK_ROUTES,
   ...SQL_ROUTES,
+  FILE_ROUTE,
   ...HRANA_ROUTES,
   ...PUBSUB_ROUTES,
   ...PROXY_ROUTES,

@@ -20,7 +20,7 @@ import type { HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
  * caller's principal, from which the services decide.
  */
 export interface GatewayServices {
-  readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live'>
+  readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live' | 'readFile'>
   readonly batches: GuardedBatches
   readonly storage: Pick<
     GuardedStorage,

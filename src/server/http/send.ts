@@ -111,7 +111,8 @@ export class Sender {
 
   #headers(answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
     const headers: OutgoingHttpHeaders = { ...this.#headersOf.get(answer.type), ...answer.headers }
-    if (length !== undefined && answer.status !== 204) headers['content-length'] = length
+    if (length !== undefined && answer.status !== 204 && answer.status !== 304)
+      headers['content-length'] = length
     if (close) headers.connection = 'close'
     return headers
   }

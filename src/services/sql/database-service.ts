@@ -84,6 +84,7 @@ import { Loads } from '../imports/loads.ts'
 import { Scratches } from '../imports/scratches.ts'
 import { Backups } from './backups.ts'
 import { decidedBy, prepareDeviceWrites } from './device-writes.ts'
+import { readFile } from './files.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
 import {
@@ -212,6 +213,21 @@ export class SqlService implements GuardedDatabase {
     const place = { ...prepared, request: { ...prepared.request, statements: [] } }
     await this.#throughLog(place, limitsOf(options))
     yield* this.#reads.stream(prepared, 'linearizable', options)
+  }
+
+  readFile: GuardedDatabase['readFile'] = async (request, given) => {
+    const access = this.#authorize('query', given)
+    // At the level weak, the leader would read every file and send it here.
+    const options = { ...given, level: given.level ?? 'linearizable' }
+    const read = async (prepared: Prepared): Promise<DatabaseResponse> => {
+      await this.#untilRowSecurity(prepared, options)
+      return await this.#read(prepared, options)
+    }
+    return await readFile(request, {
+      asCaller: (query) => read(this.#prepare('query', [query], options, access)),
+      inCatalog: (query) =>
+        read(this.#prepare('query', [query], { ...options, caller: undefined }, 'read-only')),
+    })
   }
 
   parse: GuardedDatabase['parse'] = async (inputs, options) => {

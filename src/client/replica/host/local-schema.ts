@@ -9,6 +9,7 @@ import { DebrosError } from '../../../base/index.ts'
 import { AnalysisCache, type LocalDatabase, type LocalTransaction } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import { namesIn, quoteIdentifier as quote, quoteString, wordsOf } from '../../../sql/portable/index.ts'
+import { fileSchema } from './file-cache.ts'
 import { failureOf, selectAll, statement } from './local-tables.ts'
 
 const OBJECTS = `SELECT type, name, sql FROM sqlite_schema WHERE sql NOTNULL AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`
@@ -77,7 +78,8 @@ export class LocalSchema {
   /** Does nothing if the database is up to date. Throws `REQUEST_INVALID` if a local-only table cannot keep its rows. */
   install(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
     const linked = synced.filter(({ enforcesForeignKeys }) => enforcesForeignKeys)
-    const version = JSON.stringify([this.#statements, synced.map(({ sql }) => sql), linked.length])
+    const files = fileSchema(synced)
+    const version = JSON.stringify([this.#statements, synced.map(({ sql }) => sql), linked.length, ...files])
     const [installed] = database.read([statement('SELECT * FROM debros_local_version')])
     if (installed?.kind !== 'rows' || installed.values[0]?.[0] !== version) {
       this.remove(database, synced)
@@ -91,6 +93,7 @@ export class LocalSchema {
           return reason && `${reason}, in this entry of \`schema\`: ${sql}`
         }),
         ...linked.map((child) => failureOf(database, actionsOf(database, child, synced))),
+        ...files.map((sql) => failureOf(database, [sql])),
       ]
       this.problem = problems.find((problem) => problem !== undefined)
       if (problems.length > 0 && this.problem === undefined)

@@ -68,11 +68,14 @@ export class OptimisticView {
     statements: readonly SqlStatement[],
     context: ViewContext,
   ): readonly SqlResult[] {
+    return this.database(confirmed, pending, context).read(statements, { scope: this.#scope })
+  }
+
+  /** The view itself, in which omitted columns can be read. Valid until the next change. */
+  database(confirmed: LocalDatabase, pending: readonly ReplicaWrite[], context: ViewContext): LocalDatabase {
     this.#use(context)
     const isConfirmed = this.#database === undefined && pending.length === 0
-    return (isConfirmed ? confirmed : this.#rebased(confirmed, pending)).read(statements, {
-      scope: this.#scope,
-    })
+    return isConfirmed ? confirmed : this.#rebased(confirmed, pending)
   }
 
   #use({ caller, schema = [] }: ViewContext): void {

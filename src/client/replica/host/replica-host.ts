@@ -8,6 +8,7 @@ import type { Channel } from '../channel.ts'
 import { type CallHandlers, ChannelCalls, plainError, threadEnded } from '../channel-calls.ts'
 import { type ClusterHandlers, PageCluster } from '../cluster-relay.ts'
 import type { ReplicaStatus, WriteResult } from '../local-replica.ts'
+import type { FetchedFile } from './file-cache.ts'
 import { type LiveUpdate, LocalQuery } from './live-queries.ts'
 import {
   areEqual,
@@ -48,6 +49,8 @@ export interface HostHandlers {
   open(what: ReplicaIdentity): void
   read: ReplicaState['read']
   bind: ReplicaState['bind']
+  file: ReplicaState['file']
+  'file/keep'(file: FetchedFile): Promise<void>
   write(write: NewWrite): Promise<WriteResult>
   outcome(write: Pick<ReplicaWrite, 'id' | 'timeMs'>, signal: AbortSignal): Promise<WriteOutcome>
   cancel(id: string, signal: AbortSignal): Promise<boolean>
@@ -215,6 +218,12 @@ export class ReplicaHost {
     return {
       read: (statements) => this.#parts.copy.read(statements),
       bind: (binding) => this.#parts.copy.bind(binding),
+      file: (ref) => this.#parts.copy.file(ref),
+      'file/keep': async (file) => {
+        this.#lifetime.signal.throwIfAborted()
+        this.#parts.copy.keepFile(file)
+        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // which retries, and reports it
+      },
       write: (write) => this.#write(write),
       outcome: (write, signal) => this.#when(signal, () => this.#parts.copy.queue.outcomeOf(write)),
       cancel: (id, signal) => this.#cancel(id, signal),

@@ -19,6 +19,7 @@ import type {
   CopyRequest,
   Cursor,
   DeviceState,
+  FileRef,
 } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
@@ -27,6 +28,7 @@ import type { RowCaller, RowPartsInit } from '../../../sql/portable/index.ts'
 import type { Binding } from '../bound-cluster.ts'
 import type { DeviceStorage } from '../device-storage.ts'
 import type { ReplicaProgress, ReplicaStatus } from '../local-replica.ts'
+import { type CacheEntry, type FetchedFile, FileCache, type FoundFile, isPartial } from './file-cache.ts'
 import { LocalSchema, writeLocally } from './local-schema.ts'
 import { LocalTables } from './local-tables.ts'
 import { OptimisticView, type ViewContext } from './optimistic-view.ts'
@@ -218,6 +220,39 @@ export class ReplicaState {
     return results
   }
 
+  file(ref: FileRef): FoundFile {
+    if (!this.isComplete) throw notComplete()
+    return this.#checked(() => {
+      const view = this.#view.database(this.#confirmed.database, this.queue.waiting, this.#context)
+      return filesIn(this.#confirmed).find(ref, view)
+    })
+  }
+
+  /** Caches a download, unless the file has been set since it was looked up. */
+  keepFile(file: FetchedFile): void {
+    const now = this.file(file.ref)
+    if (!('place' in now) || now.id !== file.id) return
+    for (const copy of [this.#confirmed, this.#staged]) this.#checked(() => copy && filesIn(copy).put([file]))
+    this.#isChanged = true
+  }
+
+  /** The files that the newly confirmed writes have set, so that their author need not download them. */
+  #uploadedFiles({ last, refused }: DeviceState): readonly CacheEntry[] {
+    const { database, tables } = this.#confirmed
+    const partial = new Set(tables.schema.filter(isPartial).map(({ name }) => name.toLowerCase()))
+    if (partial.size === 0) return []
+    const done = this.queue.waiting.filter(
+      ({ number }) => number <= last && !refused.some((one) => one.number === number),
+    )
+    if (touchedBy(done.flatMap(({ statements }) => statements)).isDisjointFrom(partial)) return []
+    const view = new OptimisticView()
+    try {
+      return filesIn(this.#confirmed).written(view.database(database, done, this.#context))
+    } finally {
+      view.invalidate()
+    }
+  }
+
   /** Throws the reason if SQLite's error is about a table that the replica should have. */
   #checkTable(message: string): void {
     const name = /^no such table: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
@@ -394,6 +429,7 @@ export class ReplicaState {
   #reach(event: Extract<CopyEvent, { readonly type: 'live' | 'changes' }>): Touched {
     const { cursor, device } = event
     const changes = event.type === 'changes' ? event.changes : []
+    const uploaded = device && this.queue.isOwn(device) ? this.#uploadedFiles(device) : []
     const staged = this.#hasOtherTables ? this.#staging() : this.#staged
     ;(staged ?? this.#confirmed).tables.apply(changes)
     if (staged !== undefined) {
@@ -406,7 +442,10 @@ export class ReplicaState {
       this.#isStored &&= !this.#hasOtherTables
       this.#tables = this.#wanted
       this.#missing = []
+      filesIn(this.#confirmed).prune()
     }
+    filesIn(this.#confirmed).follow(changes)
+    if (uploaded.length > 0) filesIn(this.#confirmed).put(uploaded)
     const isAllNew =
       staged !== undefined || (event.type === 'live' && !areEqual([event.caller], [this.#caller]))
     if (event.type === 'live') {
@@ -508,6 +547,8 @@ export class ReplicaState {
       try {
         await this.#store.save(database, state)
       } catch (error) {
+        // Rows matter more than cached files.
+        if (hasErrorCode(error, 'REPLICA_STORAGE_FULL')) filesIn(this.#confirmed).put([], 0)
         this.#isChanged = true
         throw error
       }
@@ -523,6 +564,10 @@ const NOTHING: Touched = new Set<string>()
 
 function copied(database: LocalDatabase, schema: readonly CopiedSchema[] = []): Copied {
   return { database, tables: new LocalTables(database, schema) }
+}
+
+function filesIn({ database, tables }: Copied): FileCache {
+  return new FileCache(database, tables.schema)
 }
 
 /** The tables that the statements write are among these names. */

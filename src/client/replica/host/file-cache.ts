@@ -1,0 +1,164 @@
+/**
+ * The files in columns that a replica omits. The cache is part of the confirmed state, so a file is stored, and removed,
+ * in the same checkpoint as its row.
+ *
+ * An omitted column holds NULL unless a pending write has set it. As that may set NULL too, triggers note such writes in
+ * `debros_local_written`, which only has rows in the optimistic view.
+ */
+import {
+  type CopiedSchema,
+  type CopyChange,
+  type FileRef,
+  fileRowOf,
+  queryResultsOf,
+  selectFile,
+  selectPrimaryKey,
+} from '../../../api/index.ts'
+import type { LocalDatabase } from '../../../sql/embedded.ts'
+import type { SqlStatement, SqlValue } from '../../../sql/index.ts'
+import { foldCase, quoteIdentifier as quote, quoteString } from '../../../sql/portable/index.ts'
+import { failureOf, selectAll, statement } from './local-tables.ts'
+
+/** Each file counts as at least `fileBytesMin`, which bounds their number. */
+export const FILE_CACHE_LIMITS = Object.freeze({ cacheBytesMax: 256 * 1024 * 1024, fileBytesMin: 32 * 1024 })
+
+export interface CacheEntry {
+  readonly place: readonly [table: string, key: string, column: string]
+  /** Undefined if the value is NULL, or not cached. */
+  readonly bytes: Uint8Array | undefined
+  /** Changes with the content. Undefined if nothing is cached. */
+  readonly id?: number | undefined
+}
+
+export type FetchedFile = CacheEntry & { readonly ref: FileRef }
+
+/** Without a place, the device has the current value. */
+export type FoundFile = Pick<CacheEntry, 'bytes'> | FetchedFile
+
+const AT = '(tbl, key, col) = (?, ?, ?)'
+const NEXT_USE = '(SELECT coalesce(max(used), 0) + 1 FROM debros_local_files)'
+// The bytes have their own table, so that noting a use does not rewrite them.
+const TABLES = `CREATE TABLE IF NOT EXISTS debros_local_written (tbl, key, col, PRIMARY KEY (tbl, key, col)) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS debros_local_files (tbl, key, col, id, size, used UNIQUE, PRIMARY KEY (tbl, key, col)) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS debros_local_bytes (id INTEGER PRIMARY KEY, bytes);
+  CREATE TRIGGER debros_local_evict AFTER DELETE ON debros_local_files BEGIN DELETE FROM debros_local_bytes WHERE id = old.id; END`
+
+/** An expression for a row's key as a list of SQL constants. `quote` would cut a string at NUL. */
+const keyText = (terms: readonly string[]): string =>
+  terms
+    .map(
+      (term) => `iif(typeof(${term}) = 'text', 'CAST(x''' || hex(${term}) || ''' AS TEXT)', quote(${term}))`,
+    )
+    .join(" || ',' || ")
+const bytesOf = (value: SqlValue | undefined): Uint8Array | undefined =>
+  value instanceof Uint8Array ? value : undefined
+
+export function isPartial({ omitted = [] }: CopiedSchema): boolean {
+  return omitted.length > 0
+}
+
+/** For `LocalSchema`. Confirmed rows are applied at time 0. */
+export function fileSchema(synced: readonly CopiedSchema[]): string[] {
+  const triggers = synced.flatMap(({ name, key, omitted = [] }) =>
+    omitted.flatMap((column) => {
+      const place = [quoteString(name), keyText(key.map((one) => `new.${quote(one)}`)), quoteString(column)]
+      return ['INSERT', `UPDATE OF ${quote(column)}`].map(
+        (
+          event,
+        ) => `CREATE TRIGGER ${quote(`debros ${quote(name)} ${quote(column)} ${event}`)} AFTER ${event} ON ${quote(name)}
+          WHEN unixepoch() > 0 BEGIN INSERT INTO debros_local_written
+          SELECT ${place} WHERE NOT EXISTS (SELECT 1 FROM debros_local_written WHERE (tbl, key, col) = (${place})); END`,
+      )
+    }),
+  )
+  return triggers.length > 0 ? [TABLES, ...triggers] : []
+}
+
+export class FileCache {
+  readonly #database: LocalDatabase
+  readonly #tables: readonly CopiedSchema[]
+
+  constructor(database: LocalDatabase, synced: readonly CopiedSchema[]) {
+    this.#database = database
+    this.#tables = synced.filter(isPartial)
+  }
+
+  /** Looks in the optimistic view, and then in the cache. */
+  find(ref: FileRef, view: LocalDatabase): FoundFile {
+    const select = (query: SqlStatement) => queryResultsOf(view.read([query]), undefined)[0]?.values ?? []
+    const table = this.#tables.find(({ name }) => foldCase(name) === foldCase(ref.table))
+    const column = table?.omitted?.find((name) => foldCase(name) === foldCase(ref.column))
+    const terms = table ? [keyText(table.key.map(quote)), ...table.key.map(quote)] : []
+    const [value, text, ...values] =
+      fileRowOf(select(selectFile(ref, select(selectPrimaryKey(ref)).flat(), terms))) ?? []
+    if (table === undefined || column === undefined || value !== null) return { bytes: bytesOf(value) }
+    const place = [table.name, String(text), column] as const
+    if (select(statement(`SELECT 1 FROM debros_local_written WHERE ${AT}`, place)).length > 0)
+      return { bytes: undefined }
+    const cached = statement(
+      `SELECT id, bytes FROM debros_local_files JOIN debros_local_bytes USING (id) WHERE ${AT}`,
+      place,
+    )
+    const [[id, bytes] = []] = selectAll(this.#database, cached)
+    failureOf(this.#database, [
+      statement(`UPDATE debros_local_files SET used = ${NEXT_USE} WHERE ${AT}`, place),
+    ])
+    const key = Object.fromEntries(table.key.map((name, i) => [name, values[i] ?? '']))
+    return { place, bytes: bytesOf(bytes), id: id as number | undefined, ref: { ...ref, key } }
+  }
+
+  /** The files that the writes in this view have set. */
+  written(view: LocalDatabase): CacheEntry[] {
+    const places = selectAll(view, statement('SELECT * FROM debros_local_written LIMIT 1000'))
+    return places.flatMap(([table, text, column]) => {
+      const place = [String(table), String(text), String(column)] as const
+      const key = this.#tables.find(({ name }) => name === table)?.key.map(quote)
+      const sql = `SELECT CAST(${quote(place[2])} AS BLOB) FROM ${quote(place[0])} WHERE (${key}) = (${text})`
+      return selectAll(view, statement(sql)).map(([value]) => ({ place, bytes: bytesOf(value) }))
+    })
+  }
+
+  /** Stores the files whose rows are confirmed, and evicts the least recently used ones. A failure only costs a download. */
+  put(entries: readonly CacheEntry[], bytesMax: number = FILE_CACHE_LIMITS.cacheBytesMax): void {
+    const statements = entries.flatMap(({ place, bytes = null }) => {
+      const key = this.#tables.find(({ name }) => name === place[0])?.key.map(quote)
+      const row = statement(`SELECT 1 FROM ${quote(place[0])} WHERE (${key}) = (${place[1]})`)
+      const [found] = this.#database.read([row])
+      if (found?.kind !== 'rows' || found.values.length === 0) return []
+      const size = Math.max(bytes?.length ?? 0, FILE_CACHE_LIMITS.fileBytesMin)
+      return [
+        statement('INSERT INTO debros_local_bytes (bytes) VALUES (?)', [bytes]),
+        statement(`DELETE FROM debros_local_files WHERE ${AT}`, place),
+        statement(`INSERT INTO debros_local_files VALUES (?, ?, ?, last_insert_rowid(), ?, ${NEXT_USE})`, [
+          ...place,
+          size,
+        ]),
+      ]
+    })
+    const evict = `DELETE FROM debros_local_files WHERE used <= (SELECT max(used) FROM
+      (SELECT used, sum(size) OVER (ORDER BY used DESC) AS total FROM debros_local_files) WHERE total > ?)`
+    failureOf(this.#database, [...statements, statement(evict, [bytesMax])])
+  }
+
+  /** Removes the files of the rows that these changes remove. */
+  follow(changes: readonly CopyChange[]): void {
+    const statements = changes.flatMap(({ table, removed }) => {
+      const key = this.#tables.find(({ name }) => name === table)?.key.map((_, i) => `?${i + 2}`)
+      const sql = key && `DELETE FROM debros_local_files WHERE tbl = ?1 AND key = ${keyText(key)}`
+      return sql ? removed.map((values) => statement(sql, [table, ...values])) : []
+    })
+    failureOf(this.#database, statements)
+  }
+
+  /** Removes the files of all rows and columns that are gone, after a catch-up. Does nothing if there is no cache. */
+  prune(): void {
+    const kept = this.#tables.map(
+      ({ name, key, omitted = [] }) => `tbl = ${quoteString(name)} AND col IN (${omitted.map(quoteString)})
+        AND key IN (SELECT ${keyText(key.map(quote))} FROM ${quote(name)})`,
+    )
+    failureOf(this.#database, [
+      `DELETE FROM debros_local_files WHERE NOT (${kept.join(' OR ') || 0})`,
+      'DELETE FROM debros_local_bytes WHERE id NOT IN (SELECT id FROM debros_local_files)',
+    ])
+  }
+}
