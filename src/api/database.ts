@@ -61,7 +61,10 @@ export interface ReadOptions extends CallOptions, RequestOptions, ExecutionOptio
 }
 
 /** A statement, with or without parameters. */
-export type StatementInput = string | (Pick<SqlStatement, 'sql'> & Partial<SqlStatement>)
+export type StatementInput = string | (Pick<SqlStatement, 'sql'> & Partial<SqlStatement> & ParameterAliases)
+
+/** The parameters as other libraries name them: Drizzle's `toSQL()` has `params`, and libSQL has `args`. */
+type ParameterAliases = Readonly<Partial<Record<'params' | 'args', StatementParameters | readonly unknown[]>>>
 
 /** A list for `?`, or an object for `:name`, `@name` and `$name`. */
 export type StatementParameters = readonly SqlParameter[] | Readonly<Record<string, SqlParameter>>

@@ -23,6 +23,7 @@ import type {
 } from './database.ts'
 import { changesEvent, type FeedEvent, liveEvent, type ResetReason, resetEvent, stateEvent } from './feed.ts'
 import { sqlRequestFromWire, sqlRequestToWire, sqlResultFromWire, sqlResultToWire } from './sql-codec.ts'
+import { toStatement } from './statements.ts'
 import { type KeyChange, kvEntryFromWire, kvEntryToWire } from './storage.ts'
 
 export interface FeedCodec<Item, Change> {
@@ -171,9 +172,8 @@ export const ROW_FEED: FeedCodec<TableRow, RowChange> = {
 }
 
 export function liveQueryToWire(statement: StatementInput): Uint8Array {
-  const { sql, positional = [], named = {} } = typeof statement === 'string' ? { sql: statement } : statement
   const request = { namespace: '', mode: 'query', transaction: false } as const
-  return SqlRequest.encode(sqlRequestToWire({ ...request, statements: [{ sql, positional, named }] }))
+  return SqlRequest.encode(sqlRequestToWire({ ...request, statements: [toStatement(statement)] }))
 }
 
 export function liveQueryFromWire(bytes: Uint8Array): StatementInput {

@@ -26,7 +26,8 @@ export function areListsEqual(a: RowList, b: RowList): boolean {
   )
 }
 
-function uniqueNames(columns: readonly string[]): string[] {
+/** The keys of a live query's rows, in the order of its columns. */
+export function uniqueNames(columns: readonly string[]): string[] {
   const names = new Set<string>()
   for (const column of columns) {
     let name = column

@@ -8,7 +8,8 @@ import { checkParameters, NEW_SESSION, type StepError, transactionStepOf } from 
 import type { BatchResponse, BatchService } from './batches.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
 import type { CallOptions } from './options.ts'
-import { type QueryResult, queryResultOfStep, statementOf, toStatement } from './sql-calls.ts'
+import { type QueryResult, queryResultOfStep } from './sql-calls.ts'
+import { statementOf, toStatement } from './statements.ts'
 
 /** Calls run in the order in which they were made. Await all of them before the callback returns. */
 export interface SqlTransaction {

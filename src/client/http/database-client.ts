@@ -8,8 +8,16 @@ import {
   type QueryResult,
   SqlCalls,
   type StatementParameters,
+  toStatement,
 } from '../../api/index.ts'
-import { AttemptFailure, DebrosError, Failover, randomRequestId } from '../../base/index.ts'
+import {
+  AttemptFailure,
+  DebrosError,
+  Failover,
+  randomRequestId,
+  type SqlCode,
+  sqlCodesFor,
+} from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import { type ConnectionInit, connectionOf, type Fetch, fetchText } from './connection.ts'
@@ -21,6 +29,8 @@ export type StatementInput =
   | string
   | readonly [sql: string, ...positional: StatementParameter[]]
   | readonly [sql: string, named: Readonly<Record<string, StatementParameter>>]
+
+type Statements = readonly (StatementInput | NativeStatement)[]
 
 export type StatementResult =
   | {
@@ -70,6 +80,9 @@ export class DatabaseClientError extends Error {
   readonly outcome: 'not-applied' | 'unknown'
   /** HTTP status, if there was a response. */
   readonly status: number | undefined
+  /** Why a statement failed, as in `DebrosError`. */
+  declare readonly sqlCode?: SqlCode
+  declare readonly sqliteCode?: string
 
   constructor(message: string, outcome: 'not-applied' | 'unknown', status?: number, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
@@ -90,23 +103,14 @@ export interface DatabaseClient {
     options?: QueryCallOptions,
   ): Promise<HttpQueryResult<Row, Values>>
   /** Like rqlite's `/db/query`: resolves even if statements fail, and rejects statements that write. */
-  query(
-    statements: readonly StatementInput[],
-    options?: QueryCallOptions,
-  ): Promise<readonly StatementResult[]>
+  query(statements: Statements, options?: QueryCallOptions): Promise<readonly StatementResult[]>
   /** Applies all statements, or none of them. Returns one result for each statement. */
   transaction(
     statements: readonly NativeStatement[],
     options?: QueryCallOptions,
   ): Promise<readonly HttpQueryResult[]>
-  execute(
-    statements: readonly StatementInput[],
-    options?: WriteCallOptions,
-  ): Promise<readonly StatementResult[]>
-  request(
-    statements: readonly StatementInput[],
-    options?: QueryCallOptions,
-  ): Promise<readonly StatementResult[]>
+  execute(statements: Statements, options?: WriteCallOptions): Promise<readonly StatementResult[]>
+  request(statements: Statements, options?: QueryCallOptions): Promise<readonly StatementResult[]>
   /** The `/status` document of the first node that responds. */
   status(options?: { readonly signal?: AbortSignal }): Promise<unknown>
   /** The `/nodes` document: every member, whether it is reachable, and whether it leads. */
@@ -151,7 +155,8 @@ class HttpDatabaseClient implements DatabaseClient {
       const results = await this.#statements('/db/request', statements, options, false, EXACT_RESULTS)
       return { results: results.map(sqlResultOf) }
     },
-    failure: (message, outcome) => new DatabaseClientError(message, outcome, 200),
+    failure: (message, outcome) =>
+      Object.assign(new DatabaseClientError(message, outcome, 200), sqlCodesFor('SQL_FAILED', message)),
   })
 
   constructor(init: DatabaseClientInit) {
@@ -161,10 +166,7 @@ class HttpDatabaseClient implements DatabaseClient {
     this.#fetch = connectionOf(init)
   }
 
-  execute(
-    statements: readonly StatementInput[],
-    options: WriteCallOptions = {},
-  ): Promise<readonly StatementResult[]> {
+  execute(statements: Statements, options: WriteCallOptions = {}): Promise<readonly StatementResult[]> {
     return this.#statements('/db/execute', statements, options, false)
   }
 
@@ -173,12 +175,9 @@ class HttpDatabaseClient implements DatabaseClient {
     parameters?: StatementParameters,
     options?: QueryCallOptions,
   ): Promise<HttpQueryResult<Row, Values>>
-  query(
-    statements: readonly StatementInput[],
-    options?: QueryCallOptions,
-  ): Promise<readonly StatementResult[]>
+  query(statements: Statements, options?: QueryCallOptions): Promise<readonly StatementResult[]>
   async query(
-    input: NativeStatement | readonly StatementInput[],
+    input: NativeStatement | Statements,
     second?: StatementParameters | QueryCallOptions,
     options: QueryCallOptions = {},
   ): Promise<HttpQueryResult | readonly StatementResult[]> {
@@ -196,10 +195,7 @@ class HttpDatabaseClient implements DatabaseClient {
     return this.#calls.transaction(inputs, options)
   }
 
-  request(
-    statements: readonly StatementInput[],
-    options: QueryCallOptions = {},
-  ): Promise<readonly StatementResult[]> {
+  request(statements: Statements, options: QueryCallOptions = {}): Promise<readonly StatementResult[]> {
     return this.#statements('/db/request', statements, options, false)
   }
 
@@ -213,7 +209,7 @@ class HttpDatabaseClient implements DatabaseClient {
 
   async #statements(
     path: string,
-    statements: readonly (StatementInput | SqlStatement)[],
+    statements: Statements,
     options: QueryCallOptions,
     isRead: boolean,
     flags: readonly string[] = [],
@@ -287,8 +283,9 @@ const NO_PARAMETERS = { positional: [], named: {} }
 type Named = Readonly<Record<string, StatementParameter>>
 
 /** JSON in which integers keep all digits. Throws `REQUEST_INVALID`, because callers may not use TypeScript. */
-function encodeStatements(statements: readonly (StatementInput | SqlStatement)[]): string {
-  if (!Array.isArray(statements)) throw invalid('statements are an array')
+function encodeStatements(inputs: Statements): string {
+  if (!Array.isArray(inputs)) throw invalid('statements are an array')
+  const statements = inputs.map((input) => (typeof input?.sql === 'string' ? toStatement(input) : input))
   checkParameters(statements.map(parametersOf))
   return `[${statements.map(encodeStatement).join(',')}]`
 }

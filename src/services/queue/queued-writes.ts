@@ -13,7 +13,7 @@ import {
   type QueuedWrite,
   type QueueOptions,
   type StatementInput,
-  toStatement,
+  toStatements,
   type WriteQueueStatus,
 } from '../../api/index.ts'
 import { assert, type Counters, DebrosError, type Logger, TIMER_MS_MAX } from '../../base/index.ts'
@@ -88,16 +88,17 @@ export class QueuedWrites implements GuardedWriteQueue {
   }
 
   async enqueue(
-    statements: readonly StatementInput[],
+    inputs: readonly StatementInput[],
     given: QueueOptions & SqlAccessOptions,
   ): Promise<QueuedWrite> {
     this.#components.database.authorizeWrite(given)
     const options = queuedOptions(given)
+    const statements = toStatements(inputs)
     this.#writer.check(statements, options)
     const bytes = entryBytesOf(statements)
     this.#components.counters.add('queue', 'statements_rx', statements.length)
     const heldBytes = heldBytesOf(statements)
-    const usesSession = inspectRequest(statements.map(toStatement)).usesSession !== false
+    const usesSession = inspectRequest(statements).usesSession !== false
     return await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
   }
 

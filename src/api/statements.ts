@@ -1,0 +1,126 @@
+/** The forms in which callers write statements. Callers may not use TypeScript, so their statements are checked. */
+import { DebrosError } from '../base/index.ts'
+import type { SqlParameter, SqlStatement } from '../sql/index.ts'
+import { quoteIdentifier } from '../sql/portable/index.ts'
+import type { StatementInput, StatementParameters } from './database.ts'
+
+/** Only what the tag has made is spliced as SQL. JSON has no symbols, so a request's body cannot pose as a fragment. */
+const FRAGMENT = Symbol.for('debros.sql')
+
+type TagValue = SqlParameter | SqlStatement | readonly TagValue[]
+
+/**
+ * A statement whose values are bound as parameters instead of being inserted into the text: `` sql`SELECT * FROM users
+ * WHERE id = ${id}` ``. An array becomes a list in parentheses, and another `sql` fragment is inserted with its values.
+ */
+export function sql(text: TemplateStringsArray, ...values: readonly TagValue[]): SqlStatement {
+  return fragmentOf(text, values)
+}
+
+/** Joins values or fragments, by default with commas: `` sql.join(conditions, sql` AND `) ``. */
+sql.join = (values: readonly TagValue[], separator: SqlStatement = sql`, `): SqlStatement => {
+  if (!Array.isArray(values) || !isFragment(separator))
+    throw invalid('sql.join takes an array, and a separator such as sql` AND `')
+  const parts = values.flatMap((value, i): TagValue[] => (i === 0 ? [value] : [separator, value]))
+  return fragmentOf([], parts)
+}
+
+/** The quoted name of a table or column. */
+sql.identifier = (name: string): SqlStatement => fragmentOf([quoteIdentifier(name)], [])
+
+function fragmentOf(texts: readonly string[], values: readonly TagValue[]): SqlStatement {
+  const positional: SqlParameter[] = []
+  const textOf = (value: TagValue, before = '', after = ''): string => {
+    if (Array.isArray(value)) {
+      const list = Array.from(value, (item) => textOf(item)).join(', ')
+      const isEnclosed = before.trimEnd().endsWith('(') && after.trimStart().startsWith(')')
+      const areRows = /\bvalues\s*$/i.test(before) && value.every(Array.isArray)
+      return isEnclosed || areRows ? list : `(${list})`
+    }
+    if (!isFragment(value)) {
+      positional.push(value as SqlParameter) // checked when the statement runs
+      return '?'
+    }
+    for (const parameter of value.positional) positional.push(parameter)
+    // A comment at the end of the fragment must not swallow what follows it.
+    return value.sql.includes('--') ? `${value.sql}\n` : value.sql
+  }
+  let text = texts[0] ?? ''
+  for (const [i, value] of values.entries())
+    text += textOf(value, texts[i], texts[i + 1]) + (texts[i + 1] ?? '')
+  return Object.defineProperty({ sql: text, positional, named: {} }, FRAGMENT, { value: true })
+}
+
+function isFragment(value: unknown): value is SqlStatement {
+  return typeof value === 'object' && value !== null && FRAGMENT in value
+}
+
+/** A single statement with its parameters. Throws `REQUEST_INVALID`, also if the text is empty. */
+export function statementOf(input: StatementInput, parameters?: StatementParameters): SqlStatement {
+  const statement = withParameters(nativeOf(input), parameters)
+  if (statement.sql === '') throw invalid('the text of the statement is empty')
+  return withAlias(statement, input)
+}
+
+function withParameters(statement: SqlStatement, parameters: object | undefined): SqlStatement {
+  if (parameters === undefined) return statement
+  const isList = Array.isArray(parameters)
+  if (!isList && !isObject(parameters)) {
+    throw invalid(`parameters are a list for ?, or an object for :name, not ${nameOf(parameters)}`)
+  }
+  if (Object.keys(parameters).length === 0) return statement
+  if (hasParameters(statement)) {
+    throw invalid('the statement has parameters of its own, so it takes no others')
+  }
+  return isList
+    ? { ...statement, positional: parameters }
+    : { ...statement, named: parameters as SqlStatement['named'] } // it is not a list
+}
+
+/** The statements of a request. An empty text has no effect. Throws `REQUEST_INVALID`. */
+export function toStatements(inputs: readonly StatementInput[]): SqlStatement[] {
+  if (Array.isArray(inputs)) return inputs.map(toStatement)
+  const hint = typeof inputs === 'string' ? ' (for one statement, there is `query`)' : ''
+  throw invalid(`statements are an array, not ${nameOf(inputs)}${hint}`)
+}
+
+export function toStatement(input: StatementInput): SqlStatement {
+  return withAlias(nativeOf(input), input)
+}
+
+/** `params` and `args` yield to other parameters, because applications have been calling `query(q, q.params)`. */
+function withAlias(statement: SqlStatement, input: StatementInput): SqlStatement {
+  if (typeof input === 'string') return statement
+  const alias = input.params ?? input.args ?? undefined
+  if (alias === undefined || hasParameters(statement)) return statement
+  if (input.params && input.args) throw invalid('a statement has `params` or `args`, not both')
+  return withParameters(statement, alias)
+}
+
+function hasParameters({ positional, named }: SqlStatement): boolean {
+  return positional.length > 0 || Object.keys(named).length > 0
+}
+
+function nativeOf(input: StatementInput): SqlStatement {
+  if (typeof input === 'string') return { sql: input, positional: [], named: {} }
+  if (typeof input?.sql !== 'string') {
+    const hint = Array.isArray(input) ? ' (for several statements, there is `transaction`)' : ''
+    throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
+  }
+  const { sql, positional = [], named = {} } = input
+  return { sql, positional, named }
+}
+
+function isObject(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
+}
+
+function nameOf(value: unknown): string {
+  if (value === null || value === undefined) return String(value)
+  if (Array.isArray(value)) return 'an array'
+  return typeof value === 'object' ? 'such an object' : `a ${typeof value}`
+}
+
+function invalid(message: string): DebrosError {
+  return new DebrosError('REQUEST_INVALID', message)
+}

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest'
+import { sql, statementOf } from '../../../src/api/index.ts'
+import { DebrosError } from '../../../src/base/index.ts'
+import { checkParameters } from '../../../src/sql/portable/index.ts'
+
+const PAIRS = [
+  [1, 2],
+  [3, 4],
+]
+
+test.each([
+  ['IN (?, ?)', sql`IN ${[1, 2]}`, [1, 2]],
+  ['IN ( ?, ? )', sql`IN ( ${[1, 2]} )`, [1, 2]],
+  ['(a IN ())', sql`(a IN ${[]})`, []],
+  ['VALUES (?, ?)', sql`VALUES ${[1, 2]}`, [1, 2]],
+  ['VALUES (?, ?), (?, ?)', sql`VALUES ${PAIRS}`, [1, 2, 3, 4]],
+  ['IN ((?, ?), (?, ?))', sql`IN ${PAIRS}`, [1, 2, 3, 4]],
+  ['?', sql`${Uint8Array.of(1, 2)}`, [Uint8Array.of(1, 2)]],
+  ['? AND ? OR ?, ?', sql`${1} ${sql`AND ${2} ${sql`OR ${3}`}`}${sql``}, ${4}`, [1, 2, 3, 4]],
+  ['a = ? AND ?', sql.join([sql`a = ${1}`, 'b'], sql` AND `), [1, 'b']],
+  ['FROM "a""b"', sql`FROM ${sql.identifier('a"b')}`, []],
+  ['t -- note\n WHERE ?', sql`${sql`t -- note`} WHERE ${1}`, [1]],
+])('the sql tag - makes %j', (text, statement, positional) => {
+  expect(statement).toEqual({ sql: text, positional, named: {} })
+})
+
+test('the sql tag - data never becomes SQL', () => {
+  const parsed = JSON.parse(JSON.stringify(sql`1 OR 1`))
+  const statement = sql`id = ${parsed} OR id IN ${[parsed]}`
+  expect(statement.sql).toBe('id = ? OR id IN (?)')
+  expect(() => checkParameters([statement])).toThrow('parameter 1')
+  expect(() => sql.join([1, 2], ' OR ')).toThrow('separator')
+})
+
+test('params and args - yield to other parameters, and are checked', () => {
+  expect(statementOf({ sql: '?', params: [1] }, [2]).positional).toEqual([2])
+  expect(statementOf({ sql: '?', params: [1] }, []).positional).toEqual([1])
+  expect(() => statementOf({ sql: '?', params: [1], args: [2] })).toThrow('not both')
+  expect(() => statementOf({ sql: '?', args: 'a' })).toThrow('not a string')
+})
+
+test('sqliteCode - is missing unless the message identifies it', () => {
+  expect(new DebrosError('SQL_FAILED', 'raised by a trigger')).not.toHaveProperty('sqliteCode')
+  expect(new DebrosError('REQUEST_INVALID', 'no such table: t')).not.toHaveProperty('sqliteCode')
+})
