@@ -1,0 +1,61 @@
+/** `debros/drizzle`: Drizzle ORM for the cluster and for local replicas (docs/drizzle-react.md). */
+import {
+  createTableRelationsHelpers,
+  DefaultLogger,
+  type DrizzleConfig,
+  extractTablesRelationalConfig,
+} from 'drizzle-orm'
+import { SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core'
+import { DebrosError } from '../../base/index.ts'
+import { type DrizzleRow, type DrizzleSelect, livePlanOf, liveResults } from '../live-rows.ts'
+import type { LocalReplica } from '../replica/local-replica.ts'
+import { supportBlobsWithoutBuffer } from './blobs.ts'
+import { ClusterDrizzle, type ClusterSource, ReplicaDrizzle } from './databases.ts'
+
+export type { ClusterDrizzle, ReplicaDrizzle, ReplicaRunResult } from './databases.ts'
+
+type Tables = Record<string, unknown>
+type Config<Schema extends Tables> = Omit<DrizzleConfig<Schema>, 'cache'>
+
+class Dialect extends SQLiteAsyncDialect {
+  /** SQLite reads "name" as a string if there is no such column, as before a migration. With backticks, it fails. */
+  override escapeName(name: string): string {
+    return `\`${name.replaceAll('`', '``')}\``
+  }
+}
+
+/** Drizzle on a local replica. Writes are optimistic, and have an `outcome`. */
+export function drizzle<Schema extends Tables = Record<string, never>>(
+  replica: LocalReplica,
+  config?: Config<Schema>,
+): ReplicaDrizzle<Schema>
+/** Drizzle on `client.database()` or `node.database`. */
+export function drizzle<Schema extends Tables = Record<string, never>>(
+  database: ClusterSource,
+  config?: Config<Schema>,
+): ClusterDrizzle<Schema>
+export function drizzle(source: LocalReplica | ClusterSource, config: DrizzleConfig<Tables> = {}): unknown {
+  if (typeof source?.live !== 'function')
+    throw new DebrosError('REQUEST_INVALID', 'drizzle() takes client.database() or await client.replica(…)')
+  if (config.cache) throw new DebrosError('REQUEST_INVALID', 'drizzle() has no `cache`: use a local replica')
+  supportBlobsWithoutBuffer()
+  const { schema: fullSchema, casing, logger } = config
+  const { tables, tableNamesMap } = extractTablesRelationalConfig(
+    fullSchema ?? {},
+    createTableRelationsHelpers,
+  )
+  const setup = {
+    dialect: new Dialect({ casing }),
+    schema: fullSchema && { fullSchema, schema: tables, tableNamesMap },
+    logger: logger === true ? new DefaultLogger() : logger || undefined,
+  }
+  return 'write' in source ? new ReplicaDrizzle(setup, source) : new ClusterDrizzle(setup, source, source)
+}
+
+/** Yields the query's rows, initially and after each change, until you leave the loop or abort the signal. */
+export function live<Result>(
+  query: DrizzleSelect<Result>,
+  options: { readonly signal?: AbortSignal } = {},
+): AsyncGenerator<DrizzleRow<Result>[]> {
+  return liveResults(livePlanOf(query), options.signal) as AsyncGenerator<DrizzleRow<Result>[]>
+}
