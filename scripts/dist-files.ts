@@ -17,7 +17,7 @@ export interface DistFile {
 const CACHE = 'cache'
 const SERVERS = ['node', 'rqlited', 'gateway']
 
-const LIBRARIES = ['index', 'client/index', 'testing/index']
+const LIBRARIES = ['index', 'client/index', 'client/drizzle/index', 'client/react/index', 'testing/index']
 const PROGRAMS = ['cli/main', 'cli/shell/main', 'cli/rqlited/main']
 
 /** The files that point to the build `name`. */

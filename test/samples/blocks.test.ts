@@ -1,4 +1,5 @@
 /** Every block of code in the documents is checked in some way, or says why not. */
+import { transformSync } from 'esbuild'
 import { expect, test } from 'vitest'
 import { resolveConfig } from '../../src/node/config/resolve.ts'
 import { documentPages } from '../tidy/sources.ts'
@@ -15,6 +16,8 @@ const CHECKS: Readonly<Record<string, (sample: Sample) => void>> = {
   // test/conformance/libsql runs them.
   python: () => {},
   go: () => {},
+  // Parts of React apps.
+  tsx: ({ text }) => void transformSync(text, { loader: 'tsx' }),
   // run.test.ts runs them.
   sh: ({ text }) => expect(text).not.toContain('…'),
   ts: ({ text }) => expect(text).not.toContain('…'),

@@ -19,7 +19,7 @@ export function newProject(): string {
   const project = mkdtempSync(join(tmpdir(), 'debros-samples-'))
   mkdirSync(join(project, 'node_modules/@types'), { recursive: true })
   symlinkSync(ROOT, join(project, 'node_modules/debros'))
-  for (const name of ['@types/node', 'it-pipe', 'vitest'])
+  for (const name of ['@types/node', 'drizzle-orm', 'it-pipe', 'vitest'])
     symlinkSync(join(ROOT, 'node_modules', name), join(project, 'node_modules', name))
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
   return project

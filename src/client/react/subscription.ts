@@ -1,0 +1,57 @@
+/**
+ * The base of all hooks. Each set of arguments gets a store of its own, so no render can see a value that belongs to
+ * earlier arguments. Work starts only when React subscribes, and thus never on a server or in a discarded render.
+ */
+import { useMemo, useSyncExternalStore } from 'react'
+import { hasErrorCode, toError } from '../../base/index.ts'
+import { mayWorkLater } from '../services/network-feed.ts'
+
+const RETRY_MS = 250
+const RETRY_MAX_MS = 5_000
+
+interface Task<Value> {
+  readonly initial: Value
+  run(emit: (value: Value) => void, signal: AbortSignal): Promise<void>
+  failed(error: Error): Value
+}
+
+/** Restarts the task when `owner` changes its identity, or `input` its content. */
+export function useTask<Value>(owner: unknown, input: unknown, task: Task<Value>): Value {
+  const key = JSON.stringify(input, (_, value) =>
+    typeof value === 'bigint' || typeof value === 'number' ? { [typeof value]: `${value}` } : value,
+  )
+  const { subscribe, current, initial } = useMemo(() => storeOf(task), [owner, key])
+  return useSyncExternalStore(subscribe, current, initial)
+}
+
+function storeOf<Value>(task: Task<Value>) {
+  let value = task.initial
+  const subscribe = (notify: () => void): (() => void) => {
+    const stop = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const emit = (next: Value): void => {
+      if (stop.signal.aborted) return
+      value = next
+      notify()
+    }
+    const attempt = async (pauseMs: number): Promise<void> => {
+      try {
+        if (!stop.signal.aborted) await task.run(emit, stop.signal)
+      } catch (error) {
+        const isNewUser = hasErrorCode(error, 'FEED_CALLER_CHANGED')
+        emit(isNewUser ? task.initial : task.failed(toError(error)))
+        // A query that fails now may only be waiting for a migration.
+        const mayRecover = isNewUser || mayWorkLater(error) || hasErrorCode(error, 'FEED_QUERY_FAILED')
+        if (mayRecover && !stop.signal.aborted)
+          timer = setTimeout(attempt, isNewUser ? 0 : pauseMs, Math.min(2 * pauseMs, RETRY_MAX_MS))
+      }
+    }
+    queueMicrotask(() => attempt(RETRY_MS)) // StrictMode's trial subscription has ended by then
+    return () => {
+      stop.abort()
+      clearTimeout(timer)
+      value = task.initial // React may subscribe again, and what the value refers to is closed
+    }
+  }
+  return { subscribe, current: () => value, initial: () => task.initial }
+}
