@@ -19,6 +19,7 @@ import { MEMBERSHIP } from './membership.ts'
 import { MIGRATIONS } from './migrations.ts'
 import type { Bug, BugId, Mutant } from './mutant.ts'
 import { OFFLINE_SYNC } from './offline-sync.ts'
+import { ORM_BUGS } from './orm.ts'
 import { PAGES } from './pages.ts'
 import { QUOTAS } from './quotas.ts'
 import { READ_BUGS } from './reads.ts'
@@ -60,6 +61,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...BUILDS,
   ...DEVICES,
   ...OFFLINE_SYNC,
+  ...ORM_BUGS,
   ...PAGES,
   ...QUOTAS,
   ...COPIES,
