@@ -112,7 +112,8 @@ export interface NetworkClient extends AsyncDisposable {
   config(): ResolvedClientConfig
 }
 
-export interface ClientServices extends Pick<NodeServices, 'login' | 'apps' | 'peers'> {
+export interface ClientServices extends Pick<NodeServices, 'apps' | 'peers'> {
+  readonly login: LoginService
   readonly storage: StorageService
   readonly pubsub: PubSubService
   /** `ownCounts` and `wholeText` are always on. The staleness of reads cannot be bounded. */
