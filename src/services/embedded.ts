@@ -92,6 +92,7 @@ export class EmbeddedDatabase implements NodeDatabase {
   parse: DatabaseService['parse'] = (inputs, options) => this.#service.parse(inputs, asNode(options))
   parts: DatabaseService['parts'] = (statement, parameters, options) =>
     this.#service.parts(statement, parameters, asNode(options))
+  readFile: NodeDatabase['readFile'] = (file, options) => this.#service.readFile(file, asNode(options))
   writeFromDevice: DatabaseService['writeFromDevice'] = (writes, options) =>
     this.#service.writeFromDevice(writes, asNode(options))
   backup: DatabaseService['backup'] = (options) => this.#service.backup(asNode(options))

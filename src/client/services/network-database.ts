@@ -338,8 +338,9 @@ export class RemoteDatabase
       signal: call.signal,
     })
     try {
-      const [part] = await Array.fromAsync(streamParts(this.context, call))
-      const [digest, bytes] = (part?.values[0] ?? []) as readonly [string?, (Uint8Array | null)?]
+      let row: readonly SqlValue[] = []
+      for await (const { values } of streamParts(this.context, call)) row = values[0] ?? row
+      const [digest, bytes] = row as readonly [string?, (Uint8Array | null)?]
       return digest === undefined ? undefined : { digest, bytes: bytes ?? undefined }
     } finally {
       this.#downloads.leave(DOWNLOAD.bytes)
