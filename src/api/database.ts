@@ -226,7 +226,7 @@ export interface DatabaseFeeds {
  * - `SQL_DISALLOWED_PRAGMA`, `SQL_REFUSED`, `SQL_TOO_LARGE`, `NAMESPACE_INVALID`, `REQUEST_INVALID` (not-applied): the
  *   request is invalid.
  */
-export interface DatabaseService extends DatabaseFeeds {
+export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions & RowSecurityOptions> {
   /** Throws `RAFT_BUSY` if such requests are currently being shed, so that a server can reject one before reading it. */
   admit(kind: 'read' | 'write'): void
   /** Whether a reader thread is running. The first read starts one, which costs time and memory. */
@@ -299,10 +299,7 @@ export interface DatabaseService extends DatabaseFeeds {
 }
 
 /** The database as servers get it. It decides from the principal, which for a restricted caller replaces `caller`. */
-export type GuardedDatabase = Guarded<
-  DatabaseService & FileService<ReadOptions & RowSecurityOptions>,
-  SqlAccessOptions
->
+export type GuardedDatabase = Guarded<DatabaseService, SqlAccessOptions>
 
 export interface QueueOptions extends Omit<CallOptions, 'timeoutMs'>, RequestOptions {
   /** How long to wait for room in the queue. @default 10_000 */
