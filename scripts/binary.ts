@@ -21,6 +21,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 // The part of pkg that accepts a given Node. Its command would download one.
 import pkg from '@yao-pkg/pkg/lib-es5/sea.js'
+import { readTemplate, TEMPLATE_ASSET } from '../src/cli/init/template.ts'
 import { writeBuildInfo } from './build-info.ts'
 import { bundleForBinary } from './bundle.ts'
 import { commitTime } from './commit-time.ts'
@@ -40,6 +41,7 @@ async function makeBinary(parts: string, arch: Arch): Promise<string> {
   await bundleForBinary(root, parts, assets)
   writeBuildInfo(root, assets)
   writeLicenses(root, assets, { withNode: true })
+  writeFileSync(join(assets, TEMPLATE_ASSET), JSON.stringify(readTemplate()))
   cpSync(join(root, 'src/sql/builds'), assets, { recursive: true })
   const native = join(root, 'node_modules/classic-level/prebuilds', NATIVE_CODE[arch])
   copyFileSync(native, join(assets, 'leveldb.node'))

@@ -7,7 +7,16 @@ import type { Edit } from './mutant.ts'
 
 export const ROOT = join(import.meta.dirname, '../..')
 
-const COPIED = ['proto', 'scripts', 'src', 'test', 'package.json', 'tsconfig.json', 'vitest.config.ts']
+const COPIED = [
+  'examples',
+  'proto',
+  'scripts',
+  'src',
+  'test',
+  'package.json',
+  'tsconfig.json',
+  'vitest.config.ts',
+]
 
 export class Workspace {
   readonly dir: string

@@ -1,0 +1,22 @@
+-- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
+-- claim('email') is a verified address: logins.json rejects other tokens.
+INSERT INTO debros_rules (on_table, action, allow) VALUES
+  ('teams', 'read', 'id IN (SELECT team FROM members WHERE email = claim(''email''))'),
+  ('teams', 'insert', 'owner = caller() AND typeof(name) = ''text'' AND length(name) BETWEEN 1 AND 60'),
+
+  ('members', 'read', 'email = claim(''email'') OR team IN (SELECT team FROM members WHERE person = caller())'),
+  -- Only the owner invites, and cannot accept for anyone else.
+  ('members', 'insert', 'team IN (SELECT id FROM teams WHERE owner = caller())
+    AND (person IS NULL OR (person = caller() AND email = claim(''email'')))'),
+  -- Accepting an invitation, which cannot be moved to another team.
+  ('members', 'update', 'email = claim(''email'') AND new.person = caller() AND new.team = old.team'),
+  -- The owner removes others; others leave or decline.
+  ('members', 'delete', 'CASE WHEN team IN (SELECT id FROM teams WHERE owner = caller())
+    THEN person IS NOT caller() ELSE email = claim(''email'') END'),
+
+  ('tasks', 'read', 'team IN (SELECT team FROM members WHERE person = caller())'),
+  ('tasks', 'insert', 'team IN (SELECT team FROM members WHERE person = caller()) AND author = claim(''email'')
+    AND length(title) BETWEEN 1 AND 200 AND ifnull(length(photo), 0) <= 1000000'),
+  ('tasks', 'update', 'team IN (SELECT team FROM members WHERE person = caller()) AND new.author = old.author
+    AND length(new.title) BETWEEN 1 AND 200 AND ifnull(length(new.photo), 0) <= 1000000'),
+  ('tasks', 'delete', 'team IN (SELECT team FROM members WHERE person = caller())');

@@ -1,0 +1,20 @@
+import { emailOTPClient, jwtClient } from 'better-auth/client/plugins'
+import { createAuthClient } from 'better-auth/react'
+
+export type User = { id: string; email: string }
+
+export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()] })
+/** Remembered so that the app opens offline. The credential is an HttpOnly cookie. */
+export const user: User | null = JSON.parse(localStorage.getItem('user') ?? 'null')
+addEventListener('storage', ({ key }) => key === 'user' && location.reload())
+
+export function setUser(next: User | null): void {
+  localStorage.setItem('user', JSON.stringify(next && { id: `board:${next.id}`, email: next.email }))
+  location.reload()
+}
+
+export async function getAccessToken(): Promise<string | undefined> {
+  const { data, error } = await auth.token()
+  if (error?.status === 401) setUser(null) // pending writes wait for the next sign-in
+  return data?.token
+}

@@ -1,0 +1,56 @@
+import type { RefusedWrite } from 'debros/client'
+import { Check, CloudOff, RefreshCw } from 'lucide-react'
+import type { Data } from '../data.ts'
+
+export function Status({ data }: { data: Data }) {
+  const { isConnected, waiting, problem } = data.status
+  const [Icon, label] = !isConnected
+    ? [CloudOff, 'Offline']
+    : waiting > 0
+      ? [RefreshCw, 'Syncing']
+      : [Check, 'Synced']
+  return (
+    <span role="status" className={`status ${label.toLowerCase()}`} title={problem?.message}>
+      <Icon />
+      {label}
+      {waiting > 0 && ` · ${waiting} pending`}
+    </span>
+  )
+}
+
+/** A write can be rejected long after it was made, for example if its author has been removed from the team. */
+export function Problems({ data }: { data: Data }) {
+  const { problem, closedTables } = data.status
+  const error =
+    data.teams.error ?? data.members.error ?? data.tasks.error ?? (problem?.retryable ? undefined : problem)
+  const message = closedTables?.[0]?.reason ?? error?.message
+  return (
+    <>
+      {message && (
+        <p className="notice error" role="alert">
+          {message}
+        </p>
+      )}
+      {data.refused.map((write) => (
+        <div className="notice error" role="alert" key={write.id}>
+          <p>
+            <b>{write.outcome.kind === 'refused' ? 'Not saved' : 'May not have been saved'}:</b>{' '}
+            {describe(write)}
+            <small>{write.outcome.message}</small>
+          </p>
+          <button type="button" onClick={() => data.replica.dismiss([write.id])}>
+            Dismiss
+          </button>
+        </div>
+      ))}
+    </>
+  )
+}
+
+/** The first string that is not an id is what the user typed. */
+function describe({ statements, timeMs }: RefusedWrite): string {
+  const text = statements[0].positional.find(
+    (value) => typeof value === 'string' && !/^board:|^[\da-f-]{36}$/.test(value),
+  )
+  return text ? `“${text}”` : `your change of ${new Date(timeMs).toLocaleString()}`
+}

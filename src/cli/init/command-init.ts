@@ -1,0 +1,49 @@
+/** `debros init`: writes a new project. */
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { DebrosError, errorMessage } from '../../base/index.ts'
+import type { CommandContext } from '../commands.ts'
+import { commandLine } from '../dev/dev-plan.ts'
+import { ownTarball, readTarball } from './tarball.ts'
+import { readTemplate } from './template.ts'
+
+const HELP = `
+Examples:
+  $ debros init board
+  $ cd board && npm install && npm run dev
+`
+
+export function addInitCommand({ program, io }: CommandContext): void {
+  program
+    .command('init')
+    .summary('create a web app to start from')
+    .description('Creates a team task board that works offline, with Vite, React, Drizzle and Better Auth.')
+    .argument('<dir>', 'a new or empty directory')
+    .option('--package <file>', 'the tarball of debros that the app uses (default: this installation)')
+    .addHelpText('after', HELP)
+    .action(async (dir: string, options: { readonly package?: string }) => {
+      const isEmpty = (): boolean => readdirSync(dir).every((name) => name === '.git')
+      if (dir === '' || (existsSync(dir) && !(statSync(dir).isDirectory() && isEmpty())))
+        throw new DebrosError('INPUT_INVALID', `"${dir}" is not an empty directory; choose a new name`)
+      const tarball = await (options.package === undefined ? ownTarball() : readTarball(options.package))
+      writeAll(dir, [...readTemplate(), ['vendor/debros.tgz', tarball]])
+      io.out(`Created a task board. Start it with:\n\n  ${commandLine(['cd', dir])}`)
+      io.out('  npm install\n  npm run dev')
+    })
+}
+
+/** Removes what it has created if a file cannot be written. */
+function writeAll(dir: string, files: readonly (readonly [string, string | Uint8Array])[]): void {
+  const created: (string | undefined)[] = []
+  try {
+    for (const [name, content] of files) {
+      const path = join(dir, name)
+      created.push(mkdirSync(dirname(path), { recursive: true }))
+      writeFileSync(path, content, { flag: 'wx' })
+      created.push(path)
+    }
+  } catch (cause) {
+    for (const path of created) if (path !== undefined) rmSync(path, { recursive: true, force: true })
+    throw new DebrosError('FILE_NOT_WRITTEN', `cannot create ${dir}: ${errorMessage(cause)}`, { cause })
+  }
+}

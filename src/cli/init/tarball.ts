@@ -1,0 +1,37 @@
+/** A new project gets its own tarball of debros, because the name on the npm registry is not ours. */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gunzipSync, gzipSync } from 'node:zlib'
+import { packTar, unpackTar } from 'modern-tar'
+import { DebrosError, errorMessage, isSingleExecutable } from '../../base/index.ts'
+import { filesIn, packageRoot, templatePaths } from './template.ts'
+
+const ADVICE = 'run "npm pack" in a checkout of debros, and pass the tarball with --package'
+
+/** Packs this installation. Its path would not do: npx runs it from a cache, and servers lack the checkout. */
+export async function ownTarball(): Promise<Uint8Array> {
+  const root = isSingleExecutable() ? undefined : packageRoot()
+  if (root === undefined || !existsSync(join(root, 'dist/index.js')))
+    throw new DebrosError('INPUT_INVALID', `this program does not include the client library: ${ADVICE}`)
+  const build = /build-\w+/.exec(readFileSync(join(root, 'dist/index.js'), 'utf8'))?.[0]
+  const unused = new RegExp(`^dist/(?:binary|unfinished-|${build}/cache|(?!${build})build-[\\da-f]+$)`)
+  const files = ['dist', 'docs'].flatMap((folder) => filesIn(root, (path) => unused.test(path), folder))
+  const entries = ['package.json', 'LICENSE', ...files, ...templatePaths(root)].map((path) => {
+    const body = readFileSync(join(root, path))
+    return { header: { name: `package/${path}`, size: body.length }, body }
+  })
+  return gzipSync(await packTar(entries))
+}
+
+export async function readTarball(path: string): Promise<Uint8Array> {
+  try {
+    const bytes = readFileSync(path)
+    const [manifest] = await unpackTar(gunzipSync(bytes), {
+      filter: ({ name }) => name === 'package/package.json',
+    })
+    if (manifest && JSON.parse(new TextDecoder().decode(manifest.data)).name === 'debros') return bytes
+    throw new Error('it contains something else')
+  } catch (cause) {
+    throw new DebrosError('INPUT_INVALID', `${path} is not debros (${errorMessage(cause)}): ${ADVICE}`)
+  }
+}

@@ -1,0 +1,110 @@
+/** The migrations and login settings of the app that `debros init` writes. */
+import { beforeAll, expect, test } from 'vitest'
+import { readTemplate } from '../../src/cli/init/template.ts'
+import { newClient } from '../../src/client/index.ts'
+import { MemoryDataDir } from '../../src/cluster/index.ts'
+import { createNode } from '../../src/index.ts'
+import { startSignedProvider } from '../signed-provider.ts'
+
+const DENIED = { sqlCode: 'denied' }
+let provider: Awaited<ReturnType<typeof startSignedProvider>>
+let bootstrapPeers: readonly string[]
+
+async function as(name: string, sql: string, claims = {}) {
+  const accessToken = await provider.token(name, 'board', {
+    email: `${name}@x`,
+    email_verified: true,
+    ...claims,
+  })
+  await using client = newClient({ appName: 'board', bootstrapPeers, accessToken })
+  return (await client.database().query(sql)).values.flat()
+}
+
+const task = (id: string, team: string, author: string) =>
+  `INTO tasks VALUES ('${id}', '${team}', 'Title', 'todo', '${author}@x', 0, 1, x'01')`
+
+// Anna owns team a, which has a task, and has invited Ben. Eve owns team e.
+beforeAll(async () => {
+  const template = new Map(readTemplate())
+  provider = await startSignedProvider()
+  const node = await createNode({
+    dataDir: new MemoryDataDir(),
+    listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
+    loginProviders: [
+      { ...JSON.parse(template.get('logins.json')!)[0], ...provider.settings('board', 'board') },
+    ],
+  })
+  bootstrapPeers = node.multiaddrs
+  await using admin = newClient({ appName: 'board', bootstrapPeers })
+  for (const [path, text] of template) if (path.endsWith('.sql')) await admin.database().query(text)
+  for (const name of ['anna', 'eve']) {
+    await as(name, `INSERT INTO teams VALUES ('${name[0]}', 'Team', caller())`)
+    await as(name, `INSERT INTO members VALUES ('${name[0]}', claim('email'), caller())`)
+    await as(name, `INSERT ${task(name, name[0]!, name)}`)
+  }
+  await as('anna', "INSERT INTO members VALUES ('a', 'ben@x', NULL)")
+  return async () => {
+    await node.stop()
+    provider.stop()
+  }
+})
+
+test('board - nobody gets into a team uninvited', async () => {
+  for (const sql of [
+    "INSERT INTO members VALUES ('a', 'eve@x', NULL)",
+    "INSERT INTO members VALUES ('a', 'eve@x', caller())",
+    "UPDATE members SET team = 'a'",
+    "REPLACE INTO members VALUES ('a', 'ben@x', caller())",
+    "REPLACE INTO teams VALUES ('a', 'Mine', caller())",
+    "INSERT INTO members VALUES ('e', 'anna@x', 'board:anna')",
+  ])
+    await expect(as('eve', sql), sql).rejects.toMatchObject(DENIED)
+  await as('eve', 'UPDATE members SET person = caller()')
+  expect(
+    await as('eve', 'SELECT id FROM teams UNION SELECT team FROM members UNION SELECT team FROM tasks'),
+  ).toEqual(['e'])
+})
+
+test('board - tasks cannot be forged, or written into other teams', async () => {
+  for (const sql of [
+    `INSERT ${task('new', 'a', 'eve')}`,
+    `INSERT ${task('new', 'e', 'anna')}`,
+    `REPLACE ${task('anna', 'e', 'eve')}`,
+    "UPDATE tasks SET team = 'a'",
+    "UPDATE tasks SET author = 'anna@x'",
+    'UPDATE tasks SET photo = zeroblob(1000001)',
+  ])
+    await expect(as('eve', sql), sql).rejects.toMatchObject(DENIED)
+})
+
+test('board - an unverified address grants nothing', async () => {
+  for (const email_verified of [false, undefined])
+    await expect(as('eve', 'SELECT * FROM teams', { email: 'ben@x', email_verified })).rejects.toThrow(
+      'email_verified',
+    )
+})
+
+test.each(['user', 'session', 'account', 'verification', 'jwks'])(
+  'board - auth_%s is closed',
+  async (name) => {
+    for (const sql of [
+      `SELECT * FROM auth_${name}`,
+      `INSERT INTO auth_${name} (id) VALUES ('x')`,
+      `DELETE FROM auth_${name}`,
+    ])
+      await expect(as('anna', sql), sql).rejects.toMatchObject(DENIED)
+  },
+)
+
+test('board - a member has access from accepting until being removed', async () => {
+  const accept = "UPDATE members SET person = caller() WHERE email = 'ben@x'"
+  expect(await as('ben', 'SELECT id FROM teams UNION SELECT id FROM tasks')).toEqual(['a'])
+  await as('ben', accept)
+  expect(await as('ben', 'SELECT id FROM tasks')).toEqual(['anna'])
+  await expect(as('ben', "INSERT INTO members VALUES ('a', 'eve@x', NULL)")).rejects.toMatchObject(DENIED)
+  await as('ben', "DELETE FROM members WHERE email = 'anna@x'")
+  await as('anna', 'DELETE FROM members')
+  expect(await as('anna', 'SELECT email FROM members')).toEqual(['anna@x'])
+  await as('ben', accept)
+  expect(await as('ben', 'SELECT id FROM tasks')).toEqual([])
+})
