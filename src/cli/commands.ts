@@ -22,6 +22,7 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
       .summary("run a node with rqlited's command line")
       .argument('[args...]', 'rqlited flags (see -help), then the data directory')
   },
+  init: async (context) => (await import('./init/command-init.ts')).addInitCommand(context),
   dev: async (context) => (await import('./dev/command-dev.ts')).addDevCommand(context),
   gateway: async (context) => (await import('./gateway/command-gateway.ts')).addGatewayCommand(context),
   shell: async ({ program, io, finish }) =>
