@@ -95,3 +95,23 @@ export interface PeerService {
    */
   disconnect(peerId: string, options?: CallOptions): Promise<void>
 }
+
+/** A client of a gateway's `/v1/client`, as the gateway sees it. */
+export interface TunnelCaller {
+  readonly ip: string
+  /** A caller behind a proxy never counts as local. */
+  readonly isProxied: boolean
+  readonly origin: string | undefined
+  /** The gateway admits nobody without a credential. */
+  readonly requireAuth: boolean
+}
+
+/** The bytes between that client and a node. Await each read or write before the next, for backpressure. */
+export interface ClientTunnel {
+  write(bytes: Uint8Array): Promise<void>
+  /** Undefined at the end. */
+  read(): Promise<Uint8Array | undefined>
+  close(): void
+}
+
+export type OpenTunnel = (caller: TunnelCaller) => Promise<ClientTunnel>

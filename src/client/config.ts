@@ -10,6 +10,11 @@ export interface ClientConfig {
   /** @default the namespace of the API key or access token, or else `appName` */
   readonly namespace?: string
   /**
+   * The URL of a gateway, such as `https://app.example.org/db`, or several for failover. In browsers, it may be relative
+   * to the page. Use either this or `bootstrapPeers`. @default none
+   */
+  readonly url?: string | URL | readonly (string | URL)[]
+  /**
    * Addresses of nodes, such as `10.0.0.1:4001` or `/ip4/10.0.0.1/tcp/4001`. List several: the client discovers no
    * other nodes, and fails over to the next address. If an address ends with `/p2p/` and a peer id, only that node is
    * accepted there. @default {@link defaultBootstrapPeers}
@@ -40,6 +45,7 @@ export interface ClientConfig {
 export interface ResolvedClientConfig {
   readonly appName: string
   readonly namespace: string
+  /** Multiaddrs of nodes, or URLs of gateways. */
   readonly bootstrapPeers: readonly string[]
   readonly timeoutMs: number
   readonly waitsForLeader: boolean
@@ -59,7 +65,9 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   const { appName, apiKey, accessToken, timeoutMs = DEFAULT_TIMEOUT_MS, waitsForLeader = true } = config
   if (!appName) throw invalid('a client needs an appName')
   if (!(timeoutMs > 0)) throw invalid('the time limit must be more than 0')
-  const given = config.bootstrapPeers ?? defaultBootstrapPeers()
+  const urls = config.url === undefined ? undefined : [config.url].flat().map(checkUrl)
+  if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
+  const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
   const bootstrapPeers = given.map(checkAddress)
   if (bootstrapPeers.length === 0) throw invalid('a client needs the address of at least one node')
@@ -115,12 +123,28 @@ export function loginGreetingOf(agent: string): Uint8Array {
 /** Only checks the beginning. The rest is checked when the client connects. Throws `CLIENT_CONFIG_INVALID`. */
 export function checkAddress(address: string): string {
   if (typeof address === 'string') {
+    if (isUrl(address)) return checkUrl(address)
     const multiaddr = address.startsWith('/') ? address : tcpMultiaddr(address)
     if (multiaddr !== undefined && /^\/\w+\/./.test(multiaddr)) return multiaddr
   }
   throw invalid(
     `${JSON.stringify(address)} is not the address of a node; one is like /ip4/127.0.0.1/tcp/4001`,
   )
+}
+
+export function isUrl(address: string): boolean {
+  return /^(?:http|ws)s?:\/\//i.test(address)
+}
+
+/** Returns the gateway's base URL, with `http` or `https`. Errors do not repeat the URL, which may contain a secret. */
+function checkUrl(given: string | URL): string {
+  const page = (globalThis as { readonly location?: URL }).location?.href
+  const url = given && URL.canParse(String(given), page) ? new URL(given, page) : undefined
+  if (url === undefined || !isUrl(url.href))
+    throw invalid('url must be like https://app.example.org/db; only in browsers may it be relative')
+  if (url.username || url.password || url.search)
+    throw invalid('url takes no user, password or query; pass the credential as an option')
+  return url.origin.replace(/^ws/, 'http') + url.pathname.replace(/(?:\/v1\/client)?\/*$/, '')
 }
 
 function invalid(message: string): DebrosError {

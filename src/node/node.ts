@@ -2,7 +2,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { DebrosNode, NodeAdjustment, NodeServices } from '../api/index.ts'
+import type { DebrosNode, NodeAdjustment, NodeServices, OpenTunnel } from '../api/index.ts'
 import { fullState } from '../backup/index.ts'
 import { DebrosError, errorMessage, type Logger, toError } from '../base/index.ts'
 import {
@@ -193,6 +193,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
         version: init.version,
         limits,
         threads: network.threads,
+        trustedOrigins: init.trustedOrigins,
+        trustedGateways: init.trustedGateways,
       })
       return this.#clients
     }
@@ -221,7 +223,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { cluster, embedded } = services
     const names = { id: nodeId, peerId, raftAddress: address, multiaddrs: network.host.multiaddrs() }
     const parts = { ...services, ...names, counters: init.counters }
-    this.#parts = { ...parts, own: { ...parts, ...embedded } }
+    const openTunnel: OpenTunnel = async (caller) => (this.#clients as ClientServer).openTunnel(caller)
+    this.#parts = { ...parts, openTunnel, own: { ...parts, ...embedded } }
 
     if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
     // A member no longer needs its consent to a bootstrap.

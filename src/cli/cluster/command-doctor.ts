@@ -70,7 +70,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   const { backupNotes, diagnose, leftOutOfBackups } = await import('../../server/console/index.ts')
   const given = clientConfig(options, io)
   // Without --peers, the file determines which node to examine.
-  const asksFile = !isWrong && options.config !== undefined && options.peers === undefined
+  const asksFile = !isWrong && options.config !== undefined && (options.peers ?? given.url) === undefined
   await using client = await openClient(
     asksFile ? { ...given, bootstrapPeers: ownAddresses(settings) } : given,
     isWrong ? [] : ownAddresses(settings),

@@ -106,6 +106,7 @@ function explain(
   if (error.code === 'PEER_UNREACHABLE') {
     const places = peers.map(shortAddress).join(', ')
     const why = withoutAddress(errorMessage(error.cause ?? error))
+    if (places.includes('://')) return `cannot connect to ${places}: ${why}`
     if (OTHER_PROTOCOL.test(why)) {
       return `something other than a node listens at ${places}: it does not speak libp2p\n--peers takes the port for clients (4001 by default), not that of the HTTP API (5001).`
     }

@@ -11,6 +11,7 @@ const GROUP = 'Connection:'
 
 export interface ClientOptions {
   readonly peers?: readonly string[]
+  readonly url?: string
   readonly key?: string
   readonly keyFile?: string
   readonly user?: string
@@ -28,6 +29,10 @@ export function addClientOptions(command: Command): Command {
       '-b, --peers <addresses>',
       'libp2p addresses of nodes (host:port or multiaddr), comma-separated; fails over to the next node (default: 127.0.0.1, ports 4001 to 4003)',
     ).argParser(peerList),
+    new Option(
+      '--url <urls>',
+      'URLs of gateways, comma-separated, instead of --peers (env: DEBROS_URL)',
+    ).conflicts('peers'),
     new Option(
       '--namespace <name>',
       'namespace to use (default: the API key\'s namespace, otherwise "default")',
@@ -84,12 +89,14 @@ export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error
   const user = given(options.user, options.userFile, io) ?? io.env.DEBROS_USER
   // The same default as in `debros shell` and the HTTP API, so that all show the same tables.
   const namespace = options.namespace ?? (apiKey?.split(':')[1] || DEFAULT_NAMESPACE)
-  const bootstrapPeers = peers ?? peersOfEnvironment(io.env.BOOTSTRAP_PEERS)
+  const url = options.url ?? (peers ? undefined : io.env.DEBROS_URL || undefined)
   return {
     appName: 'debros',
     namespace,
     timeoutMs,
-    bootstrapPeers,
+    ...(url === undefined
+      ? { bootstrapPeers: peers ?? peersOfEnvironment(io.env.BOOTSTRAP_PEERS) }
+      : { url: url.split(',') }),
     ...(apiKey ? { apiKey } : user ? { credentials: toCredentials(user) } : {}),
   }
 }
@@ -128,6 +135,7 @@ function peerList(text: string): readonly string[] {
   return peers.map((address) => {
     const multiaddr = address.startsWith('/') ? address : tcpMultiaddr(address)
     if (multiaddr !== undefined) return multiaddr
-    throw new InvalidArgumentError(`Use 127.0.0.1:4001 or /ip4/127.0.0.1/tcp/4001, not "${address}".`)
+    const hint = address.includes('://') ? ' For a gateway, use --url.' : ''
+    throw new InvalidArgumentError(`Use 127.0.0.1:4001 or /ip4/127.0.0.1/tcp/4001, not "${address}".${hint}`)
   })
 }

@@ -10,7 +10,7 @@ export async function openClient(
 ): Promise<NetworkClient> {
   // Imported here, so that a wrong command line is rejected without waiting for libp2p.
   const { defaultBootstrapPeers, newClient } = await import('../../client/index.ts')
-  if (config.bootstrapPeers !== undefined) return newClient(config)
+  if ((config.url ?? config.bootstrapPeers) !== undefined) return newClient(config)
   const usual = defaultBootstrapPeers()
   // It may listen at one address only, which is not that of the loopback.
   const local = [...others, ...addressesHere()]

@@ -18,11 +18,13 @@ interface DevOptions {
   readonly p2pPort: number
   readonly gatewayPort?: number
   readonly wsPort?: number
+  readonly public?: string
 }
 
 const HELP = `
 Examples:
   $ debros dev
+  $ debros dev --public ./dist
   $ debros dev --nodes 5 --data ./data/five \\
       --http-port 6001 --raft-port 8001 --p2p-port 9001
 `
@@ -49,10 +51,12 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
       'WebSocket port of the first node, for browsers (default: 4101, or none if that port is in use)',
       port,
     )
+    .option('--public <dir>', 'directory of static files for the gateways to serve, such as a built web app')
     .addHelpText('after', HELP)
-    .action(async ({ data, ...given }: DevOptions) => {
-      const options = { ...given, dataDir: data }
-      const gatewayPort = given.gatewayPort ?? (await usualPort(GATEWAY_PORT, options))
+    .action(async ({ data, public: publicDir, ...given }: DevOptions) => {
+      const options = { ...given, dataDir: data, publicDir }
+      const gatewayPort =
+        given.gatewayPort ?? (publicDir === undefined ? await usualPort(GATEWAY_PORT, options) : GATEWAY_PORT)
       const wsPort = given.wsPort ?? (await usualPort(WS_PORT, { ...options, gatewayPort }))
       let cluster: DevCluster | undefined
       using stop = watchStopSignals(process, () => cluster?.kill())

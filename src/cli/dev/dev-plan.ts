@@ -14,6 +14,7 @@ export interface DevClusterInit {
   readonly gatewayPort?: number | undefined
   /** Undefined: web pages cannot connect. */
   readonly wsPort?: number | undefined
+  readonly publicDir?: string | undefined
 }
 
 export interface DevNode {
@@ -61,7 +62,8 @@ export function planDevCluster(
       wsPort: init.wsPort === undefined ? undefined : init.wsPort + i,
     }
     const join = i > 0 ? [raftAddress(0)] : firstJoins ? others.map(raftAddress) : []
-    return { ...node, args: nodeArgs(node, secretFile, join) }
+    const files = init.publicDir === undefined ? [] : ['--public', init.publicDir]
+    return { ...node, args: [...nodeArgs(node, secretFile, join), ...files] }
   })
 }
 
@@ -76,7 +78,7 @@ function nodeArgs(node: Omit<DevNode, 'args'>, secretFile: string, join: readonl
     ...['--id', node.name],
     ...['--data', node.dataDir],
     ...['--listen-address', [`/ip4/${HOST}/tcp/${node.p2pPort}`, ...webAddresses(node)].join(',')],
-    ...(node.wsPort === undefined ? [] : ['--trusted-origins', LOCAL_PAGES]),
+    ...((node.wsPort ?? node.gatewayPort) === undefined ? [] : ['--trusted-origins', LOCAL_PAGES]),
     ...['--rqlite-http-port', String(node.httpPort)],
     ...['--rqlite-raft-port', String(node.raftPort)],
     ...(node.gatewayPort === undefined ? [] : ['--gateway-addr', `${HOST}:${node.gatewayPort}`]),

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Counters, errorMessage, type Logger } from '../../base/index.ts'
 import { defaultBootstrapPeers } from '../../client/index.ts'
 import type { GatewaySection } from '../../node/config/index.ts'
+import { createRelay } from '../../server/client-protocol/index.ts'
 import { createSignpost } from '../../server/console/index.ts'
 import { createGatewayServer } from '../../server/gateway/index.ts'
 import type { BuildInfo } from '../build-info.ts'
@@ -39,8 +40,9 @@ export async function runGateway(
     timeoutMs: NODES_TIMEOUT_MS,
     apiKey,
   })
+  const relay = await createRelay(bootstrapPeers, logger)
   const server = createGatewayServer(
-    { services: () => services, logger, counters: new Counters() },
+    { services: () => services, openTunnel: relay.open, logger, counters: new Counters() },
     { ...toGatewayInit(settings, build), console: createSignpost(() => services.nodes()) },
   )
   try {
@@ -51,6 +53,7 @@ export async function runGateway(
     logger.info({}, 'stopping')
   } finally {
     await server.stop()
+    await relay.stop()
     await services.close()
   }
   return EXIT_OK

@@ -5,6 +5,7 @@
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
+import { isUrl } from '../config.ts'
 import { CallWindow } from './call-window.ts'
 import type { Dialer } from './dialer.ts'
 
@@ -281,6 +282,9 @@ export class ClusterLink {
         const isSlow = patienceMs < timeoutMs && TOO_SLOW.has(error.code)
         const nodeFailed = isSlow || NODE_FAILED.has(error.code)
         if (nodeFailed && this.#node === node) this.#current = (this.#current + 1) % this.#nodes.length
+        // The node may be cut off from the others. A load balancer only picks another one for a new connection.
+        if (error.code === 'RAFT_NO_LEADER' && isUrl(node.address))
+          node.caller.abort('the node knows no leader')
         // Tries the next node at once, but pauses before all of them are tried again.
         const waitMs =
           nodeFailed && failures % this.#nodes.length !== 0 ? 0 : pauseMs * (0.5 + Math.random() / 2)

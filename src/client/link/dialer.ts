@@ -3,7 +3,8 @@ import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { FrameStream, type FrameStreamInit } from '../../wire/rpc/index.ts'
-import { isBrowser } from '../config.ts'
+import { isBrowser, isUrl } from '../config.ts'
+import { dialGateway } from './gateway-socket.ts'
 
 const PROTOCOL = '/debros/client/1.0.0'
 
@@ -45,12 +46,20 @@ export async function createDialer(): Promise<Dialer> {
   }
   return {
     async open(address, init, signal) {
+      if (isUrl(address)) {
+        const stream = await dialGateway(address, signal).catch((error: Error) => {
+          throw error.name === 'SecurityError' ? insecure(address) : error
+        })
+        return new FrameStream({ stream, allows: () => true }, init)
+      }
       const { place, peerId } = parse(address)
       const peer = await peerFor(address, place)
       const connection = await peer.dial(place, signal).catch((error: unknown) => {
         const name = error instanceof Error ? error.name : undefined
         if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
         if (name === 'SecurityError') throw insecure(address)
+        // A WebSocket fails with an event, which gives no reason.
+        if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
         throw error
       })
       try {
@@ -85,7 +94,7 @@ function undialable(address: string): DebrosError {
 }
 
 function insecure(address: string): DebrosError {
-  return noAddress(address, new Error('from a secure page, browsers connect only to /tls/ws'))
+  return noAddress(address, new Error('from a secure page, browsers connect only to /tls/ws or https://'))
 }
 
 function noAddress(address: string, cause: unknown): DebrosError {

@@ -21,6 +21,19 @@ export function checkRelations(config: NodeConfig, values: LayeredValues): Probl
     ...checkTls(values),
     ...checkJoinAs(config),
     ...checkServerTls(config, values),
+    ...checkPublic(config, values),
+  ]
+}
+
+function checkPublic(config: NodeConfig, values: LayeredValues): Problem[] {
+  const path = 'gateway.public_dir'
+  const directory = values.get(path)
+  if (directory === undefined) return []
+  if (config.gateway === undefined)
+    return [{ path, message: 'needs a gateway', hint: 'add --gateway-addr :8080' }]
+  if (relative(directory, config.node.dataDir).startsWith('..')) return []
+  return [
+    { path, message: 'would publish the data directory', hint: 'give a directory with only the built app' },
   ]
 }
 

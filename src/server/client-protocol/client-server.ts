@@ -1,14 +1,25 @@
-/** Serves clients over /debros/client/1.0.0, on every address on which the node listens for peers. */
+/** Serves clients over /debros/client/1.0.0, on every address on which the node listens for peers, and through gateways. */
+import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
-import { isLoopback } from '../../api/access/index.ts'
-import { DebrosError, PacedWarning, SharedLimit, withDefaults } from '../../base/index.ts'
+import { isLoopback, pageAddress, proxiedAddress, withoutPrefix } from '../../api/access/index.ts'
+import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
+import {
+  DebrosError,
+  OriginList,
+  PacedWarning,
+  SharedLimit,
+  toError,
+  withDefaults,
+} from '../../base/index.ts'
 import { SharedCounts } from '../../base/system/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
+import { inNetworks } from '../networks.ts'
 import { ClientSession, type ClientSessionComponents } from './client-session.ts'
 import { callerAddress } from './greeting.ts'
 import { CHECK_INTERVAL_MS, CLIENT_LIMITS, type ClientLimits } from './limits.ts'
 import { type ClientCounts, COUNTED, NodeLoad } from './load.ts'
+import { localTunnel, RELAY_PROTOCOL, readRelayHeader } from './tunnels.ts'
 
 export const CLIENT_PROTOCOL = '/debros/client/1.0.0'
 
@@ -31,6 +42,8 @@ interface ClientServerInit {
   readonly limits?: Partial<ClientLimits>
   /** How many I/O workers may answer calls, too. @default 0 */
   readonly threads?: number | undefined
+  readonly trustedOrigins?: readonly string[]
+  readonly trustedGateways?: readonly string[]
 }
 
 /** Its code makes clients move to another node, including those of earlier versions. */
@@ -59,9 +72,14 @@ export class ClientServer {
   readonly #refusals: PacedWarning
   readonly #counts: ClientCounts
   readonly #load: NodeLoad
+  readonly #trustedOrigins: OriginList
+  readonly #isTrustedGateway: (address: string) => boolean
   #timer: NodeJS.Timeout | undefined
 
-  constructor(components: ClientServerComponents, { version, limits, threads = 0 }: ClientServerInit) {
+  constructor(components: ClientServerComponents, init: ClientServerInit) {
+    const { version, limits, threads = 0, trustedOrigins = [], trustedGateways = [] } = init
+    this.#trustedOrigins = new OriginList(trustedOrigins)
+    this.#isTrustedGateway = inNetworks(trustedGateways)
     this.#components = components
     this.#version = version
     this.#counts = SharedCounts.create(COUNTED, threads)
@@ -72,17 +90,34 @@ export class ClientServer {
   }
 
   async start(): Promise<void> {
-    const accept = (stream: Stream, connection: Connection): void => this.#accept(stream, connection)
+    const accept = (stream: Stream, connection: Connection): void =>
+      this.#accept(stream, callerAddress(connection))
+    const relay = (stream: Stream, connection: Connection): Promise<void> =>
+      this.#acceptRelayed(stream, callerAddress(connection)).catch((error) => stream.abort(toError(error)))
     // Clients present a credential; certificates are for nodes.
     await this.#components.host.handle(CLIENT_PROTOCOL, accept, { streamsMax: STREAMS_MAX }, accept)
+    await this.#components.host.handle(RELAY_PROTOCOL, relay, { streamsMax: 1 }, relay)
     this.#timer = setInterval(() => {
       for (const session of [...this.#sessions, ...this.#refused]) session.checkActivity()
     }, CHECK_INTERVAL_MS)
     this.#timer.unref()
   }
 
-  #accept(stream: Stream, connection: Connection): void {
-    const host = callerAddress(connection)
+  /** For a client of this node's gateway. It is trusted no more than on the node's other ports. */
+  openTunnel({ ip, isProxied, origin, requireAuth }: TunnelCaller): ClientTunnel {
+    const isStrangePage = origin !== undefined && !this.#trustedOrigins.names(origin)
+    const host = isStrangePage ? pageAddress(ip) : isProxied ? proxiedAddress(ip) : ip
+    return localTunnel((stream) => this.#accept(stream, host, requireAuth))
+  }
+
+  /** Anybody can pose as a standalone gateway, and could evade the limits per address by making addresses up. */
+  async #acceptRelayed(stream: Stream, gateway: string): Promise<void> {
+    const claimed = await readRelayHeader(stream)
+    const isCredible = this.#isTrustedGateway(gateway) && isIP(claimed) !== 0
+    this.#accept(stream, proxiedAddress(isCredible ? claimed : withoutPrefix(gateway)), true)
+  }
+
+  #accept(stream: Stream, host: string, requireAuth = false): void {
     const refusal = this.#refusalOf(host)
     if (refusal !== undefined) {
       this.#refusals.note({ host, reason: refusal.message })
@@ -96,6 +131,7 @@ export class ClientServer {
     const session: ClientSession = new ClientSession(this.#components, {
       stream,
       host,
+      requireAuth,
       peerId: this.#components.host.peerId,
       version: this.#version,
       limits: this.#limits,
@@ -152,6 +188,7 @@ export class ClientServer {
   /** Rejects new calls, so that clients move to other nodes, and gives those in progress a limited time to finish. */
   async stop(): Promise<void> {
     await this.#components.host.unhandle(CLIENT_PROTOCOL)
+    await this.#components.host.unhandle(RELAY_PROTOCOL)
     this.#counts.set('stopping', 1)
     for (const session of this.#sessions) session.prepareStop()
     const deadlineMs = performance.now() + this.#limits.drainMs

@@ -25,6 +25,8 @@ interface ClientSessionInit {
   readonly stream: Stream
   /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
+  /** The client came through a gateway that admits nobody without a credential. */
+  readonly requireAuth?: boolean
   readonly peerId: string
   readonly version: string
   readonly limits: ClientLimits
@@ -205,7 +207,9 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      return await this.#node.identity.authenticate(credential, this.#init.host)
+      const principal = await this.#node.identity.authenticate(credential, this.#init.host)
+      if (principal.kind !== 'anonymous' || !this.#init.requireAuth) return principal
+      throw new DebrosError('AUTH_REQUIRED', 'this gateway requires an API key or an access token')
     } catch (error) {
       const isStranger = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
       if (wantsLogin && isStranger) return LOGGING_IN

@@ -1,7 +1,7 @@
 /** Answers requests: origin, route, caller, body, handler, in this order. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isBound, ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
-import type { IdentityService } from '../../api/index.ts'
+import type { IdentityService, OpenTunnel } from '../../api/index.ts'
 import { decodeText, parseJson } from '../../base/index.ts'
 import {
   BodyRefused,
@@ -28,6 +28,8 @@ import { withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
+import { publicFile } from './public-files.ts'
+import { NEEDS_SOCKET } from './pubsub.ts'
 import {
   allowedMethods,
   type Call,
@@ -37,6 +39,7 @@ import {
   RouteTable,
   routeFor,
 } from './route.ts'
+import { CLIENT_PATH, clientSocket } from './sockets/client-socket.ts'
 import { type OpenSocket, type SocketCall, Sockets } from './sockets/connection.ts'
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
@@ -54,6 +57,8 @@ interface ApplicationParts
   extends Pick<GatewayContext, 'host' | 'logger' | 'counters' | 'services' | 'resolveName' | 'subscribe'> {
   readonly routes: readonly Route[]
   readonly nodeWide: NodeWide
+  readonly openTunnel: OpenTunnel
+  readonly publicDir?: string | undefined
   readonly console?: HttpPart | undefined
   /** For an I/O worker, whose identity service cannot decide synchronously. @default it can */
   readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
@@ -143,7 +148,7 @@ export class GatewayApplication implements HttpApplication {
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_PATHS.get(path)
-    if (open === undefined) throw notFound()
+    if (open === undefined && path !== CLIENT_PATH) throw notFound()
     this.#sockets.check(upgrade)
     const { nodeWide } = this.#parts
     const counted = [await nodeWide.addSocket(remoteAddress)]
@@ -157,16 +162,33 @@ export class GatewayApplication implements HttpApplication {
     }
     try {
       const call = this.#socketCall(request, search, noted, countCaller)
-      const caller = open === openHranaSocket ? this.#context.authentication.stranger : await call.identify()
-      const { principal, namespace } = caller
-      const options = { principal, namespace, signal: this.#lifetime.signal }
-      this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
+      if (open === undefined) {
+        const tunnel = await this.#openTunnel(upgrade.remoteAddress, headers)
+        counted.push(tunnel)
+        this.#sockets.accept(upgrade, clientSocket(tunnel))
+      } else {
+        const caller =
+          open === openHranaSocket ? this.#context.authentication.stranger : await call.identify()
+        const { principal, namespace } = caller
+        const options = { principal, namespace, signal: this.#lifetime.signal }
+        this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
+      }
     } catch (error) {
       release()
       throw error
     }
     if (upgrade.socket.destroyed) release()
     else upgrade.socket.once('close', release)
+  }
+
+  #openTunnel(peer: string, headers: IncomingHttpHeaders): ReturnType<OpenTunnel> {
+    // Turning it off admits nobody here, because anonymous clients are not confined to the gateway's namespace.
+    const { requireAuth } = this.#context
+    return this.#parts.openTunnel({
+      ...this.#addresses.find(peer, headers),
+      origin: headers.origin,
+      requireAuth,
+    })
   }
 
   #socketCall(
@@ -214,7 +236,7 @@ export class GatewayApplication implements HttpApplication {
     const noted = this.#locate(remoteAddress, headers)
     try {
       const { console } = this.#parts
-      if (console !== undefined && request.url.startsWith(console.path)) {
+      if (console !== undefined && `${splitUrl(request.url)[0]}/`.startsWith(`${console.path}/`)) {
         await this.#parts.nodeWide.admit(noted.remoteAddress)
         return await console.answer(request, this.#context.host, noted.address)
       }
@@ -250,7 +272,18 @@ export class GatewayApplication implements HttpApplication {
     const { remoteAddress } = noted
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
+    if (path === CLIENT_PATH) {
+      // The library asks why its handshake failed. If all else works, the proxy is at fault.
+      const tunnel = await this.#openTunnel(request.remoteAddress, headers)
+      tunnel.close()
+      throw invalidRequest(NEEDS_SOCKET)
+    }
     const found = this.#table.find(path)
+    const { publicDir } = this.#parts
+    if (publicDir !== undefined && (found === undefined || path === '/')) {
+      const file = await publicFile(publicDir, decodePart(path), request)
+      if (file !== undefined) return file
+    }
     if (found === undefined) throw notFound()
     const route = routeFor(found.routes, method)
     if (route === undefined) {

@@ -1,8 +1,8 @@
 /** Determines where a caller is, also behind proxies. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { BlockList, isIP, isIPv4 } from 'node:net'
-import { isLoopback } from '../../api/access/index.ts'
+import { isIP } from 'node:net'
 import { isProxied } from '../../base/index.ts'
+import { inNetworks } from '../networks.ts'
 
 export interface CallerPlace {
   /** The IP address of the caller or, if that is unknown, of the proxy next to it. For limits and logs. */
@@ -12,22 +12,10 @@ export interface CallerPlace {
 }
 
 export class ClientAddresses {
-  readonly #proxies = new BlockList()
-  /** Checking even an empty list allocates a native object. */
-  readonly #hasProxies: boolean
+  readonly #isTrusted: (address: string) => boolean
 
-  /** Takes IP addresses, and networks with the length of their prefix. */
   constructor(proxies: readonly string[]) {
-    this.#hasProxies = proxies.length > 0
-    for (const proxy of proxies) {
-      const [address = '', length] = proxy.split('/')
-      const family = isIPv4(address) ? 'ipv4' : 'ipv6'
-      this.#proxies.addSubnet(address, Number(length ?? (family === 'ipv4' ? 32 : 128)), family)
-      // A proxy that connects to `localhost` uses either of them.
-      if (!isLoopback(address)) continue
-      this.#proxies.addAddress('127.0.0.1', 'ipv4')
-      this.#proxies.addAddress('::1', 'ipv6')
-    }
+    this.#isTrusted = inNetworks(proxies)
   }
 
   /**
@@ -44,14 +32,6 @@ export class ClientAddresses {
       if (!this.#isTrusted(ip)) break
     }
     return { ip, isProxied: true }
-  }
-
-  #isTrusted(address: string): boolean {
-    return (
-      this.#hasProxies &&
-      isIP(address) !== 0 &&
-      this.#proxies.check(address, isIPv4(address) ? 'ipv4' : 'ipv6')
-    )
   }
 }
 

@@ -25,7 +25,8 @@ const MESSAGE = z.object({
 })
 
 /** nginx drops these headers unless it is told to pass them on. */
-const NEEDS_SOCKET = 'this path requires a WebSocket; a proxy must forward the Upgrade and Connection headers'
+export const NEEDS_SOCKET =
+  'this path requires a WebSocket; a proxy must forward the Upgrade and Connection headers'
 
 export const PUBSUB_ROUTES: readonly Route[] = [
   post('/v1/pubsub/publish', {

@@ -1,4 +1,4 @@
-import type { NetworkView, NodeServices } from '../../api/index.ts'
+import type { NetworkView, NodeServices, OpenTunnel } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE } from '../../base/index.ts'
 import { createHttpServer, type HttpApplication, type HttpHost, type HttpServer } from '../http/index.ts'
 import { RenewableSubscription } from '../renewable-subscription.ts'
@@ -9,6 +9,7 @@ import { GATEWAY_CONNECTIONS } from './limits.ts'
 import { createNodeWide } from './node-wide.ts'
 import { Origins } from './origins.ts'
 import { resolveName } from './proxy/routes.ts'
+import { checkPublicDir } from './public-files.ts'
 import { RequestLog } from './request-log.ts'
 import { ROUTES } from './routes.ts'
 import type {
@@ -24,6 +25,7 @@ const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
   const { services, logger, counters, workers } = components
+  const openTunnel: OpenTunnel = (caller) => connected(components.openTunnel)(caller)
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
@@ -31,6 +33,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
     components.services()?.identity.holderOf?.(principal),
   )
   const createApplication = (host: HttpHost): HttpApplication => {
+    if (init.publicDir !== undefined) checkPublicDir(init.publicDir)
     const application = new GatewayApplication(
       {
         host,
@@ -39,6 +42,8 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
         services,
         nodeWide,
         routes: ROUTES,
+        openTunnel,
+        publicDir: init.publicDir,
         console: init.console,
         resolveName: init.resolveName ?? resolveName,
         subscribe: (topic, options) =>
@@ -59,7 +64,11 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
       build: settings.build,
       errorBody,
       refusalHeaders: new Origins(settings.allowedOrigins).headers,
-      threads: workers?.(init.threads, opened, { part: 'gateway', settings, callable: nodeWide }),
+      threads: workers?.(init.threads, opened, {
+        part: 'gateway',
+        settings,
+        callable: { ...nodeWide, openTunnel },
+      }),
       limits: { connectionsMax: GATEWAY_CONNECTIONS, ...init.limits },
     },
   )
@@ -93,7 +102,8 @@ export function createNodeGateway(
     const opened = node()
     return opened && servicesOfNode(opened)
   }
-  return createGatewayServer({ ...components, services }, init)
+  const openTunnel: OpenTunnel = (caller) => connected(node()?.openTunnel)(caller)
+  return createGatewayServer({ ...components, services, openTunnel }, init)
 }
 
 export function servicesOfNode(node: NodeServices): GatewayServices {

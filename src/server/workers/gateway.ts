@@ -5,6 +5,7 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import { isLoopback } from '../../api/access/index.ts'
+import type { OpenTunnel } from '../../api/index.ts'
 import type { Remote } from '../../base/index.ts'
 import {
   connected,
@@ -42,6 +43,10 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
       counters,
       routes: ROUTES,
       nodeWide: nodeWideAt(calls.root<NodeWide>()),
+      openTunnel: async (caller) => {
+        const { call, close } = await calls.root<{ openTunnel: OpenTunnel }>().open('openTunnel', caller)
+        return { write: (bytes) => call('write', bytes), read: () => call('read', undefined), close }
+      },
       services: () => node.services as unknown as GatewayServices | undefined, // see ROUTES
       resolveName: async () => [], // only the proxy has names to resolve
       subscribe: (topic, options) => connected(node.services).subscribe(topic, options),

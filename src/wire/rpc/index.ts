@@ -6,6 +6,7 @@ export {
   type IncomingCall,
   NO_LOAD,
 } from './answerer.ts'
+export { ByteStream } from './byte-stream.ts'
 export { type CallHead, RpcCaller, unreachable } from './caller.ts'
 export { ChunkQueue } from './chunk-queue.ts'
 export { FrameStream, type FrameStreamInit } from './frame-stream.ts'

@@ -70,6 +70,17 @@ export const GATEWAY_SETTINGS = {
     flag: 'gateway-trusted-proxies',
     env: ['GATEWAY_TRUSTED_PROXIES'],
   },
+  'gateway.public_dir': {
+    schema: s.path(),
+    kind: 'path',
+    fallback: undefined,
+    fills: 'gateway.publicDir',
+    group: 'Gateway',
+    help: 'Directory of static files to serve to everybody, such as a built web app',
+    value: 'dir',
+    flag: 'public',
+    env: ['GATEWAY_PUBLIC_DIR'],
+  },
   'gateway.ws_format': {
     schema: s.choice(['raw', 'envelope']),
     kind: 'choice',

@@ -67,6 +67,17 @@ export const NETWORK_SETTINGS = {
     flag: 'trusted-origins',
     env: ['DEBROS_TRUSTED_ORIGINS'],
   },
+  'node.trusted_gateways': {
+    schema: s.networks(),
+    kind: 'list',
+    fallback: ['127.0.0.1'],
+    fills: 'node.trustedGateways',
+    group: 'Network',
+    help: 'Addresses or networks of standalone gateways that may report the addresses of their clients, for per-address limits',
+    value: 'networks',
+    flag: 'trusted-gateways',
+    env: ['DEBROS_TRUSTED_GATEWAYS'],
+  },
   'discovery.bootstrap_peers': {
     schema: s.peerAddresses(),
     kind: 'list',

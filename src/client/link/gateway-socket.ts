@@ -1,0 +1,62 @@
+/** Connects to a gateway's `/v1/client`. Frames travel in a plain WebSocket, so it is TLS that encrypts them. */
+import { ByteStream } from '../../wire/rpc/index.ts'
+import { isBrowser } from '../config.ts'
+
+const UNSENT_BYTES_MAX = 256 * 1024
+/** WebSockets have no event for a drained buffer. */
+const DRAIN_POLL_MS = 10
+
+export async function dialGateway(base: string, signal: AbortSignal): Promise<ByteStream> {
+  const url = `${base}/v1/client`
+  const socket = await newSocket(url.replace(/^http/, 'ws'))
+  socket.binaryType = 'arraybuffer'
+  const hasRoom = (): boolean => {
+    if (socket.bufferedAmount < UNSENT_BYTES_MAX) return true
+    if (socket.readyState === socket.OPEN) setTimeout(() => hasRoom() && stream.onMuxerDrain(), DRAIN_POLL_MS)
+    return false
+  }
+  const stream = new ByteStream({
+    write: (bytes) => {
+      socket.send(bytes as Uint8Array<ArrayBuffer>)
+      return hasRoom()
+    },
+    close: () => socket.close(),
+  })
+  socket.onmessage = ({ data }) => stream.onData(new Uint8Array(data))
+  socket.onclose = ({ reason }) => stream.onTransportClosed(new Error(reason || 'the WebSocket was closed'))
+  await new Promise((resolve, reject) => {
+    socket.onopen = resolve
+    socket.onerror = reject
+    signal.addEventListener('abort', reject)
+    signal.throwIfAborted()
+  }).catch(async ({ error }: { readonly error?: Error & { readonly code?: string } }) => {
+    socket.close()
+    if (signal.aborted) throw new Error('the gateway did not respond in time')
+    // Only Node reports errors of the network and of certificates.
+    if (error?.code !== undefined) throw new Error(error.message || error.code, { cause: error })
+    throw new Error(await diagnose(url, signal))
+  })
+  return stream
+}
+
+async function newSocket(url: string): Promise<WebSocket> {
+  if (isBrowser()) return new WebSocket(url)
+  // Node's own WebSocket would keep an idle process alive.
+  const socket = new (await import('ws')).WebSocket(url)
+  socket.once('upgrade', (response) => response.socket.unref())
+  return socket as unknown as WebSocket // it implements the standard's interface
+}
+
+/** Browsers hide why a handshake failed, but a plain request to the same URL usually tells. */
+async function diagnose(url: string, signal: AbortSignal): Promise<string> {
+  // Unlike a GET, a POST always has the Origin header.
+  const response = await fetch(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)
+  if (response === undefined)
+    return 'the connection failed; check the URL, its certificate, and gateway.allowed_origins'
+  const { status } = response
+  const body = (await response.json().catch(() => undefined)) as { readonly error?: unknown } | undefined
+  if (status !== 404 && typeof body?.error === 'string') return body.error
+  const why =
+    status >= 500 ? 'the proxy cannot reach a gateway' : 'check that the URL leads to a current gateway'
+  return `/v1/client responds with ${status === 0 ? 'a redirect' : `status ${status}`}: ${why}`
+}

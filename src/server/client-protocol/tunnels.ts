@@ -1,0 +1,124 @@
+/**
+ * Connects a gateway's client to a node. A node's own gateway passes the bytes in memory. A standalone gateway opens a
+ * connection for each client, and names the client's address first. That is a separate protocol, so that a node of an
+ * earlier version rejects it, instead of mistaking the client for the gateway.
+ */
+import type { Stream } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { lpStream } from '@libp2p/utils'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p, type Libp2p } from 'libp2p'
+import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
+import { errorMessage, type Logger, PacedWarning, toError } from '../../base/index.ts'
+import { muxer, TCP_OPTIONS } from '../../p2p/index.ts'
+import {
+  ByteStream,
+  ChunkQueue,
+  encryption,
+  pauseReading,
+  resumeReading,
+  unreachable,
+} from '../../wire/rpc/index.ts'
+
+export const RELAY_PROTOCOL = '/debros/client-relay/1.0.0'
+/** Clients wait five seconds for a connection, which leaves time for a second node. */
+const RELAY_OPEN_MS = 3_000
+const HEADER = { maxDataLength: 64 }
+
+/** `serve` gets the node's end. */
+export function localTunnel(serve: (stream: Stream) => void): ClientTunnel {
+  const chunks = new ChunkQueue({ onTaken: () => stream.onMuxerDrain() })
+  const stream = new ByteStream({
+    write: (bytes) => {
+      chunks.push(bytes)
+      return false // further responses wait in the session, which limits them
+    },
+    close: () => chunks.end(),
+  })
+  serve(stream)
+  return tunnelOf(stream, chunks, async (bytes) => stream.onData(bytes))
+}
+
+function remoteTunnel(stream: Stream): ClientTunnel {
+  let unread = 0
+  const chunks = new ChunkQueue({ onTaken: () => --unread === 0 && resumeReading(stream) })
+  stream.addEventListener('message', ({ data }) => {
+    chunks.push(data.subarray())
+    if (++unread > 1) pauseReading(stream)
+  })
+  stream.addEventListener('end', () => chunks.end())
+  let wake = (): void => {}
+  for (const event of ['idle', 'close'] as const) stream.addEventListener(event, () => wake())
+  return tunnelOf(stream, chunks, async (bytes) => {
+    stream.send(bytes)
+    if (stream.writeBufferLength === 0) return
+    await new Promise<void>((resolve) => {
+      wake = resolve
+    })
+  })
+}
+
+function tunnelOf(stream: Stream, chunks: ChunkQueue, write: ClientTunnel['write']): ClientTunnel {
+  const reader = chunks[Symbol.asyncIterator]()
+  stream.addEventListener('close', () => chunks.end())
+  return {
+    write,
+    read: async () => (await reader.next()).value,
+    close: () => stream.abort(new Error('the client has left the gateway')),
+  }
+}
+
+/** The node's side of the relay's handshake. Returns the address that the gateway claims for its client. */
+export async function readRelayHeader(stream: Stream): Promise<string> {
+  const [frames, signal] = [lpStream(stream, HEADER), AbortSignal.timeout(RELAY_OPEN_MS)]
+  const address = new TextDecoder().decode((await frames.read({ signal })).subarray())
+  await frames.write(Uint8Array.of(1), { signal })
+  frames.unwrap()
+  return address
+}
+
+/** Opens the tunnels of a standalone gateway. Nodes take turns, so a client that reconnects reaches another one. */
+export async function createRelay(addresses: readonly string[], logger: Logger) {
+  const failures = new PacedWarning(logger, 'a client could not be relayed to a node')
+  const libp2p = await createLibp2p({
+    transports: [tcp(TCP_OPTIONS)],
+    connectionEncrypters: [encryption],
+    streamMuxers: [muxer],
+    connectionManager: { maxConnections: Number.POSITIVE_INFINITY },
+    connectionMonitor: { enabled: false },
+    // `libp2p.dial` would give concurrent clients the same connection.
+    services: {
+      direct: ({ transportManager }: { transportManager: Pick<Libp2p, 'dial'> }) => ({ transportManager }),
+    },
+  })
+  const openAt = async (address: string, ip: string): Promise<ClientTunnel> => {
+    const signal = AbortSignal.timeout(RELAY_OPEN_MS)
+    const connection = await libp2p.services.direct.transportManager.dial(multiaddr(address), { signal })
+    try {
+      const stream = await connection.newStream(RELAY_PROTOCOL, { signal })
+      stream.addEventListener('close', () => void connection.close().catch(() => {}))
+      const frames = lpStream(stream, HEADER)
+      await frames.write(Buffer.from(ip), { signal })
+      await frames.read({ signal })
+      return remoteTunnel(frames.unwrap())
+    } catch (error) {
+      connection.abort(toError(error))
+      throw error
+    }
+  }
+  let turn = 0
+  return {
+    async open({ ip }: TunnelCaller): Promise<ClientTunnel> {
+      const first = turn++ % addresses.length
+      for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
+        try {
+          return await openAt(address, ip)
+        } catch (error) {
+          failures.note({ address, error: errorMessage(error) })
+        }
+      }
+      throw unreachable('no node is responding')
+    },
+    stop: async () => await libp2p.stop(),
+  }
+}

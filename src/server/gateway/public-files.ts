@@ -1,0 +1,86 @@
+/** Serves an app's static files. Nothing is cached, so a new build or a switched symlink takes effect immediately. */
+import { type Stats, statSync } from 'node:fs'
+import { open, realpath, stat } from 'node:fs/promises'
+import { basename, extname, isAbsolute, join, relative } from 'node:path'
+import { Readable } from 'node:stream'
+import { DebrosError, hasErrorCode } from '../../base/index.ts'
+import { emptyReply, type HttpReply, type HttpRequest } from '../http/index.ts'
+
+const INDEX = 'index.html'
+/** A mistyped API call must get an error, not the app. */
+const API = /^\/v[123](?:-protobuf)?(?:\/|$)/
+const MISSING = ['ENOENT', 'ENOTDIR', 'ENAMETOOLONG', 'ELOOP', 'EACCES']
+
+export function checkPublicDir(directory: string): void {
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory()) return
+  throw new DebrosError('CONFIG_INVALID', `--public: ${directory} is not a directory; build the app first`)
+}
+
+/** `path` is decoded. Undefined if the request is not for a file. */
+export async function publicFile(
+  root: string,
+  path: string,
+  request: HttpRequest,
+): Promise<HttpReply | undefined> {
+  const { method, url, headers } = request
+  if ((method !== 'GET' && method !== 'HEAD') || API.test(path) || isHidden(path)) return undefined
+  const name = path.endsWith('/') ? path + INDEX : path
+  const file = await find(root, name)
+  if (file !== undefined) return await send(file, request)
+  if (name === path && (await find(root, join(path, INDEX))) !== undefined) {
+    // Relative, because a proxy may serve the gateway below a path.
+    return emptyReply(302, {
+      location: `./${encodeURIComponent(basename(path))}/${url.replace(/^[^?]*/, '')}`,
+    })
+  }
+  // The app's router handles other pages. A missing script or image stays an error.
+  const isPage = extname(path) === '' || headers.accept?.includes('text/html')
+  const app = isPage ? await find(root, INDEX) : undefined
+  return app && (await send(app, request))
+}
+
+/** Includes `..`. */
+function isHidden(path: string): boolean {
+  return (
+    path.includes('\0') || path.split(/[/\\]/).some((part) => part.startsWith('.') && part !== '.well-known')
+  )
+}
+
+interface Found {
+  readonly name: string
+  readonly real: string
+  readonly stats: Stats
+}
+
+/** Follows symlinks only to files that could also be requested directly. */
+async function find(root: string, name: string): Promise<Found | undefined> {
+  try {
+    const base = await realpath(root)
+    const real = await realpath(join(base, name))
+    const inside = relative(base, real)
+    if (isHidden(inside) || isAbsolute(inside)) return undefined
+    const stats = await stat(real)
+    return stats.isFile() ? { name, real, stats } : undefined
+  } catch (error) {
+    if (MISSING.some((code) => hasErrorCode(error, code))) return undefined
+    throw error
+  }
+}
+
+async function send({ name, real, stats }: Found, request: HttpRequest): Promise<HttpReply> {
+  // @ts-expect-error: the package has no types
+  const type: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
+  // Copies on several machines agree on the modification time, but npm and Nix set it to a constant in the last century.
+  const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
+  const headers = {
+    etag,
+    'cache-control': 'no-cache',
+    'content-type': /^text\/|javascript$/.test(type) ? `${type}; charset=utf-8` : type,
+    'content-length': String(stats.size),
+  }
+  request.route = 'public'
+  const status = request.headers['if-none-match']?.includes(etag) ? 304 : 200
+  if (status === 304 || request.method === 'HEAD' || stats.size === 0)
+    return { status, headers, body: Readable.from([]) }
+  return { status, headers, body: (await open(real)).createReadStream({ end: stats.size - 1 }) }
+}

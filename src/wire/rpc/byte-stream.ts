@@ -1,0 +1,37 @@
+/** A stream over a transport that libp2p knows nothing about, such as a gateway's WebSocket. It cannot be half-closed. */
+import { AbstractStream, type SendResult } from '@libp2p/utils'
+import type { Uint8ArrayList } from 'uint8arraylist'
+import { NO_LOGS } from './libp2p/no-logs.ts'
+
+interface ByteTransport {
+  /** Returns false if the next write has to wait for `onMuxerDrain`. */
+  write(bytes: Uint8Array): boolean
+  close(): void
+}
+
+/** The transport's owner calls `onData`, `onMuxerDrain` and `onTransportClosed`. */
+export class ByteStream extends AbstractStream {
+  readonly #transport: ByteTransport
+
+  constructor(transport: ByteTransport) {
+    super({ id: 'bytes', log: NO_LOGS.forComponent('bytes') })
+    this.#transport = transport
+  }
+
+  sendData(data: Uint8ArrayList): SendResult {
+    return { sentBytes: data.byteLength, canSendMore: this.#transport.write(data.subarray()) }
+  }
+
+  async sendCloseWrite(): Promise<void> {
+    this.#transport.close()
+  }
+
+  sendReset(): void {
+    this.#transport.close()
+  }
+
+  // `FrameStream` never stops reading.
+  async sendCloseRead(): Promise<void> {}
+  sendPause(): void {}
+  sendResume(): void {}
+}
