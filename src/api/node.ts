@@ -29,7 +29,7 @@ import type { AppService, IdentityService } from './identity.ts'
 import type { LookupService } from './io-workers.ts'
 import type { LoginService } from './login.ts'
 import type { NamespaceService } from './namespaces/index.ts'
-import type { PeerService } from './network.ts'
+import type { OpenTunnel, PeerService } from './network.ts'
 import type { CallOptions } from './options.ts'
 import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
 import type { QueryResult } from './sql-calls.ts'
@@ -55,6 +55,8 @@ export interface NodeServices {
   readonly pubsub: GuardedPubSub<NodePubSub>
   readonly peers: PeerService
   readonly activity: ActivityService
+  /** Only for the node's own gateway. */
+  readonly openTunnel?: OpenTunnel
   /** Counters since the process started. */
   readonly counters: Counters
 }

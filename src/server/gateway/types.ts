@@ -10,6 +10,7 @@ import type {
   LoginService,
   LookupService,
   NetworkView,
+  OpenTunnel,
   PeerService,
 } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
@@ -45,6 +46,8 @@ export interface GatewayComponents {
   readonly services: () => GatewayServices | undefined
   readonly logger: Logger
   readonly counters: Counters
+  /** Connects a client of `/v1/client` to a node. @default they get a 503 */
+  readonly openTunnel?: OpenTunnel
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<GatewayServices>
 }
@@ -78,6 +81,8 @@ export interface GatewayInit
   readonly trustedProxies?: readonly string[]
   /** File that receives a line of JSON for every request. @default no log */
   readonly requestLog?: string
+  /** Directory of static files, served to everybody wherever the API has no route. @default none */
+  readonly publicDir?: string
   /** The message format for WebSockets that do not request one. @default 'raw' */
   readonly wsFormat?: 'raw' | 'envelope'
   /** `host:port` of the SOCKS5 proxy for anonymous requests. @default they are rejected */
