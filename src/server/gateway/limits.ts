@@ -6,6 +6,16 @@ export const KV_VALUE_BYTES = 1024 * 1024
 export const KEYS_LISTED = 100
 export const KEYS_LISTED_MAX = 10_000
 
+export const CACHE_LIMITS = {
+  /** Keys of one `mget`. */
+  keysMax: 1_000,
+  responseCharsMax: 4 * 1024 * 1024,
+  patternCharsMax: 256,
+  /** How long a pattern may take for one page of keys, and how many scans of a namespace may wait for that. */
+  matchMs: 1_000,
+  matchesWaitingMax: 32,
+}
+
 /** Open connections. There are more than the HTTP server's default, because WebSockets stay open. */
 export const GATEWAY_CONNECTIONS = 20_000
 

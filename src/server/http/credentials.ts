@@ -15,6 +15,12 @@ interface SentCredentials {
 /** Credentials with which proxies and browsers identify themselves to each other. They are not for this server. */
 const FOREIGN = /^(?:digest|negotiate|ntlm)\b/i
 
+const PARAMETERS = ['api_key', 'token', 'jwt']
+
+export function hasCredential(query: URLSearchParams): boolean {
+  return PARAMETERS.some((name) => query.has(name))
+}
+
 /** Pass `query` for WebSockets and event sources, for which browsers cannot set headers. */
 export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchParams): SentCredentials {
   const { 'x-api-key': header } = headers
@@ -24,8 +30,7 @@ export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchP
     String(header ?? '').trim(),
     // With an unknown scheme, the whole text is a key that does not exist.
     isBasic || FOREIGN.test(authorization) ? '' : authorization.replace(/^(?:bearer|apikey)(?: +|$)/i, ''),
-    query?.get('api_key') ?? '',
-    query?.get('token') ?? '',
+    ...PARAMETERS.map((name) => query?.get(name) ?? ''),
   ].filter((text) => text !== '')
   return {
     token: texts.find(isToken),
