@@ -95,4 +95,9 @@ export interface ArchiveService {
   momentAt(atMs: number, options?: CallOptions): Promise<FoundMoment>
   /** Rejects with `ARCHIVE_MOMENT_MISSING`, or as linearizable reads do. */
   excerpt(index: number, options?: CallOptions): Promise<ArchiveExcerpt>
+  /**
+   * Returns a namespace to its state after a log entry, and drops its later writes. Rejects like `excerpt` and
+   * `ClusterService.restore`. The signal has no effect once that state has been rebuilt.
+   */
+  restore(index: number, options: CallOptions & { readonly namespace: string }): Promise<Restored>
 }

@@ -121,3 +121,19 @@ export interface LoginService {
   /** The rights set by `grant`, by wallet or end user. Needs `admin`. */
   grants(options?: CallOptions): Promise<ReadonlyMap<string, readonly Right[]>>
 }
+
+/** A login provider, without the settings that may contain secrets: `jwks_uri` and `require`. */
+export interface ProviderSummary {
+  readonly name: string
+  readonly issuer: string
+  /** The accepted values of `audience` and `azp`. */
+  readonly apps: readonly string[]
+  readonly rights: readonly Right[]
+  /** Whether the last request for its signing keys failed. */
+  readonly isUnreachable: boolean
+}
+
+export interface NodeLogin extends LoginService {
+  /** The namespace's login providers, as configured on this node. Needs `admin`. */
+  providers(options?: CallOptions): readonly ProviderSummary[]
+}

@@ -27,7 +27,7 @@ import type {
 import type { Feed, FollowOptions } from './feed.ts'
 import type { AppService, IdentityService } from './identity.ts'
 import type { LookupService } from './io-workers.ts'
-import type { LoginService } from './login.ts'
+import type { NodeLogin } from './login.ts'
 import type { NamespaceService } from './namespaces/index.ts'
 import type { OpenTunnel, PeerService } from './network.ts'
 import type { CallOptions } from './options.ts'
@@ -49,7 +49,7 @@ export interface NodeServices {
   readonly storage: GuardedStorage
   readonly cluster: ClusterService
   readonly identity: IdentityService
-  readonly login: LoginService
+  readonly login: NodeLogin
   readonly apps: Guarded<AppService>
   readonly namespaces: Guarded<NamespaceService>
   readonly pubsub: GuardedPubSub<NodePubSub>

@@ -243,9 +243,10 @@ function createCluster(
   const dbAppliedIndex = (): number => stateMachine.dbAppliedIndex
   const stagingDirectory = transfersDirectory(dataDir)
   const access = new AccessCopy(system, { id: clusterId, ancestors })
+  const staging = { servedBy, version, stagingDirectory }
   const backups = new ClusterBackups(
     { ...core, database, storage, kept: durable, access, namespaceChanges: parts.namespaceChanges },
-    { servedBy, version, stagingDirectory },
+    staging,
   )
   const { archive } = raft
   const archiveCopy = openOffSiteWriter(
@@ -263,7 +264,7 @@ function createCluster(
     { selfId, stagingDirectory },
   )
   const past =
-    archive && new NodeArchiveService({ archive, copy: archiveCopy, consensus, router }, { servedBy })
+    archive && new NodeArchiveService({ archive, backups, copy: archiveCopy, consensus, router }, staging)
   const outbound = new Outbound(
     {
       ...core,

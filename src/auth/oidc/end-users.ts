@@ -4,6 +4,7 @@
  */
 import type { JWTPayload } from 'jose'
 import type { Claims, PersonPrincipal, Right } from '../../api/access/index.ts'
+import type { ProviderSummary } from '../../api/index.ts'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { authInvalid } from '../errors.ts'
 import { TOKEN_SKEW_MS } from '../limits.ts'
@@ -55,6 +56,13 @@ export class EndUsers {
   /** The names of providers that did not give their keys when they were last asked. */
   get unreachable(): readonly string[] {
     return this.#providers.filter(({ keys }) => keys.problem !== undefined).map(({ name }) => name)
+  }
+
+  summaries(namespace: string): readonly ProviderSummary[] {
+    const own = this.#providers.filter((provider) => provider.namespace === namespace)
+    return own.map(({ name, issuer, audience = [], azp = [], rights, keys }) => {
+      return { name, issuer, apps: [...audience, ...azp], rights, isUnreachable: keys.problem !== undefined }
+    })
   }
 
   /** Whether a provider is set up for this namespace. */

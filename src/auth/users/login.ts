@@ -20,8 +20,9 @@ import type {
   ChallengeInit,
   Login,
   LoginOptions,
-  LoginService,
   LoginSite,
+  NodeLogin,
+  ProviderSummary,
   TokenKey,
   WalletProof,
 } from '../../api/index.ts'
@@ -55,14 +56,14 @@ export interface LoginComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly identity: Identity
   readonly secrets: Secrets
-  readonly endUsers: Pick<EndUsers, 'knows' | 'serves'>
+  readonly endUsers: Pick<EndUsers, 'knows' | 'serves' | 'summaries'>
   readonly catchUp: CatchUp
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   /** Whether the namespace contains any data. */
   readonly holdsData: (namespace: string) => Promise<boolean>
 }
 
-export class WalletLogin implements LoginService {
+export class WalletLogin implements NodeLogin {
   readonly #components: LoginComponents
   readonly #quota = new LoginQuota()
 
@@ -256,6 +257,11 @@ export class WalletLogin implements LoginService {
     if (this.#components.endUsers.knows(text)) return text
     const message = `there is no login provider ${JSON.stringify(text.split(':', 1)[0])} in the settings of this node`
     throw new DebrosError('GRANT_INVALID', message)
+  }
+
+  providers(options: CallOptions = {}): readonly ProviderSummary[] {
+    this.#components.identity.requireAdmin(namespaceOf(options), options)
+    return this.#components.endUsers.summaries(namespaceOf(options))
   }
 
   async grants(options: CallOptions = {}): Promise<ReadonlyMap<string, readonly Right[]>> {

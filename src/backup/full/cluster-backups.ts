@@ -48,7 +48,7 @@ interface ClusterBackupsComponents extends CaptureComponents, RestorationCompone
   readonly logger: Logger
 }
 
-interface ClusterBackupsInit {
+export interface ClusterBackupsInit {
   readonly servedBy: () => string
   readonly version: string
   /** Where to keep a backup while it is restored. */

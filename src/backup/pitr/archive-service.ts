@@ -1,4 +1,6 @@
 /** Serves restore points from this node's archive. */
+import { mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import type {
   ArchiveCopyStatus,
   ArchiveExcerpt,
@@ -6,15 +8,23 @@ import type {
   ArchiveStatus,
   CallOptions,
   FoundMoment,
+  Restored,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, paced, silentLogger } from '../../base/index.ts'
 import { type Consensus, limitsOf, type Router } from '../../cluster/index.ts'
 import { BACKUP_IDLE_MS, LentChunks } from '../../services/index.ts'
+import type { ClusterBackups, ClusterBackupsInit } from '../full/cluster-backups.ts'
 import type { Archive } from './archive.ts'
 import type { OffSiteWriter } from './off-site-writer.ts'
+import { Replay } from './replay.ts'
+
+/** A replay pauses between chunks, to leave time for Raft and clients. */
+const PACE = { parts: 2, usingIsWork: true }
+const CACHE_BYTES = 64 * 1024 * 1024
 
 interface ArchiveServiceComponents {
   readonly archive: Archive
+  readonly backups: Pick<ClusterBackups, 'restore'>
   readonly copy: OffSiteWriter | undefined
   readonly consensus: Pick<Consensus, 'readIndex'>
   readonly router: Pick<Router, 'attempt'>
@@ -22,11 +32,11 @@ interface ArchiveServiceComponents {
 
 export class NodeArchiveService implements ArchiveService {
   readonly #components: ArchiveServiceComponents
-  readonly #servedBy: () => string
+  readonly #init: ClusterBackupsInit
 
-  constructor(components: ArchiveServiceComponents, { servedBy }: { readonly servedBy: () => string }) {
+  constructor(components: ArchiveServiceComponents, init: ClusterBackupsInit) {
     this.#components = components
-    this.#servedBy = servedBy
+    this.#init = init
   }
 
   get status(): ArchiveStatus {
@@ -54,7 +64,39 @@ export class NodeArchiveService implements ArchiveService {
       idleMs: BACKUP_IDLE_MS,
       expired: () => new DebrosError('BACKUP_EXPIRED', 'the archive was not read for too long'),
     })
-    return { servedBy: this.#servedBy(), bytes, chunks: lentChunks }
+    return { servedBy: this.#init.servedBy(), bytes, chunks: lentChunks }
+  }
+
+  async restore(index: number, options: CallOptions & { readonly namespace: string }): Promise<Restored> {
+    const { namespace } = options
+    const backup = this.#backupAt(index, namespace, options)
+    try {
+      // Without the signal, so that a closed tab cannot leave the namespace half restored.
+      return await this.#components.backups.restore(backup, { namespace, replace: true })
+    } finally {
+      await backup.return()
+    }
+  }
+
+  /** Starts when a restore reads it. A node runs one restore at a time, so the directory can be fixed. */
+  async *#backupAt(index: number, namespace: string, options: CallOptions): AsyncGenerator<Buffer, void> {
+    const directory = join(this.#init.stagingDirectory, 'replay')
+    await rm(directory, { recursive: true, force: true })
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+    const replay = new Replay({ logger: silentLogger, directory, cacheBytes: CACHE_BYTES })
+    try {
+      const { chunks } = await this.excerpt(index, options)
+      await replay.run(paced(chunks, PACE), {
+        through: index,
+        ...(options.signal && { signal: options.signal }),
+      })
+      if (!(await replay.hasData(namespace)))
+        throw new DebrosError('RESTORE_REFUSED', `${namespace} had no data then, so nothing was changed`)
+      yield* paced(replay.backup({ namespace, madeBy: this.#init.version }), PACE)
+    } finally {
+      await replay.stop()
+      await rm(directory, { recursive: true, force: true })
+    }
   }
 
   /** Waits until every write acknowledged before the call is applied here. */

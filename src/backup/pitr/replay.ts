@@ -1,5 +1,5 @@
 /**
- * Rebuilds the state at a restore point: it replays the log onto a base snapshot as a node would, outside the node. All
+ * Rebuilds the state at a restore point: it replays the log onto a base snapshot as a node would, in separate stores. All
  * namespaces and the outcomes of requests start at the same index, so a request that is in the log twice is applied once.
  */
 import { mkdir } from 'node:fs/promises'
@@ -24,6 +24,8 @@ interface ReplayInit {
   readonly logger: Logger
   /** For the key-value store. It must be empty, and nobody else may read it. */
   readonly directory: string
+  /** Memory for database pages. @default as much as a node takes */
+  readonly cacheBytes?: number
 }
 
 interface ReplayRun {
@@ -93,8 +95,8 @@ export class Replay {
   }
 
   async #start() {
-    const { logger, directory } = this.#init
-    const sql = createSqlMachine({ logger }, { cache: { directory, bytes: 0 } })
+    const { logger, directory, cacheBytes = 0 } = this.#init
+    const sql = createSqlMachine({ logger }, { cache: { directory, bytes: cacheBytes } })
     const location = join(directory, 'kv')
     await mkdir(location, { recursive: true, mode: 0o700 })
     const isDeleted = (namespace: string): boolean => stateMachine.tombstones.has(namespace)

@@ -78,6 +78,7 @@ const CLUSTER: Readonly<Partial<Record<Ability, Needed>>> = {
   status: { permission: 'status', right: 'read' },
   backup: { permission: 'backup', right: 'admin' },
   load: { permission: 'load', right: undefined },
+  pitr: { permission: 'all', right: undefined },
   lead: { permission: 'leader-ops', right: undefined },
   end: { permission: 'all', right: undefined },
   remove: { permission: 'remove', right: undefined },

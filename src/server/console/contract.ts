@@ -10,6 +10,7 @@ import type {
   Checkup,
   CheckupFindings,
   LiveEvent,
+  ProviderSummary,
   ReadLevel,
   ResetEvent,
   RowChange,
@@ -54,6 +55,8 @@ export type Ability =
   | 'status'
   | 'backup'
   | 'load'
+  /** Point-in-time recovery. */
+  | 'pitr'
   | 'lead'
   | 'remove'
   /** View and end the statements of others. */
@@ -132,6 +135,8 @@ export interface Access {
   readonly keys: readonly (Omit<ApiKey, 'patterns'> & { readonly patterns: readonly string[] })[]
   /** `*`: all wallets. */
   readonly wallets: readonly { readonly wallet: string; readonly rights: readonly Right[] }[]
+  /** Nodes of released versions do not send them. */
+  readonly providers?: readonly ProviderSummary[]
   /** The audit log. Pages of released versions know it by this name. */
   readonly deeds: readonly AuditEntry[]
 }

@@ -1,13 +1,16 @@
 /** Calls for operators: health, recent metrics, running statements and connections, backups. */
 
 import { z } from 'zod'
-import type { Checkup } from '../../api/index.ts'
+import type { ArchiveService, Checkup } from '../../api/index.ts'
+import { checkNotFuture } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { backupNotes } from './backup-notes.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, check, rawCall } from './call.ts'
 import type { Health, NodeActivity, NodeHistory } from './contract.ts'
 import { diagnose } from './diagnose.ts'
+
+const DATE_MS_MAX = 8.64e15
 
 const ID = z.object({ id: z.int() })
 
@@ -51,6 +54,26 @@ export const OPERATION_CALLS: ConsoleRoutes = {
     node.database.examine(request.body.stream(), { ...options, bytesMax: host.limits.loadBytesMax }),
   ),
   restore: call(undefined, restore),
+  archive: call(undefined, async (given) => ({ spans: archiveOf(given).status.spans })),
+  'restore-point': call(z.object({ atMs: z.int().max(DATE_MS_MAX) }), (given) => {
+    const archive = archiveOf(given)
+    checkNotFuture(given.body.atMs, archive.status.spans.at(-1)?.to.timeMs ?? 0)
+    return archive.momentAt(given.body.atMs, given.options)
+  }),
+  'restore-at': call(z.object({ index: z.int().min(0) }), async (given) => {
+    const { principal, namespace, signal } = given.options
+    const restored = await archiveOf(given).restore(given.body.index, { namespace, signal })
+    const about = `to log entry ${given.body.index}, from ${restored.beforeIndex}`
+    await given.node.identity.note('namespace restored', about, { principal, namespace }).catch(() => {})
+    return restored
+  }),
+}
+
+/** Needs the same permission as `/archive` and `/restore`. */
+function archiveOf({ node, caller }: ConsoleCall): ArchiveService {
+  check(caller, 'pitr')
+  if (node.cluster.archive !== undefined) return node.cluster.archive
+  throw new DebrosError('ARCHIVE_MOMENT_MISSING', 'this node keeps no archive: see database.archive_keep')
 }
 
 async function listActivity({ node, host, caller }: ConsoleCall): Promise<NodeActivity> {

@@ -127,6 +127,7 @@ async function list({ node, caller, options }: ConsoleCall): Promise<Access> {
   return {
     keys: keys.map(({ patterns, ...key }) => ({ ...key, patterns: Object.values(patterns ?? {}).flat() })),
     wallets: [...grants].map(([wallet, rights]) => ({ wallet, rights })),
+    providers: node.login.providers(options),
     deeds: auditLog,
   }
 }

@@ -105,6 +105,24 @@ export function Access(): JSX.Element {
           ))}
         </ul>
       )}
+      <h2>Login providers</h2>
+      {data?.providers?.length === 0 && <p class="quiet">None. Add them with node.login_providers.</p>}
+      {data?.providers?.[0] && (
+        <Listing
+          label="Login providers"
+          columns={['Name', 'Issuer', 'Audience', 'Default rights', 'Problem']}
+        >
+          {data.providers.map(({ name, issuer, apps, rights, isUnreachable }) => (
+            <tr key={name}>
+              <td>{name}</td>
+              <td>{issuer}</td>
+              <td>{apps.join(', ')}</td>
+              <td>{rights.join(', ') || 'none'}</td>
+              {isUnreachable ? <td class="bad">cannot fetch its signing keys</td> : <td>none</td>}
+            </tr>
+          ))}
+        </Listing>
+      )}
       <h2>Audit trail</h2>
       {data?.deeds.length === 0 && <p class="quiet">No audit records yet.</p>}
       <ol class="log" aria-label="Audit trail">

@@ -9,12 +9,13 @@ import type { SqlAnswer } from '../contract.ts'
 import { CopyAs } from './copy-as.tsx'
 import { save } from './export.ts'
 import { bytesText, Field, Input, Problem, Title } from './parts.tsx'
+import { PointInTime } from './point-in-time.tsx'
 import { textOf, useReason, useShared } from './state.tsx'
 import { readSchema } from './table-sql.ts'
 import { Text } from './values.tsx'
 
 export function Backups(): JSX.Element {
-  const [backup, load] = [useReason('backup'), useReason('load')]
+  const [backup, load, pitr] = [useReason('backup'), useReason('load'), useReason('pitr')]
   return (
     <>
       <Title text="Backup" />
@@ -25,6 +26,10 @@ export function Backups(): JSX.Element {
       <section aria-labelledby="back">
         <h2 id="back">Restore</h2>
         {load === undefined ? <Restoring /> : <p class="notice">You cannot restore a backup: {load}.</p>}
+      </section>
+      <section aria-labelledby="pitr">
+        <h2 id="pitr">Point-in-time recovery</h2>
+        {pitr === undefined ? <PointInTime /> : <p class="notice">You cannot use it: {pitr}.</p>}
       </section>
     </>
   )

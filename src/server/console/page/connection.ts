@@ -17,7 +17,9 @@ const SILENT = 'CALL_TIMEOUT'
 const UNREADABLE = 'REQUEST_INVALID'
 /** Calls that change no data, so a lost attempt leaves no doubt about their outcome. */
 const READS = new Set(
-  'access backup challenge changes health key keys log-in refresh rules session subscribe topics'.split(' '),
+  'access archive backup challenge changes health key keys log-in refresh restore-point rules session subscribe topics'.split(
+    ' ',
+  ),
 )
 
 export interface Member {
@@ -275,7 +277,9 @@ function failureIn(text: string, status: number): Failure {
     return JSON.parse(text) as Failure
   } catch {
     const error = text.trim() || `the node responded with status ${status}`
-    return { error, code: UNREADABLE, outcome: 'not-applied', retryable: status === 503 }
+    // A proxy may give up on a long call, such as a restore, which the node then completes.
+    const outcome = status >= 500 && status !== 503 ? 'unknown' : 'not-applied'
+    return { error, code: UNREADABLE, outcome, retryable: status === 503 }
   }
 }
 

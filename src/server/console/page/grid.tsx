@@ -36,8 +36,13 @@ export function Grid({
                 </th>
               )}
               {columns.map((name, i) => (
-                <th scope="col" key={i} title={types[i]} class={isNumber[i] ? 'number' : undefined}>
+                <th scope="col" key={i} class={isNumber[i] ? 'number' : undefined}>
                   <Text text={name} />
+                  {types[i] && (
+                    <small>
+                      <Text text={types[i]} />
+                    </small>
+                  )}
                 </th>
               ))}
             </tr>

@@ -1,0 +1,22 @@
+import { type Bug, edit, unit } from './mutant.ts'
+
+export const CONSOLE: readonly Bug[] = [
+  {
+    id: 'R68',
+    title: 'the console exceeds the rights of its user',
+    mutants: [
+      {
+        what: 'the permission to load a file also allows point-in-time recovery',
+        edits: [
+          edit('src/server/console/call.ts', "pitr: { permission: 'all'", "pitr: { permission: 'load'"),
+        ],
+        caughtBy: [unit('cluster/console', 'point-in-time recovery needs all permissions')],
+      },
+      {
+        what: 'the login providers of other namespaces are listed',
+        edits: [edit('src/auth/oidc/end-users.ts', 'return own.map(', 'return this.#providers.map(')],
+        caughtBy: [unit('cluster/console', 'lists the login providers of one namespace')],
+      },
+    ],
+  },
+]
