@@ -90,6 +90,7 @@ const BODY = {
     name: 'x',
     token: 1,
     ttl_ms: 1_000,
+    ...{ dmap: 'x', key: 'x', keys: ['x'], value: 'eA==' },
   },
   ...{
     wallet: '*',
@@ -112,7 +113,7 @@ const CALL_BODY = {
     data: 'x',
     format: 'sql',
   },
-  ...{ id: 'x', name: 'x', wallet: '*', rights: ['read'], changes: {} },
+  ...{ id: 'x', name: 'x', wallet: '*', rights: ['read'], changes: {}, atMs: 1, index: 1 },
 }
 
 let node: DebrosNode

@@ -5,6 +5,7 @@ import { BUILDS } from './builds.ts'
 import { CHECKPOINTS } from './checkpoints.ts'
 import { CLIENTS } from './clients.ts'
 import { CONSENSUS } from './consensus.ts'
+import { CONSOLE } from './console.ts'
 import { COPIES } from './copies.ts'
 import { DATA } from './data.ts'
 import { DELETION } from './deletion.ts'
@@ -53,6 +54,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...CONSENSUS,
   ...FOLLOWING,
   ...SECURITY,
+  ...CONSOLE,
   ...DATA,
   ...SHARES,
   ...BUDGETS,

@@ -1,6 +1,7 @@
 /** Lists all routes. */
 
 import { APP_ROUTES } from './apps.ts'
+import { CACHE_ROUTES } from './cache.ts'
 import { documentationRoutes } from './documentation.ts'
 import { FEED_ROUTES } from './feeds.ts'
 import { FILE_ROUTE } from './files.ts'
@@ -23,6 +24,7 @@ const DESCRIBED: readonly Route[] = [
   ...IDENTITY_ROUTES,
   ...PAGE_ROUTES,
   ...STORAGE_ROUTES,
+  ...CACHE_ROUTES,
   ...FEED_ROUTES,
   ...LOCK_ROUTES,
   ...APP_ROUTES,
