@@ -63,7 +63,7 @@ export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
 /** Holds a lock until the returned function is called, or this tab or worker ends. */
-export async function live(id: string): Promise<() => void> {
+export async function markAlive(id: string): Promise<() => void> {
   return await new Promise((resolve, reject) => {
     const holding = navigator.locks.request(
       lifeLock(id),
@@ -125,7 +125,7 @@ export class Tab {
 
   /** Connects to the worker that has the replica, or starts one. */
   async open(): Promise<void> {
-    this.#end = await live(this.#id)
+    this.#end = await markAlive(this.#id)
     if (this.#closing.signal.aborted) {
       this.#end()
       return

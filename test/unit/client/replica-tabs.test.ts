@@ -9,7 +9,7 @@ import {
   busName,
   connectionName,
   leaderLock,
-  live,
+  markAlive,
   PROTOCOL,
   type ReplicaWorker,
   removalName,
@@ -43,7 +43,7 @@ class Copy {
         (message) => channel.send(`${message}: ${id}`),
         () => {},
       )
-    const ready = live(id).then((release) => {
+    const ready = markAlive(id).then((release) => {
       expect(++this.open, 'only one thread has the copy').toBe(1)
       attach(theirs)
       const server = serveTabs({ copy: this.name, worker: id, attach, onNewer: () => stop('ended') })

@@ -8,7 +8,7 @@ import { compileSqlite } from '../../../sql/embedded.ts'
 import { PortChannel } from '../channel.ts'
 import type { DeviceStorage } from '../device-storage.ts'
 import { ReplicaHost } from '../host/replica-host.ts'
-import { type FromWorker, live, PROTOCOL, type StartWorker, serveTabs, type ToWorker } from '../tabs.ts'
+import { type FromWorker, markAlive, PROTOCOL, type StartWorker, serveTabs, type ToWorker } from '../tabs.ts'
 import { hasIndexedFiles, openIndexedFiles } from './indexed-files.ts'
 import { openPrivateFiles } from './private-files.ts'
 import compressed from './sqlite-text.ts'
@@ -28,7 +28,7 @@ globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
 
 async function start({ protocol, copy, worker, port }: StartWorker): Promise<void> {
   if (protocol !== PROTOCOL) throw wrongVersion()
-  await live(worker)
+  await markAlive(worker)
   tell({ type: 'living' })
   let isRemoved = false
   opened = openStorage(copy).then(async (storage) => {
@@ -81,7 +81,7 @@ function wrongVersion(): DebrosError {
  * replica that began in IndexedDB stays there once the browser supports them: it may hold pending writes.
  */
 async function openStorage(name: string): Promise<DeviceStorage> {
-  await live(`files/${name}`) // a terminated worker may run a little longer, and IndexedDB would let it write
+  await markAlive(`files/${name}`) // a terminated worker may run a little longer, and IndexedDB would let it write
   const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name)
   return stored ?? (await openIndexedFiles(name))
 }
