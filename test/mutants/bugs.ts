@@ -20,6 +20,7 @@ import { MEMBERSHIP } from './membership.ts'
 import { MIGRATIONS } from './migrations.ts'
 import type { Bug, BugId, Mutant } from './mutant.ts'
 import { OFFLINE_SYNC } from './offline-sync.ts'
+import { ONE_URL_BUGS } from './one-url.ts'
 import { ORM_BUGS } from './orm.ts'
 import { PAGES } from './pages.ts'
 import { QUOTAS } from './quotas.ts'
@@ -72,6 +73,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...MIGRATIONS,
   ...DRAFTS,
   ...HRANA_BUGS,
+  ...ONE_URL_BUGS,
 ]
 
 function numberOf(id: BugId): number {

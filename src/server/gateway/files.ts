@@ -58,7 +58,7 @@ function keyIn(query: URLSearchParams): FileRef['key'] {
 }
 
 /** Undefined for malformed and multiple ranges, which get the whole file. `end` is exclusive. */
-function rangeOf(header: string, size: number): { start: number; end: number } | undefined {
+export function rangeOf(header: string, size: number): { start: number; end: number } | undefined {
   const [, first, last] = /^bytes=(\d*)-(\d*)$/i.exec(header) ?? []
   if (!first) return last ? { start: Math.max(0, size - Number(last)), end: size } : undefined
   if (last && Number(last) < Number(first)) return undefined

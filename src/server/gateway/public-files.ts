@@ -5,6 +5,7 @@ import { basename, extname, isAbsolute, join, relative } from 'node:path'
 import { Readable } from 'node:stream'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import { emptyReply, type HttpReply, type HttpRequest } from '../http/index.ts'
+import { rangeOf } from './files.ts'
 
 const INDEX = 'index.html'
 /** A mistyped API call must get an error, not the app. */
@@ -74,6 +75,7 @@ async function send({ name, real, stats }: Found, request: HttpRequest): Promise
   const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
   const headers = {
     etag,
+    'accept-ranges': 'bytes',
     'cache-control': 'no-cache',
     'content-type': /^text\/|javascript$/.test(type) ? `${type}; charset=utf-8` : type,
     'content-length': String(stats.size),
@@ -82,5 +84,15 @@ async function send({ name, real, stats }: Found, request: HttpRequest): Promise
   const status = request.headers['if-none-match']?.includes(etag) ? 304 : 200
   if (status === 304 || request.method === 'HEAD' || stats.size === 0)
     return { status, headers, body: Readable.from([]) }
-  return { status, headers, body: (await open(real)).createReadStream({ end: stats.size - 1 }) }
+  const { range: asked = '', 'if-range': version = etag } = request.headers
+  const range = version === etag ? rangeOf(asked, stats.size) : undefined
+  const { start = 0, end = stats.size } = range ?? {}
+  if (start >= stats.size) return emptyReply(416, { 'content-range': `bytes */${stats.size}` })
+  const body = (await open(real)).createReadStream({ start, end: end - 1 })
+  if (range === undefined) return { status, headers, body }
+  const part = {
+    'content-length': String(end - start),
+    'content-range': `bytes ${start}-${end - 1}/${stats.size}`,
+  }
+  return { status: 206, headers: { ...headers, ...part }, body }
 }

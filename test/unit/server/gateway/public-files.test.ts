@@ -79,6 +79,17 @@ test('an ETag holds until the file changes', async () => {
   expect(await ask('/a.css', { 'if-none-match': etag })).toMatchObject({ status: 200, text: '' })
 })
 
+test('ranges are served, unless the file has changed', async () => {
+  const range = 'bytes=1-3'
+  expect(await ask('/app.js', { range })).toMatchObject({
+    status: 206,
+    text: 'pp.',
+    'content-range': 'bytes 1-3/6',
+  })
+  expect((await ask('/app.js', { range, 'if-range': '"old"' })).text).toBe('app.js')
+  expect((await ask('/app.js', { range: 'bytes=6-' })).status).toBe(416)
+})
+
 test('a wrong directory is rejected at startup', async () => {
   await expect(serving(join(home, 'none')).start()).rejects.toThrow(/not a directory/)
   expect(() => readConfig({ flags: { public: root } })).toThrow(/needs a gateway/)
