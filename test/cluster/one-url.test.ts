@@ -90,7 +90,7 @@ async function proxy(urls, header) {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const cut = () => sockets.map((socket) => socket.destroy())
   onTestFinished(() => void [cut(), server.close()])
-  return { url: `http://127.0.0.1:${server.address().port}`, cut }
+  return { url: `http://127.0.0.1:${server.address().port}`, cut, sockets }
 }
 
 const via = async (url, header) => (await proxy([url], header)).url
@@ -181,6 +181,20 @@ test('a standalone gateway skips dead nodes, and those with another peer id', as
   ).connect()
   const other = `${main.peer}/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA`
   await fails(clientAt(await standalone({}, other)), /no node is responding/)
+})
+
+test('a standalone gateway gives up on a silent node, and its open tunnels outlast that timeout', async () => {
+  const silent = createServer((socket) => socket.on('error', () => {}).resume())
+  await once(silent.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void silent.close())
+  const gateway = await standalone({}, `${main.peer},/ip4/127.0.0.1/tcp/${silent.address().port}`)
+  const { url, sockets } = await proxy([gateway], 'Via: proxy')
+  const first = clientAt(url)
+  await first.connect()
+  const connections = sockets.length
+  await clientAt(gateway).connect()
+  await first.connect()
+  expect(sockets.length).toBe(connections)
 })
 
 test.runIf(process.platform === 'linux')('I/O workers carry clients', async () => {

@@ -91,8 +91,7 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
       direct: ({ transportManager }: { transportManager: Pick<Libp2p, 'dial'> }) => ({ transportManager }),
     },
   })
-  const openAt = async (address: string, ip: string): Promise<ClientTunnel> => {
-    const signal = AbortSignal.timeout(RELAY_OPEN_MS)
+  const openAt = async (address: string, ip: string, signal: AbortSignal): Promise<ClientTunnel> => {
     const connection = await libp2p.services.direct.transportManager.dial(multiaddr(address), { signal })
     try {
       const stream = await connection.newStream(RELAY_PROTOCOL, { signal })
@@ -111,10 +110,18 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
     async open({ ip }: TunnelCaller): Promise<ClientTunnel> {
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
+        // The socket keeps the signal, which therefore must not fire once the tunnel is open.
+        const late = new AbortController()
+        const timer = setTimeout(
+          () => late.abort(new Error('the node did not respond in time')),
+          RELAY_OPEN_MS,
+        )
         try {
-          return await openAt(address, ip)
+          return await openAt(address, ip, late.signal)
         } catch (error) {
           failures.note({ address, error: errorMessage(error) })
+        } finally {
+          clearTimeout(timer)
         }
       }
       throw unreachable('no node is responding')
