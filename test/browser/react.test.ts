@@ -10,8 +10,10 @@ import { useFile, useLive, useReplica, useSyncStatus } from '../../src/client/re
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { bundleForBrowsers } from '../browser-bundle.ts'
 import { TABLES } from '../fixtures/drizzle-schema.ts'
+import { startSignedProvider } from '../signed-provider.ts'
 import { type Site, startChromium, startSite } from './chromium.ts'
 
+const provider = await startSignedProvider()
 let node: DebrosNode
 let browser: Browser
 let site: Site
@@ -46,6 +48,7 @@ beforeAll(async () => {
   node = await createNode({
     dataDir: new MemoryDataDir(),
     listenAddresses: ['/ip4/127.0.0.1/tcp/0/ws', '/ip4/127.0.0.1/tcp/0'],
+    loginProviders: [{ ...provider.settings('acme', 'people'), rights: ['rows'] }],
     trustedOrigins: [site.origin],
   })
   await node.database.transaction(TABLES)
@@ -73,6 +76,7 @@ afterAll(async () => {
   await browser?.close()
   await node?.stop()
   site?.close()
+  provider.stop()
 })
 
 test('hooks - open one replica, follow writes with blobs, and close it on unmount', async () => {
@@ -128,6 +132,25 @@ test('useLive - on the cluster, recovers after a migration, and drops its rows a
   await shows('x')
   await page.evaluate(() => app.client.logOut())
   await shows('CLIENT_DISCONNECTED')
+})
+
+test('useLive - on the cluster, switches to the rows of the next user', async () => {
+  await node.database.transaction(
+    [
+      'CREATE TABLE own (name)',
+      "INSERT INTO own VALUES ('acme:anna'), ('acme:ben')",
+      "INSERT INTO debros_rules VALUES ('own', 'read', 'name = caller()')",
+    ],
+    { namespace: 'people' },
+  )
+  await connect({ namespace: 'people', accessToken: await provider.token('anna', 'people') })
+  await show({ table: 'own' })
+  await shows('acme:anna')
+  await page.evaluate(
+    (accessToken) => app.client.renew({ accessToken }),
+    await provider.token('ben', 'people'),
+  )
+  await shows('acme:ben')
 })
 
 test('useFile - follows its reference and the file, and revokes its URLs', async () => {

@@ -2,7 +2,6 @@
 import { useEffect, useRef } from 'react'
 import {
   type FileRef,
-  type RowFile,
   type RowValues,
   type StatementInput,
   type StatementParameters,
@@ -126,7 +125,7 @@ export function useSyncStatus(replica: Maybe<LocalReplica>): ReplicaStatus {
 
 /** An object URL for a BLOB, revoked on unmount. The file is read once; change `version` to read it again. */
 export function useFile(
-  source: Maybe<{ file(ref: FileRef, options: { signal: AbortSignal }): Promise<RowFile | undefined> }>,
+  source: Maybe<Pick<LocalReplica, 'file'>>,
   ref: Maybe<FileRef & { readonly version?: unknown }>,
 ): UseFileResult {
   return useTask<UseFileResult>(source, ref, {
