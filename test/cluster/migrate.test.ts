@@ -62,7 +62,12 @@ async function migrateWith(
   const statuses: string[] = []
   const files = readMigrations(folder, () => {})
   const observer = { warn() {}, found() {}, progress: ({ status = '' }) => statuses.push(status) }
-  const isDone = await migrateDatabase({ database, batches: { ...batches, run } }, files, {}, observer)
+  const isDone = await migrateDatabase(
+    { database, batches: { ...batches, run } },
+    files,
+    { timeout: 30_000 },
+    observer,
+  )
   return isDone && statuses.filter((status) => status !== 'rehearsed')
 }
 

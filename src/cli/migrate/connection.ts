@@ -91,10 +91,10 @@ export class MigrationConnection {
   }
 
   /** Applies all steps or none, as one log entry. Unlike a draft's commit, it cannot conflict with other writes. */
-  async commit(body: readonly MigrationStep[], place: string): Promise<void> {
+  async commit(body: readonly MigrationStep[], place: string, timeoutMs: number): Promise<void> {
     const all = [{ sql: 'BEGIN', place }, ...body, { sql: 'COMMIT', place }]
     const steps = [...chained(all), { ...toStatement('ROLLBACK'), condition: IN_TRANSACTION }]
-    checked(all, (await this.#batches.run({ steps, state: this.#initial })).results)
+    checked(all, (await this.#batches.run({ steps, state: this.#initial }, { timeoutMs })).results)
   }
 
   async #send(steps: readonly BatchStep[]): Promise<readonly StepResult[]> {

@@ -1,5 +1,5 @@
 /** Brings a database up to date: compares its history with the files, rehearses the pending ones, and applies them. */
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import { MigrationConnection } from './connection.ts'
 import type { MigrationFinding } from './findings.ts'
@@ -9,6 +9,7 @@ import { rehearse } from './rehearsal.ts'
 import { type Migration, parseMigration } from './script.ts'
 
 export interface MigrateOptions {
+  readonly timeout: number
   readonly allow?: readonly string[]
   readonly dryRun?: boolean
   readonly baseline?: string
@@ -29,13 +30,16 @@ export interface MigrationObserver {
   progress(progress: MigrationProgress): void
 }
 
+/** Applying takes longer than rehearsing, and giving up early would only make the outcome unknown. */
+const SLOWDOWN_MAX = 5
+
 type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'database'>
 
 /** Resolves with false if a finding has stopped it. */
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
-  { allow = [], dryRun = false, baseline }: MigrateOptions,
+  { timeout, allow = [], dryRun = false, baseline }: MigrateOptions,
   observer: MigrationObserver,
 ): Promise<boolean> {
   // dbmate's SQLite accepts strings in double quotes, so its files may have them.
@@ -80,13 +84,14 @@ export async function migrateDatabase(
   }
 
   /** Resolves with false if another runner has applied something else, which outdates the rehearsal. */
-  async function apply(migration: Migration, recorded: number): Promise<boolean> {
-    const { name, path, statements } = migration
+  async function apply(migration: Migration & { rehearsalMs: number }, recorded: number): Promise<boolean> {
+    const { name, path, statements, rehearsalMs } = migration
+    const timeoutMs = Math.min(timeout + SLOWDOWN_MAX * rehearsalMs, TIMER_MS_MAX)
     // A strong read has its own place in the log.
     const { raftIndex: restorePoint } = await database.query(['SELECT 1'], { level: 'strong' })
     const startedMs = performance.now()
     try {
-      await connection.commit([...recordingSteps(migration, recorded), ...statements], path)
+      await connection.commit([...recordingSteps(migration, recorded), ...statements], path, timeoutMs)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
       const history = await readMigrationHistory(connection, files).catch(() => undefined)
