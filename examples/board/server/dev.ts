@@ -12,7 +12,12 @@ process.env.BOOTSTRAP_PEERS = '127.0.0.1:4001,127.0.0.1:4002,127.0.0.1:4003'
 process.env.APP_URL = 'http://localhost:5173'
 
 const cluster = spawn('debros', ['dev', '--gateway-port', '6001'], {
-  env: { LOG_LEVEL: 'error', ...process.env, DEBROS_LOGIN_PROVIDERS: 'logins.json' },
+  env: {
+    LOG_LEVEL: 'error',
+    ...process.env,
+    DEBROS_LOGIN_PROVIDERS: 'logins.json',
+    DEBROS_COMMAND: 'node_modules/.bin/debros',
+  },
   stdio: ['ignore', 'pipe', 'inherit'],
   detached: true, // so that Ctrl-C reaches it only once, through the handlers below
 })

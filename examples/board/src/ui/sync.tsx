@@ -4,9 +4,11 @@ import type { Data } from '../data.ts'
 
 export function Status({ data }: { data: Data }) {
   const { isConnected, waiting, problem } = data.status
-  const [Icon, label] = !isConnected
+  // Without a problem, the replica is only catching up.
+  const isOffline = !isConnected && (problem !== undefined || !navigator.onLine)
+  const [Icon, label] = isOffline
     ? [CloudOff, 'Offline']
-    : waiting > 0
+    : waiting > 0 || !isConnected
       ? [RefreshCw, 'Syncing']
       : [Check, 'Synced']
   return (
@@ -21,8 +23,9 @@ export function Status({ data }: { data: Data }) {
 /** A write can be rejected long after it was made, for example if its author has been removed from the team. */
 export function Problems({ data }: { data: Data }) {
   const { problem, closedTables } = data.status
+  const isTemporary = problem?.retryable || problem?.code === 'AUTH_REQUIRED' // no token can be fetched offline
   const error =
-    data.teams.error ?? data.members.error ?? data.tasks.error ?? (problem?.retryable ? undefined : problem)
+    data.teams.error ?? data.members.error ?? data.tasks.error ?? (isTemporary ? undefined : problem)
   const message = closedTables?.[0]?.reason ?? error?.message
   return (
     <>
