@@ -3,7 +3,7 @@
  * first.
  */
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -48,6 +48,16 @@ test('binary - lists its parts, under each of its names', () => {
   expect(run('rqlite', ['--version']).stdout).toMatch(/^Version \d/)
   expect(run('network-cli', ['version']).stdout).toMatch(/^network-cli \d/)
   expect(run('gateway', ['--help']).stdout).toMatch(/^Usage: debros gateway /)
+})
+
+test('binary - creates an app, given the library', () => {
+  expect(run('debros', ['init', 'app']).stderr).toContain('--package')
+  const tarball = join(directory, 'debros.tgz')
+  spawnSync('tar', ['-czf', tarball, '--transform', 's,^,package/,', 'package.json'], { cwd: ROOT })
+  output(['init', 'app', '--package', tarball])
+  const read = (root: string) => readFileSync(join(root, 'src/ui/app.tsx'), 'utf8')
+  expect(read(join(directory, 'app'))).toBe(read(join(ROOT, 'examples/board')))
+  for (const name of ['app', 'debros.tgz']) rmSync(join(directory, name), { recursive: true })
 })
 
 class Program extends ServerProcess {

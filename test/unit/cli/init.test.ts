@@ -1,0 +1,66 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { packTar } from 'modern-tar'
+import { expect, test } from 'vitest'
+import { readTemplate } from '../../../src/cli/init/template.ts'
+import { documentText } from '../../tidy/sources.ts'
+import { debros } from './fake-io.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
+
+const template = new Map(readTemplate())
+
+async function tarballOf(name: string) {
+  const path = join(temporaryDirectory(), 'package.tgz')
+  const body = JSON.stringify({ name })
+  writeFileSync(
+    path,
+    gzipSync(await packTar([{ header: { name: 'package/package.json', size: body.length }, body }])),
+  )
+  return path
+}
+
+test('init - writes a project that depends on its own tarball, even into a new repository', async () => {
+  const dir = join(temporaryDirectory(), 'my board')
+  mkdirSync(join(dir, '.git'), { recursive: true })
+  const tarball = await tarballOf('debros')
+  expect(await debros(['init', dir, '--package', tarball])).toMatchObject({
+    code: 0,
+    out: expect.stringContaining(`cd '${dir}'`),
+  })
+  const read = (path: string) => readFileSync(join(dir, path), 'latin1')
+  expect(JSON.parse(read('package.json')).dependencies.debros).toBe('file:vendor/debros.tgz')
+  expect(read('vendor/debros.tgz')).toBe(readFileSync(tarball, 'latin1'))
+  expect(read('.gitignore')).toContain('/data/')
+})
+
+test('init - leaves existing files alone', async () => {
+  const dir = temporaryDirectory()
+  writeFileSync(join(dir, 'mine'), '')
+  for (const target of [dir, join(dir, 'mine'), join(dir, 'mine/below')]) {
+    const result = await debros(['init', target, '--package', await tarballOf('debros')])
+    expect(result.code).not.toBe(0)
+    expect(result.error).toMatch(/not an empty directory|cannot create/)
+  }
+  expect(readdirSync(dir)).toEqual(['mine'])
+})
+
+test('init - writes nothing if the package is not debros', async () => {
+  const dir = join(temporaryDirectory(), 'board')
+  for (const file of [await tarballOf('other'), import.meta.filename, `${dir}.tgz`])
+    expect((await debros(['init', dir, '--package', file])).error).toContain('npm pack')
+  expect(existsSync(dir)).toBe(false)
+})
+
+test('init - the code for data and sync has under 100 lines, and components have none of it', () => {
+  const below = (pattern: RegExp) =>
+    [...template].flatMap(([path, text]) => (pattern.test(path) ? text : [])).join('')
+  expect(below(/^src\/(?!ui\/)/).match(/\n/g)!.length).toBeLessThan(100)
+  expect(below(/^src\/ui\//)).not.toMatch(
+    /^import (?!type)[^']*'(debros|drizzle)|\bfetch\(|\.(query|write|live)\(/m,
+  )
+})
+
+test.each(['server/auth.ts', 'logins.json'])('init - the Better Auth recipe shows the tested %s', (path) => {
+  expect(documentText('docs/auth.md')).toContain(template.get(path))
+})
