@@ -183,6 +183,7 @@ export class ChannelReplica implements LocalReplica {
   #what: ReplicaIdentity
   #status = UNKNOWN
   #closing: Promise<void> | undefined
+  #removing: Promise<unknown> | undefined
 
   constructor(init: ReplicaInit) {
     this.#init = init
@@ -431,6 +432,8 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async close(): Promise<void> {
+    // Subscribers learn of a removal before it is complete, and may close the replica then.
+    if (this.#removing) await this.#removing.catch(() => {})
     this.fail(new DebrosError('REPLICA_CLOSED', 'the local replica was closed'))
     this.#closing ??= Promise.resolve(this.#init.onClosed?.())
     await this.#closing
@@ -438,7 +441,8 @@ export class ChannelReplica implements LocalReplica {
 
   async remove(): Promise<void> {
     try {
-      await this.ask('remove', undefined)
+      this.#removing = this.ask('remove', undefined)
+      await this.#removing
     } catch (error) {
       // The end of the replica can overtake the response.
       if (!(error instanceof DebrosError && error.code === 'REPLICA_REMOVED')) throw error

@@ -63,6 +63,12 @@ test('a copy in a directory - leaves nothing when it is removed', async () => {
   await expect(replica.query('SELECT 1')).rejects.toMatchObject({ code: 'REPLICA_CLOSED' })
 })
 
+test('a copy in a directory - is removed even if it is closed meanwhile', async () => {
+  const replica = await open()
+  await Promise.all([replica.remove(), replica.close()])
+  expect(readdirSync(directory)).toEqual([])
+})
+
 test('a copy - needs tables and an owner', async () => {
   await expect(open({ tables: [] })).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
   await expect(open({ owner: '' })).rejects.toMatchObject({ code: 'CLIENT_CONFIG_INVALID' })
