@@ -1,5 +1,6 @@
 /** All bugs and rules, with their mutants. */
 import { BACKUPS } from './backups.ts'
+import { BOARD } from './board.ts'
 import { BUDGETS } from './budgets.ts'
 import { BUILDS } from './builds.ts'
 import { CHECKPOINTS } from './checkpoints.ts'
@@ -61,6 +62,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...BUDGETS,
   ...LOCK_BUGS,
   ...BACKUPS,
+  ...BOARD,
   ...BUILDS,
   ...DEVICES,
   ...OFFLINE_SYNC,
