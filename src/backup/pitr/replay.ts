@@ -4,6 +4,7 @@
  */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { AccessCopy, readSystem } from '../../auth/index.ts'
 import { assert, DebrosError, isNamespace, type Logger } from '../../base/index.ts'
 import { NodeStateMachine } from '../../cluster/index.ts'
@@ -17,8 +18,9 @@ import { timeOfEntry } from './archive-log.ts'
 import { type ArchiveAbout, type ArchiveFrame, contentOf, damaged, entriesOf, readFrames } from './frames.ts'
 import type { TableWatch } from './table-watch.ts'
 
-/** Applied together. */
+/** Applied together. In a node, Raft's thread does nothing else meanwhile. */
 const ENTRIES_AT_ONCE = 500
+const BYTES_AT_ONCE = 32 * 1024
 
 interface ReplayInit {
   readonly logger: Logger
@@ -138,8 +140,11 @@ export class Replay {
     const apply = (some: readonly Entry[]) =>
       promised<readonly unknown[]>((done) => stateMachine.apply(some, done))
     const wanted = entries.filter(({ index }) => index > this.#index && index <= through)
-    for (let at = 0; at < wanted.length; at += ENTRIES_AT_ONCE) {
-      const some = wanted.slice(at, at + ENTRIES_AT_ONCE)
+    for (let at = 0; at < wanted.length; await setImmediate()) {
+      const from = at
+      for (let bytes = 0; bytes < BYTES_AT_ONCE && at < from + ENTRIES_AT_ONCE; at++)
+        bytes += wanted[at]?.data.length ?? 0
+      const some = wanted.slice(from, at)
       const [first, last] = [some[0] as Entry, some.at(-1) as Entry] // there is at least one
       if (first.index !== this.#index + 1) throw damaged(`log entry ${this.#index + 1} is missing`)
       await (watch === undefined ? apply(some) : watch.apply(sql, some, apply))
