@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { ANONYMOUS, type Credentials, isBound, isVisitor, type Principal } from '../../api/access/index.ts'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
-import { hasCredential, readCredentials } from '../http/index.ts'
+import { hasCredentialInUrl, readCredentials } from '../http/index.ts'
 import { isConfigured, keyTextOf } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
 import type { NodeWide } from './node-wide.ts'
@@ -85,7 +85,7 @@ export class Authentication {
       // Many apps send a token and a key. If the token has ended, the key counts, unless it leads elsewhere.
       if (token !== undefined && !(other && !isVisitor(other.principal) && mayBeFor(token, other.namespace)))
         throw isForeign(token) ? invalidKey(known?.refusal) : invalidKey()
-      if (other === undefined && !isLasting && hasCredential(query)) throw keyInUrl()
+      if (other === undefined && !isLasting && hasCredentialInUrl(query)) throw keyInUrl()
       return other
     } catch (error) {
       throw hasErrorCode(error, 'AUTH_INVALID') && !(error instanceof GatewayError) ? invalidKey() : error

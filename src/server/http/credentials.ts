@@ -17,7 +17,7 @@ const FOREIGN = /^(?:digest|negotiate|ntlm)\b/i
 
 const PARAMETERS = ['api_key', 'token', 'jwt']
 
-export function hasCredential(query: URLSearchParams): boolean {
+export function hasCredentialInUrl(query: URLSearchParams): boolean {
   return PARAMETERS.some((name) => query.has(name))
 }
 

@@ -1,6 +1,6 @@
 export { BodyRefused, checkBodySize, TOO_MUCH_DATA } from './body.ts'
 export { requestAborted } from './connections.ts'
-export { hasCredential, readBasicAuth, readCredentials } from './credentials.ts'
+export { hasCredentialInUrl, readBasicAuth, readCredentials } from './credentials.ts'
 export { sumOfMetrics } from './http-metrics.ts'
 export { checkHost, checkOrigin, hostOf } from './origin.ts'
 export {

@@ -4,7 +4,7 @@
  */
 
 import type { ReplayEvent } from '../../../api/index.ts'
-import { hasCredential } from '../../http/index.ts'
+import { hasCredentialInUrl } from '../../http/index.ts'
 import { flagIn, toBase64 } from '../parameters.ts'
 
 export type Format = 'raw' | 'envelope'
@@ -26,7 +26,7 @@ export function formatFor(query: URLSearchParams, protocols: readonly string[], 
   if (asked === 'raw' || asked === 'envelope') return asked
   const [agreed] = protocols.flatMap((protocol) => PROTOCOLS[protocol] ?? [])
   if (agreed !== undefined) return agreed
-  const isLater = flagIn(query, 'presence') || hasCredential(query)
+  const isLater = flagIn(query, 'presence') || hasCredentialInUrl(query)
   return isLater ? 'envelope' : usual
 }
 
