@@ -10,12 +10,19 @@ export const CONSOLE: readonly Bug[] = [
         edits: [
           edit('src/server/console/call.ts', "pitr: { permission: 'all'", "pitr: { permission: 'load'"),
         ],
-        caughtBy: [unit('cluster/console', 'point-in-time recovery needs all permissions')],
+        caughtBy: [
+          unit(
+            'cluster/console',
+            'console - point-in-time recovery needs all permissions, and changes one namespace',
+          ),
+        ],
       },
       {
         what: 'the login providers of other namespaces are listed',
         edits: [edit('src/auth/oidc/end-users.ts', 'return own.map(', 'return this.#providers.map(')],
-        caughtBy: [unit('cluster/console', 'lists the login providers of one namespace')],
+        caughtBy: [
+          unit('cluster/console', 'console - lists the login providers of one namespace, without secrets'),
+        ],
       },
     ],
   },

@@ -54,8 +54,8 @@ export function PointInTime(): JSX.Element {
       {point?.time === time && (
         <Form submit={() => act(restore)}>
           <p class="notice warning">
-            The tables, keys and durable topics of <b>{session.namespace}</b> will return to log entry{' '}
-            {point.index}, of {utc(point.timeMs)} ({local(point.timeMs)}).{' '}
+            The tables, keys and durable topics of <b>{session.namespace}</b> will return to the last write by
+            that time: log entry {point.index}, of {utc(point.timeMs)} ({local(point.timeMs)}).{' '}
             <b>All later writes will be dropped.</b> Stop the namespace's applications first.
             {point.laterBefore && ' Clocks were set back around then: check the entry with "debros history".'}
           </p>
