@@ -69,7 +69,7 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
   const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
-  const bootstrapPeers = given.map(checkAddress)
+  const bootstrapPeers = urls ?? given.map(checkAddress)
   if (bootstrapPeers.length === 0) throw invalid('a client needs the address of at least one node')
   const claimed = accessToken && jwtClaimsOf(accessToken)?.namespace
   const ofCredential = apiKey?.split(':')[1] ?? (typeof claimed === 'string' ? claimed : undefined)
@@ -123,12 +123,11 @@ export function loginGreetingOf(agent: string): Uint8Array {
 /** Only checks the beginning. The rest is checked when the client connects. Throws `CLIENT_CONFIG_INVALID`. */
 export function checkAddress(address: string): string {
   if (typeof address === 'string') {
-    if (isUrl(address)) return checkUrl(address)
     const multiaddr = address.startsWith('/') ? address : tcpMultiaddr(address)
     if (multiaddr !== undefined && /^\/\w+\/./.test(multiaddr)) return multiaddr
   }
   throw invalid(
-    `${JSON.stringify(address)} is not the address of a node; one is like /ip4/127.0.0.1/tcp/4001`,
+    `${JSON.stringify(address)} is not the address of a node; one is like /ip4/127.0.0.1/tcp/4001. For a gateway, use url`,
   )
 }
 

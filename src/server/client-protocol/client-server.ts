@@ -95,8 +95,8 @@ export class ClientServer {
     const relay = (stream: Stream, connection: Connection): Promise<void> =>
       this.#acceptRelayed(stream, callerAddress(connection)).catch((error) => stream.abort(toError(error)))
     // Clients present a credential; certificates are for nodes.
-    await this.#components.host.handle(CLIENT_PROTOCOL, accept, { streamsMax: STREAMS_MAX }, accept)
     await this.#components.host.handle(RELAY_PROTOCOL, relay, { streamsMax: 1 }, relay)
+    await this.#components.host.handle(CLIENT_PROTOCOL, accept, { streamsMax: STREAMS_MAX }, accept)
     this.#timer = setInterval(() => {
       for (const session of [...this.#sessions, ...this.#refused]) session.checkActivity()
     }, CHECK_INTERVAL_MS)
