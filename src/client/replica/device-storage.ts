@@ -24,6 +24,8 @@ export interface DeviceFile {
    */
   write(bytes: Uint8Array, position: number): void
   truncate(size: number): void
+  /** Whether the file could grow by so much. Missing if the platform cannot tell. */
+  hasRoom?(bytes: number): boolean
   /** Rejects with `REPLICA_STORAGE_FULL` if the device has no room. */
   flush(): Promise<void>
 }

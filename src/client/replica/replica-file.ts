@@ -42,6 +42,8 @@ export async function replicaFile(
     return file?.bytes
   } catch (error) {
     signal.throwIfAborted()
+    // Offline, the app cannot renew its token either.
+    if (isCached && !replica.status.isConnected) return found.bytes
     if (!lost.signal.aborted && !UNREACHABLE.test(plainError(error).code)) throw error
     if (isCached) return found.bytes
     throw missing

@@ -36,6 +36,7 @@ export type FetchedFile = CacheEntry & { readonly ref: FileRef }
 export type FoundFile = Pick<CacheEntry, 'bytes'> | FetchedFile
 
 const AT = '(tbl, key, col) = (?, ?, ?)'
+const REMOVE = `DELETE FROM debros_local_files WHERE ${AT}`
 const NEXT_USE = '(SELECT coalesce(max(used), 0) + 1 FROM debros_local_files)'
 // The bytes have their own table, so that noting a use does not rewrite them.
 const TABLES = `CREATE TABLE IF NOT EXISTS debros_local_written (tbl, key, col, PRIMARY KEY (tbl, key, col)) WITHOUT ROWID;
@@ -128,7 +129,7 @@ export class FileCache {
       const size = Math.max(bytes?.length ?? 0, FILE_CACHE_LIMITS.fileBytesMin)
       return [
         statement('INSERT INTO debros_local_bytes (bytes) VALUES (?)', [bytes]),
-        statement(`DELETE FROM debros_local_files WHERE ${AT}`, place),
+        statement(REMOVE, place),
         statement(`INSERT INTO debros_local_files VALUES (?, ?, ?, last_insert_rowid(), ?, ${NEXT_USE})`, [
           ...place,
           size,
@@ -138,6 +139,11 @@ export class FileCache {
     const evict = `DELETE FROM debros_local_files WHERE used <= (SELECT max(used) FROM
       (SELECT used, sum(size) OVER (ORDER BY used DESC) AS total FROM debros_local_files) WHERE total > ?)`
     failureOf(this.#database, [...statements, statement(evict, [bytesMax])])
+  }
+
+  forget(entries: readonly CacheEntry[]): void {
+    const statements = entries.map(({ place }) => statement(REMOVE, place))
+    failureOf(this.#database, statements)
   }
 
   /** Removes the files of the rows that these changes remove. */

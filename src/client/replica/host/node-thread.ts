@@ -10,6 +10,7 @@ import {
   openSync,
   readSync,
   realpathSync,
+  statfsSync,
   writeSync,
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -88,13 +89,24 @@ async function openLock(directory: string, name: string): Promise<Level> {
 
 class NodeFile implements DeviceFile {
   readonly #fd: number
+  readonly #path: string
 
   constructor(path: string) {
+    this.#path = path
     this.#fd = attempt(() => openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600))
   }
 
   get size(): number {
     return attempt(() => fstatSync(this.#fd).size)
+  }
+
+  hasRoom(bytes: number): boolean {
+    try {
+      const { bavail, bsize } = statfsSync(this.#path)
+      return bavail * bsize >= bytes
+    } catch {
+      return false
+    }
   }
 
   read(target: Uint8Array, position: number): number {

@@ -34,7 +34,13 @@ import { LocalTables } from './local-tables.ts'
 import { OptimisticView, type ViewContext } from './optimistic-view.ts'
 import { encodeRecord, RecordFile } from './record-file.ts'
 import { ReplicaStore, type StoredReplica } from './replica-store.ts'
-import { REGISTRATION, type ReplicaWrite, ReplicaWriteQueue, type WriteOutcome } from './write-queue.ts'
+import {
+  QUEUE_LIMITS,
+  REGISTRATION,
+  type ReplicaWrite,
+  ReplicaWriteQueue,
+  type WriteOutcome,
+} from './write-queue.ts'
 
 /** The cluster keeps the row of an idle device for so long. */
 const DEVICE_MS = DEVICE_DAYS_MAX * 24 * 60 * 60_000
@@ -232,7 +238,18 @@ export class ReplicaState {
   keepFile(file: FetchedFile): void {
     const now = this.file(file.ref)
     if (!('place' in now) || now.id !== file.id) return
-    for (const copy of [this.#confirmed, this.#staged]) this.#checked(() => copy && filesIn(copy).put([file]))
+    this.#checked(() => this.#cache([file]))
+  }
+
+  /** Leaves room for pending writes: a checkpoint that does not fit the device would store no rows either. */
+  #cache(files: readonly CacheEntry[]): void {
+    const needed = files.reduce<number>(
+      (sum, { bytes }) => sum + (bytes?.length ?? 0),
+      QUEUE_LIMITS.waitingBytesMax,
+    )
+    const hasRoom = this.#init.storage.files.pages.hasRoom?.(needed) !== false
+    for (const copy of [this.#confirmed, this.#staged])
+      if (copy) filesIn(copy)[hasRoom ? 'put' : 'forget'](files)
     this.#isChanged = true
   }
 
@@ -445,7 +462,7 @@ export class ReplicaState {
       filesIn(this.#confirmed).prune()
     }
     filesIn(this.#confirmed).follow(changes)
-    if (uploaded.length > 0) filesIn(this.#confirmed).put(uploaded)
+    if (uploaded.length > 0) this.#cache(uploaded)
     const isAllNew =
       staged !== undefined || (event.type === 'live' && !areEqual([event.caller], [this.#caller]))
     if (event.type === 'live') {
@@ -547,8 +564,6 @@ export class ReplicaState {
       try {
         await this.#store.save(database, state)
       } catch (error) {
-        // Rows matter more than cached files.
-        if (hasErrorCode(error, 'REPLICA_STORAGE_FULL')) filesIn(this.#confirmed).put([], 0)
         this.#isChanged = true
         throw error
       }

@@ -119,6 +119,19 @@ class PrivateFile implements DeviceFile {
     if (this.#size !== size) throw storageFailure(`a file has ${this.#size} bytes instead of ${size}`)
   }
 
+  /** Growing a file checks the quota, which `navigator.storage.estimate` may disguise. */
+  hasRoom(bytes: number): boolean {
+    const { size } = this
+    try {
+      this.truncate(size + bytes)
+      return true
+    } catch {
+      return false
+    } finally {
+      this.truncate(size)
+    }
+  }
+
   async flush(): Promise<void> {
     attempt(() => this.#handle.flush())
   }
