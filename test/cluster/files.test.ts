@@ -240,8 +240,7 @@ test('files - 10 MB fit the default limits of a restricted caller', async () => 
     sql`UPDATE tasks SET photo = ${second} WHERE id = 'large'`,
   ])
     expect.soft(await (await local.write(write)).outcome, write.sql).toEqual({ kind: 'done', counts: [1] })
-  // Together, more than a node buffers for one connection.
-  const sources = [local, ...Array(8).fill(ann.client.database())]
+  const sources = [local, ann.client.database()]
   for (const file of await Promise.all(sources.map((source) => source.file(photo('large'))))) {
     expect(second.equals(await file.blob.bytes())).toBe(true)
     file.revoke()

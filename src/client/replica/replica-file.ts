@@ -14,7 +14,9 @@ export type FetchFile = (request: FileRequest, signal: AbortSignal) => Promise<F
 
 /** How long a cached file waits for a replica that is still connecting. */
 const CONNECT_MS = 2_000
-const UNREACHABLE = /^(?:PEER_|NODE_|CALL_TIMEOUT|RAFT_NO_LEADER|REPLICA_OFFLINE|CLIENT_DISCONNECTED)/
+/** `AUTH_REQUIRED`: offline, the app cannot renew its token either. */
+const UNREACHABLE =
+  /^(?:PEER_|NODE_|CALL_TIMEOUT|AUTH_REQUIRED|RAFT_NO_LEADER|REPLICA_OFFLINE|CLIENT_DISCONNECTED)/
 
 export async function replicaFile(
   replica: ChannelReplica,
@@ -42,7 +44,6 @@ export async function replicaFile(
     return file?.bytes
   } catch (error) {
     signal.throwIfAborted()
-    // Offline, the app cannot renew its token either.
     if (isCached && !replica.status.isConnected) return found.bytes
     if (!lost.signal.aborted && !UNREACHABLE.test(plainError(error).code)) throw error
     if (isCached) return found.bytes
