@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_LOGIN_LIMITS } from '../../src/api/access/index.ts'
 import * as identity from '../../src/auth/limits.ts'
+import { FILE_CACHE_LIMITS } from '../../src/client/replica/host/file-cache.ts'
 import { QUEUE_LIMITS } from '../../src/client/replica/host/write-queue.ts'
 import * as node from '../../src/cluster/defaults.ts'
 import * as following from '../../src/feeds/limits.ts'
@@ -28,7 +29,7 @@ const MODULES: Readonly<Record<string, object>> = {
   'HTTP API': { ...http, ...rqlite, DEFAULT_LOGIN_LIMITS },
   Gateway: gateway,
   Clients: clients,
-  'Local replicas': QUEUE_LIMITS,
+  'Local replicas': { ...QUEUE_LIMITS, ...FILE_CACHE_LIMITS },
   'API keys and logins': identity,
   Services: { ...node, TRANSACTION_LIMITS },
   Raft: raft,
