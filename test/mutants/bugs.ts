@@ -13,6 +13,7 @@ import { DELETION } from './deletion.ts'
 import { DEVICES } from './devices.ts'
 import { DRAFTS } from './drafts.ts'
 import { ELECTIONS } from './elections.ts'
+import { FILES } from './files.ts'
 import { FOLLOWING } from './following.ts'
 import { HRANA_BUGS } from './hrana.ts'
 import { LOCK_BUGS } from './locks.ts'
@@ -55,6 +56,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...RULES,
   ...CONSENSUS,
   ...FOLLOWING,
+  ...FILES,
   ...SECURITY,
   ...CONSOLE,
   ...DATA,
