@@ -198,7 +198,7 @@ test('console - SQL: what runs at once is applied as a whole, with all triggers 
   const [trigger, carts] = await run(
     `SELECT count(*) AS triggers FROM sqlite_schema WHERE type = 'trigger'; SELECT name FROM carts WHERE name != 'b'`,
   )
-  expect(trigger).toMatch(/triggers\s+1$/)
+  expect(trigger).toMatch(/triggers\s+integer\s+1$/)
   expect(carts?.endsWith(MARKUP)).toBe(true)
 
   const failed = await run(`DELETE FROM carts; SELECT '${MARKUP}' FROM missing; DELETE FROM orders`)
@@ -215,7 +215,7 @@ test('console - SQL: what runs at once is applied as a whole, with all triggers 
   await page.getByText('Uncommitted changes were rolled back').waitFor()
 
   const count = 'SELECT count(*) AS kept FROM carts'
-  const kept = (rows: number) => [expect.stringMatching(new RegExp(`kept\\s+${rows}$`))]
+  const kept = (rows: number) => [expect.stringMatching(new RegExp(`kept\\s+(?:integer\\s+)?${rows}$`))]
   const banner = page.getByText('A transaction is open')
   await run('BEGIN; DELETE FROM carts')
   await banner.waitFor()
