@@ -1,7 +1,6 @@
 /** The forms in which callers write statements. Callers may not use TypeScript, so their statements are checked. */
 import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../sql/index.ts'
-import { quoteIdentifier } from '../sql/portable/index.ts'
 import type { StatementInput, StatementParameters } from './database.ts'
 
 /** Only what the tag has made is spliced as SQL. JSON has no symbols, so a request's body cannot pose as a fragment. */
@@ -11,9 +10,12 @@ type TagValue = SqlParameter | SqlStatement | readonly TagValue[]
 
 /**
  * A statement whose values are bound as parameters instead of being inserted into the text: `` sql`SELECT * FROM users
- * WHERE id = ${id}` ``. An array becomes a list in parentheses, and another `sql` fragment is inserted with its values.
+ * WHERE id = ${id}` ``. An array after IN or VALUES becomes a list, and another `sql` fragment is inserted with its values.
  */
 export function sql(text: TemplateStringsArray, ...values: readonly TagValue[]): SqlStatement {
+  // A text with an invalid escape is undefined. Leaving it out could drop a WHERE clause.
+  if (!Array.isArray(text) || text.includes(undefined))
+    throw invalid('write sql`…` without parentheses, and double its backslashes')
   return fragmentOf(text, values)
 }
 
@@ -25,17 +27,21 @@ sql.join = (values: readonly TagValue[], separator: SqlStatement = sql`, `): Sql
   return fragmentOf([], parts)
 }
 
-/** The quoted name of a table or column. */
-sql.identifier = (name: string): SqlStatement => fragmentOf([quoteIdentifier(name)], [])
+/** The quoted name of a table or column. In double quotes, SQLite would read an unknown name as a string. */
+sql.identifier = (name: string): SqlStatement => fragmentOf([`\`${name.replaceAll('`', '``')}\``], [])
 
 function fragmentOf(texts: readonly string[], values: readonly TagValue[]): SqlStatement {
   const positional: SqlParameter[] = []
-  const textOf = (value: TagValue, before = '', after = ''): string => {
+  const listOf = (items: readonly TagValue[], rowLengthMin = Infinity): string =>
+    Array.from(items, (item) =>
+      Array.isArray(item) && item.length >= rowLengthMin ? `(${listOf(item)})` : textOf(item),
+    ).join(', ')
+  const textOf = (value: TagValue, before = ''): string => {
+    // The text decides where a list may be. Otherwise a request's ["admin"] would pass `!== 'admin'`, and run as ('admin').
     if (Array.isArray(value)) {
-      const list = Array.from(value, (item) => textOf(item)).join(', ')
-      const isEnclosed = before.trimEnd().endsWith('(') && after.trimStart().startsWith(')')
-      const areRows = /\bvalues\s*$/i.test(before) && value.every(Array.isArray)
-      return isEnclosed || areRows ? list : `(${list})`
+      if (/\bin\s*$/i.test(before)) return `(${listOf(value, 2)})`
+      if (/\bin\s*\(\s*$/i.test(before)) return listOf(value, 2)
+      if (/\bvalues\s*$/i.test(before)) return listOf(value, 1)
     }
     if (!isFragment(value)) {
       positional.push(value as SqlParameter) // checked when the statement runs
@@ -46,8 +52,7 @@ function fragmentOf(texts: readonly string[], values: readonly TagValue[]): SqlS
     return value.sql.includes('--') ? `${value.sql}\n` : value.sql
   }
   let text = texts[0] ?? ''
-  for (const [i, value] of values.entries())
-    text += textOf(value, texts[i], texts[i + 1]) + (texts[i + 1] ?? '')
+  for (const [i, value] of values.entries()) text += textOf(value, texts[i]) + (texts[i + 1] ?? '')
   return Object.defineProperty({ sql: text, positional, named: {} }, FRAGMENT, { value: true })
 }
 

@@ -11,15 +11,11 @@ const PATTERNS: readonly (readonly [RegExp, SqlCode])[] = [
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
-/** SQLite words a duplicate primary key like any other duplicate, so both are `SQLITE_CONSTRAINT_UNIQUE`. */
+/** Only primary codes, because extended ones share messages: PRIMARYKEY with UNIQUE, and TRIGGER with FOREIGNKEY. */
 const SQLITE_CODES: readonly (readonly [RegExp, string])[] = [
-  [/^UNIQUE constraint failed/, 'SQLITE_CONSTRAINT_UNIQUE'],
-  [/^NOT NULL constraint failed/, 'SQLITE_CONSTRAINT_NOTNULL'],
-  [/^CHECK constraint failed/, 'SQLITE_CONSTRAINT_CHECK'],
-  [/^FOREIGN KEY constraint failed/, 'SQLITE_CONSTRAINT_FOREIGNKEY'],
-  [/^cannot store \w+ value in /, 'SQLITE_CONSTRAINT_DATATYPE'],
-  [/^datatype mismatch/, 'SQLITE_MISMATCH'],
-  [/^string or blob too big/, 'SQLITE_TOOBIG'],
+  [/^(?:[A-Z ]+ constraint failed|cannot store \w+ value in )/, 'SQLITE_CONSTRAINT'],
+  [/^datatype mismatch$/, 'SQLITE_MISMATCH'],
+  [/^string or blob too big$/, 'SQLITE_TOOBIG'],
   [/^(?:near "|incomplete input|unrecognized token: |no such (?:table|column|function): )/, 'SQLITE_ERROR'],
 ]
 
@@ -72,7 +68,7 @@ export class DebrosError extends Error {
   readonly outcome: Outcome
   /** Why a SQL statement failed. Other errors have none. */
   declare readonly sqlCode?: SqlCode
-  /** SQLite's result code, such as `SQLITE_CONSTRAINT_UNIQUE`, if its message identifies one. */
+  /** SQLite's primary result code, such as `SQLITE_CONSTRAINT`, if its message identifies one. */
   declare readonly sqliteCode?: string
 
   constructor(code: string, message: string, options: DebrosErrorOptions = {}) {

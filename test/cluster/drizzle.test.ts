@@ -171,7 +171,7 @@ test('drizzle - writes to a replica have the outcome from the cluster', async ()
   expect(await (await add('blue')).outcome).toEqual({ kind: 'done', counts: [1] })
   const { results, outcome } = await db.write([add('pink').returning(), add('veto')])
   expect(results[0]).toMatchObject([{ name: 'pink' }])
-  expect(await outcome).toMatchObject({ kind: 'refused', sqliteCode: 'SQLITE_CONSTRAINT_NOTNULL' })
+  expect(await outcome).toMatchObject({ kind: 'refused', sqliteCode: 'SQLITE_CONSTRAINT' })
   await expect(db.transaction(async () => {})).rejects.toThrow('use db.batch')
   await expect(db.all('DELETE FROM teams RETURNING id')).rejects.toThrow('attempt to change')
   expect(await stored()).toEqual(['blue', 'red'])
@@ -215,10 +215,11 @@ test.each([
 })
 
 test.each([
-  ["2, 'red'", 'SQLITE_CONSTRAINT_UNIQUE'],
-  ['2, NULL', 'SQLITE_CONSTRAINT_NOTNULL'],
-  ["2, ''", 'SQLITE_CONSTRAINT_CHECK'],
-  ["2, x'00'", 'SQLITE_CONSTRAINT_DATATYPE'],
+  ["1, 'blue'", 'SQLITE_CONSTRAINT'],
+  ["2, 'red'", 'SQLITE_CONSTRAINT'],
+  ['2, NULL', 'SQLITE_CONSTRAINT'],
+  ["2, ''", 'SQLITE_CONSTRAINT'],
+  ["2, x'00'", 'SQLITE_CONSTRAINT'],
   ["'a', 'a'", 'SQLITE_MISMATCH'],
   ['2, nothing()', 'SQLITE_ERROR'],
 ])('statements - inserting %s fails with %s everywhere', async (values, sqliteCode) => {
@@ -230,4 +231,9 @@ test.each([
     replica.write(statement),
   ]
   for (const { reason } of await Promise.allSettled(calls)) expect(reason).toMatchObject({ sqliteCode })
+})
+
+test('statements - an unknown identifier is an error, not a string', async () => {
+  const statement = sql`DELETE FROM teams WHERE ${sql.identifier('x')} = ${'x'}`
+  await expect(client.database().query(statement)).rejects.toThrow('no such column')
 })

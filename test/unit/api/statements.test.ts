@@ -12,13 +12,13 @@ test.each([
   ['IN (?, ?)', sql`IN ${[1, 2]}`, [1, 2]],
   ['IN ( ?, ? )', sql`IN ( ${[1, 2]} )`, [1, 2]],
   ['(a IN ())', sql`(a IN ${[]})`, []],
-  ['VALUES (?, ?)', sql`VALUES ${[1, 2]}`, [1, 2]],
+  ['VALUES (?, ?)', sql`VALUES ${[[1, 2]]}`, [1, 2]],
   ['VALUES (?, ?), (?, ?)', sql`VALUES ${PAIRS}`, [1, 2, 3, 4]],
   ['IN ((?, ?), (?, ?))', sql`IN ${PAIRS}`, [1, 2, 3, 4]],
   ['?', sql`${Uint8Array.of(1, 2)}`, [Uint8Array.of(1, 2)]],
   ['? AND ? OR ?, ?', sql`${1} ${sql`AND ${2} ${sql`OR ${3}`}`}${sql``}, ${4}`, [1, 2, 3, 4]],
   ['a = ? AND ?', sql.join([sql`a = ${1}`, 'b'], sql` AND `), [1, 'b']],
-  ['FROM "a""b"', sql`FROM ${sql.identifier('a"b')}`, []],
+  ['FROM `a``b`', sql`FROM ${sql.identifier('a`b')}`, []],
   ['t -- note\n WHERE ?', sql`${sql`t -- note`} WHERE ${1}`, [1]],
 ])('the sql tag - makes %j', (text, statement, positional) => {
   expect(statement).toEqual({ sql: text, positional, named: {} })
@@ -30,6 +30,23 @@ test('the sql tag - data never becomes SQL', () => {
   expect(statement.sql).toBe('id = ? OR id IN (?)')
   expect(() => checkParameters([statement])).toThrow('parameter 1')
   expect(() => sql.join([1, 2], ' OR ')).toThrow('separator')
+})
+
+test('the sql tag - an array cannot pose as a single value', () => {
+  const role = ['admin']
+  for (const statement of [
+    sql`SET role = ${role}`,
+    sql`VALUES (${role})`,
+    sql`VALUES ${[[1, role]]}`,
+    sql`role IN ${[role]}`,
+    sql.join([1, role]),
+  ])
+    expect(() => checkParameters([statement]), statement.sql).toThrow('must be')
+})
+
+test('the sql tag - rejects text that it would lose', () => {
+  expect(() => sql('SELECT 1')).toThrow('without parentheses')
+  expect(() => sql`UPDATE t SET a = ${1} WHERE path = 'C:\users'`).toThrow('backslashes')
 })
 
 test('params and args - yield to other parameters, and are checked', () => {
