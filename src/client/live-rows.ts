@@ -54,8 +54,8 @@ export async function* liveResults(plan: LivePlan, signal?: AbortSignal): AsyncG
       if (event.type === 'reset') parts = []
       if (event.type === 'state') parts.push(event.items)
       if (event.type === 'state' && event.isLast) rows = parts.splice(0).flat()
-      else if (event.type === 'changes') for (const change of event.changes) applyLiveChange(rows, change)
-      else continue
+      else if (event.type !== 'changes' || event.changes.every(({ kind }) => kind === 'throttled')) continue
+      else for (const change of event.changes) applyLiveChange(rows, change)
       yield (await plan.map?.(rows)) ?? [...rows]
     }
   } finally {

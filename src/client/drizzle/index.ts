@@ -1,11 +1,8 @@
 /** `debros/drizzle`: Drizzle ORM for the cluster and for local replicas (docs/drizzle-react.md). */
-import {
-  createTableRelationsHelpers,
-  DefaultLogger,
-  type DrizzleConfig,
-  extractTablesRelationalConfig,
-} from 'drizzle-orm'
+import * as orm from 'drizzle-orm' // named imports would fail before the version is checked
 import { SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core'
+import { npmVersion } from 'drizzle-orm/version'
+import { sql } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type DrizzleRow, type DrizzleSelect, livePlanOf, liveResults } from '../live-rows.ts'
 import type { LocalReplica } from '../replica/local-replica.ts'
@@ -15,12 +12,12 @@ import { ClusterDrizzle, type ClusterSource, ReplicaDrizzle } from './databases.
 export type { ClusterDrizzle, ReplicaDrizzle, ReplicaRunResult } from './databases.ts'
 
 type Tables = Record<string, unknown>
-type Config<Schema extends Tables> = Omit<DrizzleConfig<Schema>, 'cache'>
+type Config<Schema extends Tables> = Omit<orm.DrizzleConfig<Schema>, 'cache'>
 
 class Dialect extends SQLiteAsyncDialect {
   /** SQLite reads "name" as a string if there is no such column, as before a migration. With backticks, it fails. */
   override escapeName(name: string): string {
-    return `\`${name.replaceAll('`', '``')}\``
+    return sql.identifier(name).sql
   }
 }
 
@@ -34,20 +31,25 @@ export function drizzle<Schema extends Tables = Record<string, never>>(
   database: ClusterSource,
   config?: Config<Schema>,
 ): ClusterDrizzle<Schema>
-export function drizzle(source: LocalReplica | ClusterSource, config: DrizzleConfig<Tables> = {}): unknown {
+export function drizzle(
+  source: LocalReplica | ClusterSource,
+  config: orm.DrizzleConfig<Tables> = {},
+): unknown {
+  if (!(Number(/^0\.(\d+)/.exec(npmVersion)?.[1]) >= 45))
+    throw new DebrosError('REQUEST_INVALID', `debros/drizzle needs drizzle-orm 0.45, not ${npmVersion}`)
   if (typeof source?.live !== 'function')
     throw new DebrosError('REQUEST_INVALID', 'drizzle() takes client.database() or await client.replica(…)')
   if (config.cache) throw new DebrosError('REQUEST_INVALID', 'drizzle() has no `cache`: use a local replica')
   supportBlobsWithoutBuffer()
   const { schema: fullSchema, casing, logger } = config
-  const { tables, tableNamesMap } = extractTablesRelationalConfig(
+  const { tables, tableNamesMap } = orm.extractTablesRelationalConfig(
     fullSchema ?? {},
-    createTableRelationsHelpers,
+    orm.createTableRelationsHelpers,
   )
   const setup = {
     dialect: new Dialect({ casing }),
     schema: fullSchema && { fullSchema, schema: tables, tableNamesMap },
-    logger: logger === true ? new DefaultLogger() : logger || undefined,
+    logger: logger === true ? new orm.DefaultLogger() : logger || undefined,
   }
   return 'write' in source ? new ReplicaDrizzle(setup, source) : new ClusterDrizzle(setup, source, source)
 }
