@@ -53,7 +53,9 @@ function Local({ owner, team, tables = ['tasks'], photo, version }) {
   return rows.map(({ name }) => name).join()
 }
 
-function Remote({ table }) {
+function Remote({ table, photo }) {
+  const { url, isLoading } = useFile(app.client.database(), photo && { table, column: 'photo', key: photo })
+  app.renders.push({ hasFile: url !== undefined, isLoading })
   const { rows, error } = useLive(app.client.database(), sql`SELECT name FROM ${sql.identifier(table)}`)
   return `${rows.map(({ name }) => name)}${error?.code ?? ''}`
 }

@@ -134,23 +134,30 @@ test('useLive - on the cluster, recovers after a migration, and drops its rows a
   await shows('CLIENT_DISCONNECTED')
 })
 
-test('useLive - on the cluster, switches to the rows of the next user', async () => {
+test('hooks - on the cluster, switch to the rows and files of the next user', async () => {
   await node.database.transaction(
     [
-      'CREATE TABLE own (name)',
-      "INSERT INTO own VALUES ('acme:anna'), ('acme:ben')",
+      'CREATE TABLE own (name PRIMARY KEY, photo BLOB)',
+      "INSERT INTO own VALUES ('acme:anna', x'41'), ('acme:ben', x'42')",
       "INSERT INTO debros_rules VALUES ('own', 'read', 'name = caller()')",
     ],
     { namespace: 'people' },
   )
   await connect({ namespace: 'people', accessToken: await provider.token('anna', 'people') })
-  await show({ table: 'own' })
+  await show({ table: 'own', photo: 'acme:anna' })
+  await expect.poll(last).toEqual({ hasFile: true, isLoading: false })
   await shows('acme:anna')
   await page.evaluate(
     (accessToken) => app.client.renew({ accessToken }),
     await provider.token('ben', 'people'),
   )
   await shows('acme:ben')
+  await expect.poll(last).toEqual({ hasFile: false, isLoading: false })
+  await show({ table: 'own', photo: 'acme:ben' })
+  await expect.poll(last).toEqual({ hasFile: true, isLoading: false })
+  await page.evaluate(() => app.client.logOut())
+  await expect.poll(last).toEqual({ hasFile: false, isLoading: false })
+  expect(await page.evaluate(() => app.client.isFollowing)).toBe(false)
 })
 
 test('useFile - follows its reference and the file, and revokes its URLs', async () => {

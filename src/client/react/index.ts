@@ -2,6 +2,7 @@
 import { useEffect, useRef } from 'react'
 import {
   type FileRef,
+  type RowFile,
   type RowValues,
   type StatementInput,
   type StatementParameters,
@@ -125,7 +126,7 @@ export function useSyncStatus(replica: Maybe<LocalReplica>): ReplicaStatus {
 
 /** An object URL for a BLOB, revoked on unmount. The file is read once; change `version` to read it again. */
 export function useFile(
-  source: Maybe<Pick<LocalReplica, 'file'>>,
+  source: Maybe<Pick<LocalReplica, 'file'> & { userLeft?(signal: AbortSignal): AbortSignal }>,
   ref: Maybe<FileRef & { readonly version?: unknown }>,
 ): UseFileResult {
   return useTask<UseFileResult>(source, ref, {
@@ -133,10 +134,18 @@ export function useFile(
     failed: (error) => ({ isLoading: false, error }),
     async run(emit, signal) {
       if (!source || !ref) return
-      const file = await source.file({ table: ref.table, column: ref.column, key: ref.key }, { signal })
-      if (signal.aborted) return file?.revoke()
-      signal.addEventListener('abort', () => file?.revoke())
-      emit({ url: file?.url, isLoading: false })
+      const done = new AbortController()
+      const left = source.userLeft?.(AbortSignal.any([signal, done.signal])) ?? signal
+      let file: RowFile | undefined
+      try {
+        file = await source.file({ table: ref.table, column: ref.column, key: ref.key }, { signal })
+        left.throwIfAborted()
+        emit({ url: file?.url, isLoading: false })
+        await new Promise((_, reject) => left.addEventListener('abort', () => reject(left.reason)))
+      } finally {
+        done.abort()
+        file?.revoke()
+      }
     },
   })
 }

@@ -25,7 +25,7 @@ export interface ServiceContext {
   /** Throws `CLIENT_DISCONNECTED`. */
   readonly link: () => ClusterLink
   /** Subscriptions and feeds that have not ended. */
-  readonly open: Set<Events<unknown>>
+  readonly open: Set<Pick<Events<unknown>, 'close'>>
   /** Returns a signal that aborts when the client stops acting for its present person. */
   readonly personLeft?: () => AbortSignal
   readonly namespace: string
@@ -63,6 +63,19 @@ export abstract class RemoteService {
 
   constructor(context: ServiceContext) {
     this.context = context
+  }
+
+  /** For `debros/react`: a signal that aborts when the user changes or logs out. Watches until `signal` aborts. */
+  userLeft(signal: AbortSignal): AbortSignal {
+    const { open, personLeft } = this.context
+    const ended = new AbortController()
+    const close = async () =>
+      ended.abort(new DebrosError('CLIENT_DISCONNECTED', 'the client is disconnected'))
+    const left = AbortSignal.any([signal, ended.signal, personLeft?.() ?? signal])
+    const watch = { close }
+    open.add(watch)
+    left.addEventListener('abort', () => open.delete(watch))
+    return left
   }
 
   /** Makes a call that changes nothing. */
