@@ -8,7 +8,7 @@ import { DebrosError } from '../../src/base/index.ts'
 import { readMigrations } from '../../src/cli/migrate/folder.ts'
 import { migrateDatabase } from '../../src/cli/migrate/migrator.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
-import { BEGIN_REHEARSAL, NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { BEGIN_REHEARSAL, NEW_SESSION, RULE_CHECK } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
@@ -52,16 +52,17 @@ async function migrate(files: Files = {}, ...flags: string[]) {
   return { code, error, applied, checks: findings.map(({ check }) => check) }
 }
 
-/** Migrates, and lets `commit` decide what happens to each batch that applies a file. */
+/** Migrates, and lets `commit` decide what happens to each batch that applies a file, or begins with `firstSql`. */
 async function migrateWith(
   commit: (send: () => ReturnType<BatchService['run']>) => ReturnType<BatchService['run']>,
+  firstSql = 'BEGIN',
 ) {
   const { batches, database } = client.services()
   const run: BatchService['run'] = (batch) =>
-    batch.steps[0]?.sql === 'BEGIN' ? commit(() => batches.run(batch)) : batches.run(batch)
+    batch.steps[0]?.sql === firstSql ? commit(() => batches.run(batch)) : batches.run(batch)
   const statuses: string[] = []
   const files = readMigrations(folder, () => {})
-  const observer = { warn() {}, found() {}, progress: ({ status = '' }) => statuses.push(status) }
+  const observer = { warn() {}, found() {}, say() {}, progress: ({ status = '' }) => statuses.push(status) }
   const isDone = await migrateDatabase(
     { database, batches: { ...batches, run } },
     files,
@@ -95,7 +96,9 @@ test('migrate - applies files in order and once, however they were saved', async
     "10_it's.sql": ADD,
     '11_empty.sql': '-- nothing',
   })
-  expect((await debros()).out).toMatch(/^Rehearsed 1_a in \d.*restore --at \d+ .*drops all later writes/s)
+  expect((await debros()).out).toMatch(
+    /^Rehearsed 1_a in \d.*restore point \d+\)\nApplied 1_a.*restore --at \d+ .*drops all later writes/s,
+  )
   expect(await migrate()).toMatchObject({ code: 0, applied: [] })
   expect(await values('SELECT n FROM log')).toEqual(['é;--> statement-breakpoint', 1])
 })
@@ -154,6 +157,7 @@ test.each([
   [rebuild('SELECT "id", "nick" FROM users'), 1, 'no such column'],
   [`BEGIN; ${LOG}`, 2, 'no COMMIT'],
   [`BEGIN\n${LOG} COMMIT`, 2, 'semicolon'],
+  [`-- Migrate: down to one table\n${LOG}`, 2, '2.sql:1: reword'],
   [`ROLLBACK; ${LOG}`, 2, 'cannot ROLLBACK'],
   [Buffer.from("SELECT 'é'", 'latin1'), 2, 'utf-8'],
 ])('migrate - a bad file changes nothing (%#)', async (sql, code, why) => {
@@ -166,6 +170,7 @@ test.each([
 
 test('migrate - changed, missing and out-of-order files stop it, but renamed ones do not', async () => {
   expect(await migrate()).toMatchObject({ code: 2 })
+  expect(await migrate({ '1.sql': LOG }, '--baseline', '1')).toMatchObject({ code: 2 })
   await values(LOG)
   expect(await migrate({ '1.sql': LOG, '3.sql': ADD }, '--baseline', '1')).toMatchObject({ applied: ['3'] })
   expect(await migrate({ '3.sql': ADD + ADD })).toMatchObject({ code: 3, checks: ['changed'] })
@@ -174,6 +179,7 @@ test('migrate - changed, missing and out-of-order files stop it, but renamed one
   expect(await migrate({ '2.sql': '' })).toMatchObject({ code: 3, checks: ['missing'] })
   const renamed = { '3_add/migration.sql': ADD.replace('\n', '\r\n') }
   expect(await migrate(renamed)).toMatchObject({ code: 3, checks: ['out-of-order'] })
+  expect(await migrate({}, '--baseline', '2', '--dry-run')).toMatchObject({ code: 0 })
   expect(await migrate({}, '--allow', 'out-of-order')).toMatchObject({ code: 0, applied: ['2'] })
 })
 
@@ -207,11 +213,46 @@ test.each<[string, Files, string]>([
     },
     "schema_migrations AS SELECT '01' version",
   ],
+  [
+    'golang-migrate',
+    { '1_a.up.sql': LOG, '2_a.up.sql': ADD, '3_b.up.sql': ADD },
+    'schema_migrations AS SELECT 2 version, 0 dirty',
+  ],
 ])('migrate - continues the history of %s', async (_, files, table) => {
   await values(`${LOG} CREATE TABLE ${table}`)
   expect(await migrate(files)).toMatchObject({ code: 0, checks: [], applied: [expect.stringMatching(/_b$/)] })
   expect(await migrate()).toMatchObject({ code: 0, checks: [], applied: [] })
   expect(await values('SELECT n FROM log')).toEqual([1])
+})
+
+test('migrate - stops at a migration that another tool has left unfinished', async () => {
+  await values('CREATE TABLE schema_migrations AS SELECT 1 version, 1 dirty')
+  expect((await migrate({ '1.up.sql': LOG })).error).toContain('partly applied')
+})
+
+test.each<Files>([
+  { '1_log.sql': LOG, '1_log_rows.sql': ADD },
+  { '20260101120000_a/migration.sql': LOG, '20260102_b/migration.sql': ADD, 'migration_lock.toml': '' },
+  { '20260101120000_a.sql': `-- migrate:up\n${LOG}`, '20260102_b.sql': `-- migrate:up\n${ADD}` },
+  { '1.sql': `-- Up\r\n${LOG}${ADD}-- Down\r\nDROP TABLE log` },
+  { '1.sql': `${LOG}-- Migrate: down-case names\n-- down here\n${ADD}` },
+])('migrate - runs the statements that the author meant, in order (%#)', async (files) => {
+  expect(await migrate(files)).toMatchObject({ code: 0 })
+  expect(await values('SELECT n FROM log')).toEqual([1])
+})
+
+test('migrate - rehearses again if the draft is lost', async () => {
+  write({ '1.sql': LOG })
+  const failures = ['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY'].map((code) => new DebrosError(code, ''))
+  expect(
+    await migrateWith((send) => (failures.length > 0 ? Promise.reject(failures.pop()) : send()), RULE_CHECK),
+  ).toEqual(['applied'])
+})
+
+test('migrate - a node without rehearsals would reject the rule check', async () => {
+  const steps = ['BEGIN', RULE_CHECK].map(toStatement)
+  const { results } = await client.services().batches.run({ steps, state: NEW_SESSION })
+  expect(results[1]).toMatchObject({ kind: 'error' })
 })
 
 test('migrate - concurrent runners apply each file once', async () => {

@@ -2,6 +2,7 @@
  * Runs the statements of migrations, on a draft or through the log. Foreign keys are off before a transaction begins, and
  * SQLite ignores a file's own `PRAGMA foreign_keys` within it. So the DROP TABLE of a rebuild never cascades.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type BatchResponse,
   type BatchService,
@@ -28,6 +29,10 @@ export interface MigrationStep {
 }
 
 const IN_TRANSACTION: StepCondition = { type: 'not', cond: { type: 'is_autocommit' } }
+/** The draft's node has failed, or has too many drafts because many runners have started together. */
+const RERUN = new Set(['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY', 'SQL_BUSY'])
+const ATTEMPTS_MAX = 8
+const BACKOFF_MS = 100
 
 export class MigrationConnection {
   readonly #batches: BatchService
@@ -41,19 +46,23 @@ export class MigrationConnection {
     this.#last = { state: this.#initial }
   }
 
-  /** The calls of `work` run on a draft, which is then discarded. */
-  async onDraft<T>(work: () => Promise<T>): Promise<T> {
+  /** The calls of `work` run on a draft, which is then discarded. If the draft is lost, `work` runs again. */
+  async onDraft<T>(work: () => Promise<T>, attempt = 1): Promise<T> {
     try {
       await this.rows(BEGIN_REHEARSAL)
       return await work()
     } catch (cause) {
+      if (!(cause instanceof DebrosError)) throw cause
       // Nothing can have been applied, even if a response was lost.
-      throw cause instanceof DebrosError ? new DebrosError(cause.code, cause.message, { cause }) : cause
+      if (!RERUN.has(cause.code) || attempt === ATTEMPTS_MAX)
+        throw new DebrosError(cause.code, cause.message, { cause })
     } finally {
       const { transaction } = this.#last
       this.#last = { state: this.#initial }
       if (transaction) await this.#batches.abandon(transaction, { timeoutMs: 1_000 }).catch(() => {})
     }
+    await sleep(Math.random() * BACKOFF_MS * 2 ** attempt)
+    return await this.onDraft(work, attempt + 1)
   }
 
   async rows<Row = RowValues>(sql: string): Promise<readonly Row[]> {

@@ -27,13 +27,15 @@ const NUMBERED = /^\d/
 export function readMigrations(folder: string, warn: (message: string) => void): MigrationFile[] {
   const entries = reading(folder, () => readdirSync(folder))
     .filter((entry) => !IGNORED.test(entry))
-    .sort(new Intl.Collator('en', { numeric: true }).compare)
+    .sort()
   const journal = join(folder, 'meta', '_journal.json')
   const hasJournal = existsSync(journal)
   const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
-  const files = found.some(({ isDbmate }) => isDbmate)
-    ? found.filter(({ name }) => NUMBERED.test(name))
-    : found
+  const isDbmate = found.some((file) => file.isDbmate)
+  const files = found.filter(({ name }) => !isDbmate || NUMBERED.test(name))
+  // Prisma and dbmate sort by bytes, so 20260101120000_a comes before 20260102_b.
+  if (!hasJournal && !isDbmate && !entries.includes('migration_lock.toml'))
+    files.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {
     if (files.some((file) => file.path === path)) continue
     warn(`${path} is ignored, because it ${hasJournal ? `is not in ${journal}` : 'has no version number'}`)
@@ -64,7 +66,7 @@ function readFile(name: string, path: string, when?: number): MigrationFile {
   const text = reading(path, () => decode(bytes))
   const ending = (end: string): string => hash('sha256', text.replaceAll(/\r?\n/g, end))
   const checksums = [ending('\n'), ending('\r\n'), hash('sha256', bytes)] as const
-  return { name, path, text, checksums, when, isDbmate: /^--\s*migrate:up\b/m.test(text) }
+  return { name, path, text, checksums, when, isDbmate: /^--\s*migrate:up(?!\S)/m.test(text) }
 }
 
 /** Drops a byte order mark. Windows PowerShell redirects output as UTF-16. */

@@ -8,6 +8,8 @@ import type { MigrationFile } from './folder.ts'
 
 const TABLE = 'debros_migrations'
 
+type Files = readonly MigrationFile[]
+
 interface Applied {
   readonly name: string
   readonly checksum?: string
@@ -15,7 +17,7 @@ interface Applied {
   readonly matches?: (file: MigrationFile) => boolean
 }
 
-const READERS: Readonly<Record<string, (row: RowValues) => Applied | []>> = {
+const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied | Applied[]>> = {
   [TABLE]: ({ name, checksum }) => ({ name: String(name), checksum: String(checksum) }),
   __drizzle_migrations({ name, hash, created_at }) {
     const when = Number(created_at)
@@ -28,25 +30,33 @@ const READERS: Readonly<Record<string, (row: RowValues) => Applied | []>> = {
   _prisma_migrations({ migration_name: name, checksum, finished_at, rolled_back_at }) {
     if (rolled_back_at !== null) return []
     if (finished_at !== null) return { name: String(name), checksum: String(checksum) }
-    const advice = 'complete or undo it, and set its finished_at or rolled_back_at in _prisma_migrations'
-    throw new DebrosError('SQL_FAILED', `Prisma may have applied only a part of ${name}: ${advice}`)
+    throw halfApplied(name, 'set its finished_at or rolled_back_at in _prisma_migrations')
   },
-  schema_migrations: ({ version }) =>
-    version === undefined
-      ? []
-      : { name: String(version), matches: ({ name }) => Number.parseInt(name, 10) === Number(version) },
+  schema_migrations({ version, dirty }, files) {
+    if (version === undefined) return []
+    if (dirty) throw halfApplied(version, 'correct version and dirty in schema_migrations')
+    const distance = ({ name }: MigrationFile): number => Number.parseInt(name, 10) - Number(version)
+    // golang-migrate, which has the column `dirty`, records only the latest version.
+    const earlier = files.filter((file) => dirty !== undefined && distance(file) < 0)
+    return [...earlier, { name: String(version), matches: (file) => distance(file) === 0 }]
+  },
+}
+
+function halfApplied(name: unknown, advice: string): DebrosError {
+  return new DebrosError('SQL_FAILED', `${name} may be partly applied: complete or undo it, and ${advice}`)
 }
 
 export interface MigrationHistory {
-  readonly pending: readonly MigrationFile[]
+  readonly pending: Files
   readonly findings: readonly MigrationFinding[]
   /** The number of rows in `debros_migrations`. */
   readonly recorded: number
+  readonly hasTables: boolean
 }
 
 export async function readMigrationHistory(
   connection: MigrationConnection,
-  files: readonly MigrationFile[],
+  files: Files,
 ): Promise<MigrationHistory> {
   const tables = await connection.rows("SELECT name FROM sqlite_schema WHERE type = 'table'")
   const done = new Set<MigrationFile>()
@@ -54,15 +64,11 @@ export async function readMigrationHistory(
   let recorded = 0
   for (const [table, read] of Object.entries(READERS)) {
     if (!tables.some(({ name }) => name === table)) continue
-    const rows = (await connection.rows(`SELECT * FROM ${table}`)).flatMap(read)
+    const rows = (await connection.rows(`SELECT * FROM ${table}`)).flatMap((row) => read(row, files))
     if (table === TABLE) recorded = rows.length
     for (const [{ name, checksum }, file] of paired(rows, files)) {
       if (file === undefined) {
-        findings.push({
-          check: 'missing',
-          migration: name,
-          message: `${table} lists it, but the folder lacks it`,
-        })
+        findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
       done.add(file)
@@ -76,23 +82,25 @@ export async function readMigrationHistory(
     const message = `it comes before ${files[last]?.name}, which is already applied`
     findings.push({ check: 'out-of-order', migration: name, message })
   }
-  return { pending: files.filter((file) => !done.has(file)), findings, recorded }
+  return {
+    pending: files.filter((file) => !done.has(file)),
+    findings,
+    recorded,
+    hasTables: tables.length > 0,
+  }
 }
 
 /** Pairs the remaining rows by content, because files get renamed, for example by `drizzle-kit up`. */
-function paired(rows: readonly Applied[], files: readonly MigrationFile[]) {
+function paired(rows: readonly Applied[], files: Files) {
   const free = new Set(files)
   const take = (fits: (file: MigrationFile) => unknown): MigrationFile | undefined => {
     const file = [...free].find(fits)
     if (file !== undefined) free.delete(file)
     return file
   }
-  return rows
-    .map((row) => [row, take((file) => file.name === row.name || row.matches?.(file))] as const)
-    .map(
-      ([row, file]) =>
-        [row, file ?? take(({ checksums }) => checksums.includes(row.checksum ?? ''))] as const,
-    )
+  const named = rows.map((row) => take((file) => file.name === row.name || row.matches?.(file)))
+  const renamed = ({ checksum = '' }: Applied) => take((file) => file.checksums.includes(checksum))
+  return rows.map((row, at) => [row, named[at] ?? renamed(row)] as const)
 }
 
 /**

@@ -6,6 +6,7 @@ import type { MigrationFinding } from './findings.ts'
 import { invalidMigration, type MigrationFile } from './folder.ts'
 import { readMigrationHistory, recordingSteps } from './history.ts'
 import { rehearse } from './rehearsal.ts'
+import type { MigrationReport } from './report.ts'
 import { type Migration, parseMigration } from './script.ts'
 
 export interface MigrateOptions {
@@ -13,21 +14,6 @@ export interface MigrateOptions {
   readonly allow?: readonly string[]
   readonly dryRun?: boolean
   readonly baseline?: string
-}
-
-export interface MigrationProgress {
-  readonly name: string
-  /** `recorded`: by `--baseline`, without running it. `skipped`: another runner was faster. */
-  readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
-  readonly ms?: number
-  /** A log index shortly before the migration. */
-  readonly restorePoint?: number | undefined
-}
-
-export interface MigrationObserver {
-  warn(message: string): void
-  found(finding: MigrationFinding, isAllowed: boolean): void
-  progress(progress: MigrationProgress): void
 }
 
 /** Applying takes longer than rehearsing, and giving up early would only make the outcome unknown. */
@@ -40,7 +26,7 @@ export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
   { timeout, allow = [], dryRun = false, baseline }: MigrateOptions,
-  observer: MigrationObserver,
+  observer: Omit<MigrationReport, 'end'>,
 ): Promise<boolean> {
   // dbmate's SQLite accepts strings in double quotes, so its files may have them.
   const connection = new MigrationConnection(batches, !files.some(({ isDbmate }) => isDbmate))
@@ -70,7 +56,12 @@ export async function migrateDatabase(
   }
 
   async function prepare() {
-    const { pending, findings, recorded } = await readMigrationHistory(connection, files)
+    const { pending, findings: all, recorded, hasTables } = await readMigrationHistory(connection, files)
+    if (last >= 0 && !hasTables)
+      throw invalidMigration('--baseline: the database is empty; omit the option, or check --namespace')
+    const findings = all.filter(
+      ({ check, migration }) => check !== 'out-of-order' || !baselined.has(migration),
+    )
     // During a rollout, an application's previous version must still start.
     if (!passes(findings, pending.length === 0 ? [...allow, 'missing'] : allow)) return undefined
     if (pending.length === 0) return { migrations: [], recorded }
@@ -89,6 +80,8 @@ export async function migrateDatabase(
     const timeoutMs = Math.min(timeout + SLOWDOWN_MAX * rehearsalMs, TIMER_MS_MAX)
     // A strong read has its own place in the log.
     const { raftIndex: restorePoint } = await database.query(['SELECT 1'], { level: 'strong' })
+    // Printed first, because a migration continues if the command is interrupted.
+    if (!baselined.has(name)) observer.say(`Applying ${name} (restore point ${restorePoint})`)
     const startedMs = performance.now()
     try {
       await connection.commit([...recordingSteps(migration, recorded), ...statements], path, timeoutMs)

@@ -63,10 +63,7 @@ export async function rehearse(
     existing = existing.flatMap((table) => change.successors.get(table) ?? [])
     before = change.after
   }
-  return {
-    migrations,
-    findings: found.map(({ check, migration, message }) => ({ check, migration, message })),
-  }
+  return { migrations, findings: found }
 }
 
 async function runFile(
@@ -159,11 +156,7 @@ function* brokenKeys({ before, after, successors }: Change): Generator<Damage> {
     if (!isWorse(count)) continue
     const what = typeof count === 'string' ? count : `${formatCount(count, 'reference')} to missing rows`
     const isRepaired = (later: Change, now: string): boolean => !isWorse(later.after.violations.get(now))
-    yield {
-      check: 'foreign-keys',
-      table,
-      message: `foreign_key_check fails for ${table}: ${what}`,
-      isRepaired,
-    }
+    const message = `foreign_key_check fails for ${table}: ${what}`
+    yield { check: 'foreign-keys', table, message, isRepaired }
   }
 }

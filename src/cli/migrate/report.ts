@@ -2,16 +2,22 @@
 import { formatCount, type Io, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 import type { MigrationFinding } from './findings.ts'
-import type { MigrationObserver, MigrationProgress } from './migrator.ts'
 
-export type MigrateOutcome = 'done' | 'rehearsed' | 'stopped' | 'failed' | 'unknown'
+interface MigrationProgress {
+  readonly name: string
+  /** `recorded`: by `--baseline`, without running it. `skipped`: another runner was faster. */
+  readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
+  readonly ms?: number
+  /** A log index shortly before the migration. */
+  readonly restorePoint?: number | undefined
+}
 
-export class MigrationReport implements MigrationObserver {
+export class MigrationReport {
   readonly #io: Io
   readonly #json: boolean
   readonly #namespace: string
   readonly #migrations = new Map<string, Pick<MigrationProgress, 'name' | 'status'>>()
-  readonly #findings: (MigrationFinding & { allowed: boolean })[] = []
+  readonly #findings = new Map<string, MigrationFinding & { allowed: boolean }>()
   #restorePoint: number | undefined
 
   constructor(io: Io, json: boolean, namespace: string) {
@@ -22,9 +28,9 @@ export class MigrationReport implements MigrationObserver {
 
   readonly warn = (message: string): void => this.#io.error(`debros: warning: ${visible(message)}`)
 
-  found(finding: MigrationFinding, allowed: boolean): void {
-    this.#findings.push({ ...finding, allowed })
-    const text = `${finding.migration}: ${finding.message} (${finding.check})`
+  found({ check, migration, message }: MigrationFinding, allowed: boolean): void {
+    const text = `${migration}: ${message} (${check})`
+    this.#findings.set(text, { check, migration, message, allowed }) // another rehearsal finds it again
     if (allowed) this.warn(text)
     else this.#io.error(`debros: ${visible(text)}`)
   }
@@ -38,16 +44,20 @@ export class MigrationReport implements MigrationObserver {
     this.#restorePoint ??= restorePoint
     const lines = {
       rehearsed: `Rehearsed ${name} in ${ms?.toLocaleString('en')} ms`,
-      applied: `Applied ${name} in ${ms?.toLocaleString('en')} ms (restore point ${restorePoint})`,
+      applied: `Applied ${name} in ${ms?.toLocaleString('en')} ms`,
       recorded: `Recorded ${name} without running it`,
       skipped: `Skipped ${name}, which another runner has just applied`,
       unknown: `It is unknown whether ${name} was applied`,
     }
-    if (!this.#json) this.#io.out(visible(lines[status]))
+    this.say(lines[status])
   }
 
-  end(outcome: MigrateOutcome, error?: string): void {
-    const [namespace, findings, at] = [this.#namespace, this.#findings, this.#restorePoint]
+  say(line: string): void {
+    if (!this.#json) this.#io.out(visible(line))
+  }
+
+  end(outcome: 'done' | 'rehearsed' | 'stopped' | 'failed' | 'unknown', error?: string): void {
+    const [namespace, findings, at] = [this.#namespace, [...this.#findings.values()], this.#restorePoint]
     const migrations = [...this.#migrations.values()]
     const applied = migrations.filter(({ status }) => status === 'applied').length
     const soFar =

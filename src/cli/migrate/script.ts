@@ -7,8 +7,9 @@ export interface Migration extends MigrationFile {
   readonly statements: readonly { readonly sql: string; readonly place: string }[]
 }
 
-/** The markers of dbmate, goose and sql-migrate. Like those tools, this looks only at lines. */
-const SECTION = /^\s*--\s*(?:migrate:\s*|\+goose\s+|\+migrate\s+)(up|down)\b/i
+/** The markers of dbmate, goose and sql-migrate, or a bare `-- Down`. Like those tools, this looks only at lines. */
+const SECTION =
+  /^\s*--\s*(?:migrate:\s*|\+goose\s+|\+migrate\s+|(?=\w+(?: migration)?\s*$))(up|down)(?![\w-])/i
 /** Drizzle ends a statement here, even without a semicolon. */
 const BREAKPOINT = /^--> statement-breakpoint/
 /** These maintain a local database file, and cannot run in a transaction. */
@@ -16,7 +17,7 @@ const MAINTENANCE = new Set(['journal_mode', 'synchronous', 'wal_checkpoint', 'w
 
 export function parseMigration(file: MigrationFile, warn: (message: string) => void): Migration {
   const collector = new StatementCollector()
-  const pieces = Array.from(piecesOf(upSections(file.text)), (piece) => piece.replace(BREAKPOINT, ';'))
+  const pieces = Array.from(piecesOf(upSections(file)), (piece) => piece.replace(BREAKPOINT, ';'))
   for (const line of pieces.join('').split('\n')) collector.push(line)
   collector.end()
   const statements: Migration['statements'][number][] = []
@@ -44,11 +45,14 @@ export function parseMigration(file: MigrationFile, warn: (message: string) => v
 }
 
 /** Keeps the line numbers. */
-function upSections(text: string): string {
-  let isUp = true
-  const lines = text.split('\n').map((line) => {
+function upSections({ text, path }: MigrationFile): string {
+  let isUp: boolean | undefined
+  const lines = text.split('\n').map((line, at) => {
     const [, direction] = SECTION.exec(line) ?? []
-    if (direction === undefined) return isUp ? line : ''
+    if (direction === undefined) return isUp === false ? '' : line
+    // It may be an ordinary comment, so neither running nor skipping the rest is safe.
+    if (isUp === undefined && /down/i.test(direction))
+      throw invalidMigration(`${path}:${at + 1}: reword this comment, or mark the up section before it`)
     isUp = direction.toLowerCase() === 'up'
     return ';'
   })
