@@ -7,8 +7,10 @@ import type { Principal } from '../../src/api/access/index.ts'
 import {
   copyRequestToWire,
   encodeBatchCall,
+  fileRequestToWire,
   liveQueryToWire,
   rowFilterToWire,
+  sqlRequestToWire,
   toStatement,
 } from '../../src/api/index.ts'
 import { newClient } from '../../src/client/index.ts'
@@ -40,6 +42,8 @@ const BY_RULES = new Set([
     'sql/run',
     'batch/run',
     'sql/rows',
+    'sql/file',
+    'GET /v1/files/{table}/{column}',
     'feed/query',
     'feed/rows',
     'copy/follow',
@@ -176,7 +180,8 @@ test.each(routes.flatMap(({ methods, ...route }) => methods.map((method) => ({ .
   async ({ method, path, needs }) => {
     const needed = needs === undefined ? '' : `&${needs}=${needs === 'sql' ? encodeURIComponent(SQL) : 'x'}`
     const url = `${node.gatewayUrl}${path.replaceAll(/\{\w+\}/g, 'x')}?state=true${needed}`
-    const { status, text } = await knock(url, method, BODY)
+    const file = `${node.gatewayUrl}/v1/files/letters/text?key=1`
+    const { status, text } = await knock(path.startsWith('/v1/files/') ? file : url, method, BODY)
     const isRefused = STATEMENTS.test(path)
       ? status === 400 && text.includes('"sql_code":"denied"')
       : status === 403
@@ -196,6 +201,11 @@ const REQUESTS: Readonly<Record<string, () => Uint8Array>> = {
   'sql/run': () => sqlRequest(SqlMode.REQUEST),
   'batch/run': () => encodeBatchCall({ steps: [toStatement(SQL)], state: NEW_SESSION }),
   'sql/rows': () => sqlRequest(SqlMode.QUERY),
+  'sql/file': () => {
+    const statements = [fileRequestToWire({ table: 'letters', column: 'text', key: 1 })]
+    const sql = sqlRequestToWire({ namespace: '', mode: 'query', transaction: false, statements })
+    return ClientSqlRequest.encode({ sql, level: ClientReadLevel.WEAK, messages: [] })
+  },
   'sql/from-device': () => {
     const write = { number: 1, after: 0, timeMs: 0, seed: new Uint8Array(16), count: 0 }
     const device = { id: '0'.repeat(32), owner: '', known: 0, writes: [write] }
