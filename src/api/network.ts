@@ -96,17 +96,7 @@ export interface PeerService {
   disconnect(peerId: string, options?: CallOptions): Promise<void>
 }
 
-/** A client of a gateway's `/v1/client`, as the gateway sees it. */
-export interface TunnelCaller {
-  readonly ip: string
-  /** A caller behind a proxy never counts as local. */
-  readonly isProxied: boolean
-  readonly origin: string | undefined
-  /** The gateway admits nobody without a credential. */
-  readonly requireAuth: boolean
-}
-
-/** The bytes between that client and a node. Await each read or write before the next, for backpressure. */
+/** The bytes between a client of `/v1/client` and a node. Await each read or write before the next, for backpressure. */
 export interface ClientTunnel {
   write(bytes: Uint8Array): Promise<void>
   /** Undefined at the end. */
@@ -114,4 +104,5 @@ export interface ClientTunnel {
   close(): void
 }
 
-export type OpenTunnel = (caller: TunnelCaller) => Promise<ClientTunnel>
+/** `caller` is an address as `IdentityService.authenticate` takes it. It only counts for limits. */
+export type OpenTunnel = (caller: string) => Promise<ClientTunnel>

@@ -193,7 +193,6 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
         version: init.version,
         limits,
         threads: network.threads,
-        trustedOrigins: init.trustedOrigins,
         trustedGateways: init.trustedGateways,
       })
       return this.#clients

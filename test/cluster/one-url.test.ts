@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, connect as dial } from 'node:net'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createAuthorizer } from '../../src/api/access/index.ts'
 import { Counters, silentLogger } from '../../src/base/index.ts'
 import { clientConfig } from '../../src/cli/connect/client-options.ts'
 import { runGateway } from '../../src/cli/gateway/run-gateway.ts'
@@ -128,7 +129,8 @@ describe.each([
     const url = await start({ requireAuth: false })
     await isDenied(await via(url, 'X-Forwarded-For: 127.0.0.1'))
     await isDenied(await via(url, 'Origin: https://other.example'))
-    await isDenied(await start({ requireAuth: true }))
+    await isDenied(await via(url, 'Origin: http://localhost:8000'))
+    await isDenied(await via(await start(), 'X-Silent-Proxy: 1'))
     await isDenied(await start({ trustedProxies: ['127.0.0.1'] }))
   })
 
@@ -158,12 +160,15 @@ describe.each([
   })
 })
 
-test("local callers need no credential, but only at a node's own gateway", async () => {
-  const url = await inNode()
-  await clientAt(url, {}).connect()
-  await clientAt(await via(url, 'Origin: http://localhost:8000'), {}).connect()
-  await isDenied(await via(url, 'Origin: http://localhost:8001'))
-  await isDenied(await standalone())
+test('a password opens no tunnel, because it is valid in all namespaces', async () => {
+  const credentials = { username: 'ops', password: 'secret' }
+  const guarded = await startNode({
+    authorizer: createAuthorizer(JSON.stringify([{ ...credentials, perms: ['all'] }])),
+  })
+  onTestFinished(guarded.stop)
+  await clientAt(undefined, { credentials, bootstrapPeers: [guarded.peer] }).connect()
+  for (const url of [await inNode({}, undefined, guarded), await standalone({}, guarded.peer)])
+    await expect(clientAt(url, { credentials }).connect()).rejects.toThrow(/needs an API key/)
 })
 
 test('a node ignores the addresses that an unlisted gateway reports', async () => {
@@ -233,7 +238,7 @@ test('a client asks the load balancer again if its node knows no leader', async 
   onTestFinished(() => Promise.all([first.stop(), second.stop()]))
   await first.node.kill()
   const { url } = await proxy([await inNode({}, undefined, second), await inNode()], 'X-Balancer: 1')
-  await clientAt(url, {}).database().query('SELECT * FROM notes')
+  await clientAt(url).database().query('SELECT * FROM notes')
 })
 
 test('wrong URLs get clear errors', async () => {
@@ -254,7 +259,7 @@ test('wrong URLs get clear errors', async () => {
 })
 
 test('commands take --url and DEBROS_URL', async () => {
-  const env = { DEBROS_URL: await inNode() }
+  const env = { DEBROS_URL: await inNode(), DEBROS_API_KEY: main.apiKey }
   await clientAt(undefined, clientConfig({ timeout: 30_000 }, { env })).connect()
   expect(clientConfig({ url: 'a,b' }, { env }).url).toEqual(['a', 'b'])
   expect(clientConfig({ peers: [main.peer] }, { env }).url).toBeUndefined()

@@ -78,7 +78,7 @@ function nodeArgs(node: Omit<DevNode, 'args'>, secretFile: string, join: readonl
     ...['--id', node.name],
     ...['--data', node.dataDir],
     ...['--listen-address', [`/ip4/${HOST}/tcp/${node.p2pPort}`, ...webAddresses(node)].join(',')],
-    ...((node.wsPort ?? node.gatewayPort) === undefined ? [] : ['--trusted-origins', LOCAL_PAGES]),
+    ...(node.wsPort === undefined ? [] : ['--trusted-origins', LOCAL_PAGES]),
     ...['--rqlite-http-port', String(node.httpPort)],
     ...['--rqlite-raft-port', String(node.raftPort)],
     ...(node.gatewayPort === undefined ? [] : ['--gateway-addr', `${HOST}:${node.gatewayPort}`]),

@@ -2,16 +2,9 @@
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
-import { isLoopback, pageAddress, proxiedAddress, withoutPrefix } from '../../api/access/index.ts'
-import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
-import {
-  DebrosError,
-  OriginList,
-  PacedWarning,
-  SharedLimit,
-  toError,
-  withDefaults,
-} from '../../base/index.ts'
+import { isLoopback, proxiedAddress, withoutPrefix } from '../../api/access/index.ts'
+import type { ClientTunnel } from '../../api/index.ts'
+import { DebrosError, PacedWarning, SharedLimit, toError, withDefaults } from '../../base/index.ts'
 import { SharedCounts } from '../../base/system/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
 import { inNetworks } from '../networks.ts'
@@ -42,7 +35,6 @@ interface ClientServerInit {
   readonly limits?: Partial<ClientLimits>
   /** How many I/O workers may answer calls, too. @default 0 */
   readonly threads?: number | undefined
-  readonly trustedOrigins?: readonly string[]
   readonly trustedGateways?: readonly string[]
 }
 
@@ -72,13 +64,11 @@ export class ClientServer {
   readonly #refusals: PacedWarning
   readonly #counts: ClientCounts
   readonly #load: NodeLoad
-  readonly #trustedOrigins: OriginList
   readonly #isTrustedGateway: (address: string) => boolean
   #timer: NodeJS.Timeout | undefined
 
   constructor(components: ClientServerComponents, init: ClientServerInit) {
-    const { version, limits, threads = 0, trustedOrigins = [], trustedGateways = [] } = init
-    this.#trustedOrigins = new OriginList(trustedOrigins)
+    const { version, limits, threads = 0, trustedGateways = [] } = init
     this.#isTrustedGateway = inNetworks(trustedGateways)
     this.#components = components
     this.#version = version
@@ -103,11 +93,9 @@ export class ClientServer {
     this.#timer.unref()
   }
 
-  /** For a client of this node's gateway. It is trusted no more than on the node's other ports. */
-  openTunnel({ ip, isProxied, origin, requireAuth }: TunnelCaller): ClientTunnel {
-    const isStrangePage = origin !== undefined && !this.#trustedOrigins.names(origin)
-    const host = isStrangePage ? pageAddress(ip) : isProxied ? proxiedAddress(ip) : ip
-    return localTunnel((stream) => this.#accept(stream, host, requireAuth))
+  /** For a client of this node's gateway. */
+  openTunnel(address: string): ClientTunnel {
+    return localTunnel((stream) => this.#accept(stream, address, true))
   }
 
   /** Anybody can pose as a standalone gateway, and could evade the limits per address by making addresses up. */
@@ -117,7 +105,7 @@ export class ClientServer {
     this.#accept(stream, proxiedAddress(isCredible ? claimed : withoutPrefix(gateway)), true)
   }
 
-  #accept(stream: Stream, host: string, requireAuth = false): void {
+  #accept(stream: Stream, host: string, isViaGateway = false): void {
     const refusal = this.#refusalOf(host)
     if (refusal !== undefined) {
       this.#refusals.note({ host, reason: refusal.message })
@@ -131,7 +119,7 @@ export class ClientServer {
     const session: ClientSession = new ClientSession(this.#components, {
       stream,
       host,
-      requireAuth,
+      isViaGateway,
       peerId: this.#components.host.peerId,
       version: this.#version,
       limits: this.#limits,

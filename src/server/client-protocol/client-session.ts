@@ -25,8 +25,7 @@ interface ClientSessionInit {
   readonly stream: Stream
   /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
-  /** The client came through a gateway that admits nobody without a credential. */
-  readonly requireAuth?: boolean
+  readonly isViaGateway?: boolean
   readonly peerId: string
   readonly version: string
   readonly limits: ClientLimits
@@ -207,9 +206,13 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      const principal = await this.#node.identity.authenticate(credential, this.#init.host)
-      if (principal.kind !== 'anonymous' || !this.#init.requireAuth) return principal
-      throw new DebrosError('AUTH_REQUIRED', 'this gateway requires an API key or an access token')
+      // Anonymous callers and operators reach all namespaces, but a gateway confines every caller to one.
+      // A local address proves nothing there: it may be that of a proxy.
+      if (this.#init.isViaGateway && credential.kind !== 'key' && credential.kind !== 'token') {
+        const message = 'a gateway\'s URL needs an API key or an access token; "debros key issue" makes a key'
+        throw new DebrosError('AUTH_REQUIRED', message)
+      }
+      return await this.#node.identity.authenticate(credential, this.#init.host)
     } catch (error) {
       const isStranger = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
       if (wantsLogin && isStranger) return LOGGING_IN

@@ -8,7 +8,8 @@ import { tcp } from '@libp2p/tcp'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
-import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
+import { withoutPrefix } from '../../api/access/index.ts'
+import type { ClientTunnel } from '../../api/index.ts'
 import { errorMessage, type Logger, PacedWarning, toError } from '../../base/index.ts'
 import { muxer, TCP_OPTIONS } from '../../p2p/index.ts'
 import {
@@ -107,7 +108,7 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
   }
   let turn = 0
   return {
-    async open({ ip }: TunnelCaller): Promise<ClientTunnel> {
+    async open(caller: string): Promise<ClientTunnel> {
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
         // The socket keeps the signal, which therefore must not fire once the tunnel is open.
@@ -117,7 +118,7 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
           RELAY_OPEN_MS,
         )
         try {
-          return await openAt(address, ip, late.signal)
+          return await openAt(address, withoutPrefix(caller), late.signal)
         } catch (error) {
           failures.note({ address, error: errorMessage(error) })
         } finally {

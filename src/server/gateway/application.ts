@@ -163,7 +163,7 @@ export class GatewayApplication implements HttpApplication {
     try {
       const call = this.#socketCall(request, search, noted, countCaller)
       if (open === undefined) {
-        const tunnel = await this.#openTunnel(upgrade.remoteAddress, headers)
+        const tunnel = await this.#parts.openTunnel(this.#addressOf(noted, headers))
         counted.push(tunnel)
         this.#sockets.accept(upgrade, clientSocket(tunnel))
       } else {
@@ -179,16 +179,6 @@ export class GatewayApplication implements HttpApplication {
     }
     if (upgrade.socket.destroyed) release()
     else upgrade.socket.once('close', release)
-  }
-
-  #openTunnel(peer: string, headers: IncomingHttpHeaders): ReturnType<OpenTunnel> {
-    // Turning it off admits nobody here, because anonymous clients are not confined to the gateway's namespace.
-    const { requireAuth } = this.#context
-    return this.#parts.openTunnel({
-      ...this.#addresses.find(peer, headers),
-      origin: headers.origin,
-      requireAuth,
-    })
   }
 
   #socketCall(
@@ -274,7 +264,7 @@ export class GatewayApplication implements HttpApplication {
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
       // The library asks why its handshake failed. If all else works, the proxy is at fault.
-      const tunnel = await this.#openTunnel(request.remoteAddress, headers)
+      const tunnel = await this.#parts.openTunnel(this.#addressOf(noted, headers))
       tunnel.close()
       throw invalidRequest(NEEDS_SOCKET)
     }
