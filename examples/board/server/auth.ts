@@ -14,7 +14,12 @@ export const auth = betterAuth({
   database: drizzleAdapter(db, { provider: 'sqlite', schema }),
   rateLimit: { enabled: true },
   plugins: [
-    emailOTP({ sendVerificationOTP: sendCode, storeOTP: 'encrypted', rateLimit: { window: 60, max: 10 } }),
+    emailOTP({
+      sendVerificationOTP: sendCode,
+      storeOTP: 'encrypted',
+      otpLength: 10, // guesses are limited per IP address, not per account
+      rateLimit: { window: 60, max: 10 },
+    }),
     jwt({
       jwt: { definePayload: ({ user }) => ({ email: user.email, email_verified: user.emailVerified }) },
     }),
