@@ -16,6 +16,7 @@ import { httpWorkers } from '../../src/server/workers/http/pool.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { isInstalled, startNginx } from '../conformance/gateway/reverse-proxies.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
+import { ethereumWallet } from '../wallets.ts'
 
 const PER_ADDRESS = 20
 const PATIENT = { timeout: 30_000 }
@@ -169,6 +170,19 @@ test('a password opens no tunnel, because it is valid in all namespaces', async 
   await clientAt(undefined, { credentials, bootstrapPeers: [guarded.peer] }).connect()
   for (const url of [await inNode({}, undefined, guarded), await standalone({}, guarded.peer)])
     await expect(clientAt(url, { credentials }).connect()).rejects.toThrow(/needs an API key/)
+})
+
+test('wallets log in, but not with a signature for a site that the gateway does not allow', async () => {
+  const client = clientAt(await inNode({ allowedOrigins: ['https://app.example'] }), { appName: 'forum' })
+  const { address: wallet, sign } = ethereumWallet()
+  const site = { domain: 'other.example', uri: 'https://other.example' }
+  const { nonce, message } = await client.logins().challenge({ wallet, site })
+  for (const named of [{}, { site }, { message }]) {
+    const proof = { wallet, nonce, signature: sign(message), ...named }
+    await expect(client.logins().verify(proof)).rejects.toThrow('/v1/auth/verify')
+  }
+  await client.logIn({ address: wallet, sign })
+  await client.database().query('SELECT 1')
 })
 
 test('a node ignores the addresses that an unlisted gateway reports', async () => {

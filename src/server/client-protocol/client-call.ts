@@ -38,6 +38,7 @@ export interface MethodComponents {
   readonly version: string
   /** The IP address of the client, or the `pageAddress` of a web page. */
   readonly host: string
+  readonly isViaGateway?: boolean | undefined
 }
 
 export type ClientMethod = (

@@ -138,11 +138,11 @@ export class ClientSession {
         }
         const services = this.#node
         this.#callers.note(call, principal, services.identity)
-        const { peerId, version, host } = this.#init
+        const { peerId, version, host, isViaGateway } = this.#init
         const beganMs = performance.now()
         const parts = { principal, decider: services.identity, load: this.#load, signal }
         try {
-          return await method({ services, peerId, version, host }, request, callOf(call, parts))
+          return await method({ services, peerId, version, host, isViaGateway }, request, callOf(call, parts))
         } finally {
           // These two are not load: one keeps the connection alive, and the other waits on purpose.
           if (name !== 'ping' && name !== KV_WAIT) countCall(services.counters, beganMs)

@@ -9,6 +9,7 @@ import {
   rightsFromWire,
   type WalletChain,
 } from '../../api/index.ts'
+import { siteInNonce } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import {
   ClientAccessToken,
@@ -48,8 +49,11 @@ export const LOGIN_METHODS: ClientMethods = {
     const wire = decodeFrame('challenge', () => ClientChallengeRequest.decode(bytes))
     return ClientChallenge.encode(await services.login.challenge(withChain(wire), limitsOf(call)))
   },
-  'login/verify': async ({ services, host: address }, bytes, call) => {
+  'login/verify': async ({ services, host: address, isViaGateway }, bytes, call) => {
     const wire = decodeFrame('signature', () => ClientWalletProof.decode(bytes))
+    // Only the gateway knows which sites are allowed. `logIn` signs the bare nonce.
+    if (isViaGateway && (wire.message ?? wire.site ?? siteInNonce(wire.nonce)) !== undefined)
+      throw new DebrosError('LOGIN_MESSAGE_INVALID', 'send a login that names a site to /v1/auth/verify')
     const { namespace } = call
     const shared = wire.shared && call.may('admin', { kind: 'namespace', namespace })
     if (wire.shared && !shared && !isOpen(services, namespace)) throw notAdmitted(namespace)
