@@ -1,10 +1,10 @@
 /** The part of the configuration that accesses the disk. */
-import { accessSync, constants, readFileSync, statSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import { DebrosError, decodeText, errorMessage, hasErrorCode } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { NO_DOCUMENT, readDocument } from './document.ts'
-import { resolveLayers } from './layers.ts'
+import { type LayeredValues, resolveLayers } from './layers.ts'
 import { ConfigError, type Problem } from './problems.ts'
 import { checkGatewayTls } from './relations.ts'
 import { gatewaySettings, resolveConfig } from './resolve.ts'
@@ -27,7 +27,12 @@ export function readConfig(options: ReadConfigOptions): ResolvedConfig {
     options.file === undefined ? undefined : { name: options.file, text: readConfigFile(options.file) }
   const { flags = {}, env = {} } = options
   const resolved = resolveConfig({ flags, env, ...(file && { file }) })
-  const problems = checkFiles(resolved)
+  const document = file ? readDocument(file.text, file.name) : NO_DOCUMENT
+  const values = resolveLayers(document, file?.name, env, flags, [])
+  const problems = [
+    ...checkFiles(resolved),
+    ...checkPublished(values, [file?.name, resolved.config.node.dataDir]),
+  ]
   if (problems.length > 0) throw new ConfigError(problems)
   return resolved
 }
@@ -59,6 +64,27 @@ function checkFiles({ config, entries }: ResolvedConfig): Problem[] {
     }
   }
   return problems
+}
+
+/** Every path that was configured is private, except those of certificates. */
+function checkPublished(values: LayeredValues, others: readonly (string | undefined)[]): Problem[] {
+  const path = 'gateway.public_dir'
+  const directory = values.get(path)
+  if (directory === undefined) return []
+  const found = [...values]
+    .filter((one) => settingAt(one.path).kind === 'path' && one.source !== 'default')
+    .filter((one) => one.path !== path && !/(?:cert|certificate|ca)_file$/.test(one.path))
+    .map(({ value }) => value)
+    .concat(others)
+    .find((name) => name && realPrefix(String(name)).startsWith(realPrefix(directory)))
+  const hint = 'give a directory with only the built app'
+  return found ? [{ path, message: `would publish ${found}`, hint }] : []
+}
+
+/** Without symlinks, and with a final separator. The path need not exist yet. */
+function realPrefix(path: string): string {
+  if (existsSync(path) || path === dirname(path)) return join(realpathSync(path), sep)
+  return join(realPrefix(dirname(path)), basename(path), sep)
 }
 
 /** Whether the directory exists and is writable, or could be created. */
@@ -100,7 +126,7 @@ export function readGatewayConfig({ file, flags = {}, env = {} }: ReadConfigOpti
   const document = file === undefined ? NO_DOCUMENT : readDocument(readConfigFile(file), file, 'gateway')
   const problems: Problem[] = [...document.problems]
   const values = resolveLayers(document, file, withoutOthers(env), flags, problems)
-  problems.push(...checkGatewayTls(values))
+  problems.push(...checkGatewayTls(values), ...checkPublished(values, [file]))
   if (problems.length > 0) throw new ConfigError(problems.map(asNamedHere))
   return {
     gateway: gatewaySettings(values, DEFAULT_LISTEN),

@@ -27,14 +27,8 @@ export function checkRelations(config: NodeConfig, values: LayeredValues): Probl
 
 function checkPublic(config: NodeConfig, values: LayeredValues): Problem[] {
   const path = 'gateway.public_dir'
-  const directory = values.get(path)
-  if (directory === undefined) return []
-  if (config.gateway === undefined)
-    return [{ path, message: 'needs a gateway', hint: 'add --gateway-addr :8080' }]
-  if (relative(directory, config.node.dataDir).startsWith('..')) return []
-  return [
-    { path, message: 'would publish the data directory', hint: 'give a directory with only the built app' },
-  ]
+  if (values.get(path) === undefined || config.gateway !== undefined) return []
+  return [{ path, message: 'needs a gateway', hint: 'add --gateway-addr :8080' }]
 }
 
 function checkRole(config: NodeConfig, values: LayeredValues): Problem[] {

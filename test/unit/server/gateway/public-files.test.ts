@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Counters, silentLogger } from '../../../../src/base/index.ts'
-import { readConfig } from '../../../../src/node/config/index.ts'
+import { readConfig, readGatewayConfig } from '../../../../src/node/config/index.ts'
 import { createGatewayServer } from '../../../../src/server/gateway/index.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'debros-public-'))
@@ -94,5 +94,17 @@ test('a wrong directory is rejected at startup', async () => {
   await expect(serving(join(home, 'none')).start()).rejects.toThrow(/not a directory/)
   expect(() => readConfig({ flags: { public: root } })).toThrow(/needs a gateway/)
   const flags = { public: root, data: join(root, 'data'), 'gateway-addr': ':8080' }
-  expect(() => readConfig({ flags })).toThrow(/would publish the data directory/)
+  expect(() => readConfig({ flags })).toThrow(/would publish/)
+})
+
+test('a directory with secrets is rejected, also behind a symlink', () => {
+  const [link, file] = [join(home, 'current'), join(root, 'secret.yaml')]
+  symlinkSync(root, link)
+  writeFileSync(file, '# a secret that is long enough for a cluster')
+  const flags = { public: link, data: join(home, 'data'), 'gateway-addr': ':8080' }
+  readConfig({ flags })
+  for (const inside of [{ data: join(root, 'new/data') }, { 'cluster-secret-file': file }])
+    expect(() => readConfig({ flags: { ...flags, ...inside } })).toThrow(/would publish/)
+  readGatewayConfig({ env: { GATEWAY_PUBLIC_DIR: link } })
+  expect(() => readGatewayConfig({ file, env: { GATEWAY_PUBLIC_DIR: link } })).toThrow(/would publish/)
 })
