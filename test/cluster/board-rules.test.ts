@@ -77,6 +77,27 @@ test('board - tasks cannot be forged, or written into other teams', async () => 
     await expect(as('eve', sql), sql).rejects.toMatchObject(DENIED)
 })
 
+test("board - oversized and malformed values never reach other people's devices", async () => {
+  const long = "'a' || char(0) || hex(zeroblob(500000))"
+  const good = { id: "'new'", title: "'Title'", status: "'todo'", created: 0, hasPhoto: 0, photo: 'NULL' }
+  const insert = (row) =>
+    `INSERT INTO tasks (team, author, ${Object.keys(row)}) VALUES ('e', 'eve@x', ${Object.values(row)})`
+  const bad = [...Object.keys(good).map((name) => [name, long]), ['created', '1 << 62'], ['title', "x'41'"]]
+  for (const sql of [
+    `INSERT INTO teams VALUES ('long', ${long}, caller())`,
+    `INSERT INTO teams VALUES (${long}, 'Team', caller())`,
+    `INSERT INTO members VALUES ('e', ${long}, NULL)`,
+    ...bad.flatMap(([name, value]) => [
+      insert({ ...good, [name]: value }),
+      `UPDATE tasks SET ${name} = ${value}`,
+    ]),
+  ])
+    await expect(as('eve', sql), sql).rejects.toMatchObject(DENIED)
+  await as('eve', insert({ ...good, id: `'${crypto.randomUUID()}'`, created: Date.now() }))
+  const update = `UPDATE tasks SET status = 'done', title = '${'語'.repeat(200)}' RETURNING status`
+  expect(await as('eve', update)).toEqual(['done', 'done'])
+})
+
 test('board - an unverified address grants nothing', async () => {
   for (const email_verified of [false, undefined])
     await expect(as('eve', 'SELECT * FROM teams', { email: 'ben@x', email_verified })).rejects.toThrow(

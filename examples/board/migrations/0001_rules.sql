@@ -1,12 +1,15 @@
 -- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
 -- claim('email') is a verified address: logins.json rejects other tokens.
+-- Rules also check types and sizes, because rows sync to other people's devices. length() would stop at a NUL.
 INSERT INTO debros_rules (on_table, action, allow) VALUES
   ('teams', 'read', 'id IN (SELECT team FROM members WHERE email = claim(''email''))'),
-  ('teams', 'insert', 'owner = caller() AND typeof(name) = ''text'' AND length(name) BETWEEN 1 AND 60'),
+  ('teams', 'insert', 'owner = caller() AND typeof(id) = ''text'' AND octet_length(id) <= 36
+    AND typeof(name) = ''text'' AND octet_length(name) BETWEEN 1 AND 240'),
 
   ('members', 'read', 'email = claim(''email'') OR team IN (SELECT team FROM members WHERE person = caller())'),
   -- Only the owner invites, and cannot accept for anyone else.
   ('members', 'insert', 'team IN (SELECT id FROM teams WHERE owner = caller())
+    AND typeof(email) = ''text'' AND octet_length(email) <= 254
     AND (person IS NULL OR (person = caller() AND email = claim(''email'')))'),
   -- Accepting an invitation, which cannot be moved to another team.
   ('members', 'update', 'email = claim(''email'') AND new.person = caller() AND new.team = old.team'),
@@ -16,7 +19,11 @@ INSERT INTO debros_rules (on_table, action, allow) VALUES
 
   ('tasks', 'read', 'team IN (SELECT team FROM members WHERE person = caller())'),
   ('tasks', 'insert', 'team IN (SELECT team FROM members WHERE person = caller()) AND author = claim(''email'')
-    AND length(title) BETWEEN 1 AND 200 AND ifnull(length(photo), 0) <= 1000000'),
+    AND typeof(id) = ''text'' AND octet_length(id) <= 36 AND created BETWEEN 0 AND 8.64e15
+    AND typeof(title) = ''text'' AND octet_length(title) BETWEEN 1 AND 800
+    AND status IN (''todo'', ''doing'', ''done'') AND hasPhoto IN (0, 1) AND ifnull(octet_length(photo), 0) <= 1000000'),
   ('tasks', 'update', 'team IN (SELECT team FROM members WHERE person = caller()) AND new.author = old.author
-    AND length(new.title) BETWEEN 1 AND 200 AND ifnull(length(new.photo), 0) <= 1000000'),
+    AND new.id = old.id AND new.created = old.created
+    AND typeof(new.title) = ''text'' AND octet_length(new.title) BETWEEN 1 AND 800
+    AND new.status IN (''todo'', ''doing'', ''done'') AND new.hasPhoto IN (0, 1) AND ifnull(octet_length(new.photo), 0) <= 1000000'),
   ('tasks', 'delete', 'team IN (SELECT team FROM members WHERE person = caller())');
