@@ -15,6 +15,8 @@ export function setUser(next: User | null): void {
 
 export async function getAccessToken(): Promise<string | undefined> {
   const { data, error } = await auth.token()
-  if (error?.status === 401) setUser(null) // pending writes wait for the next sign-in
+  // Better Auth also answers 401 while its database is down. Only getSession tells the two apart.
+  const session = error?.status === 401 && (await auth.getSession())
+  if (session && !session.data && !session.error) setUser(null) // pending writes wait for the next sign-in
   return data?.token
 }

@@ -1,8 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'
+import { runInNewContext } from 'node:vm'
 import { gzipSync } from 'node:zlib'
 import { packTar } from 'modern-tar'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { readTemplate } from '../../../src/cli/init/template.ts'
 import { documentText } from '../../tidy/sources.ts'
 import { debros } from './fake-io.ts'
@@ -59,6 +61,18 @@ test('init - the code for data and sync has under 100 lines, and components have
   expect(below(/^src\/ui\//)).not.toMatch(
     /^import (?!type)[^']*'(debros|drizzle)|\bfetch\(|\.(query|write|live)\(/m,
   )
+})
+
+test.each([
+  ['ended', { data: null, error: null }, 1],
+  ['unreadable', { data: null, error: { status: 500 } }, 0],
+  ['readable again', { data: {}, error: null }, 0],
+])('init - a 401 signs the user out only if the session is gone: %s', async (_, session, signOuts) => {
+  const source = stripTypeScriptTypes(template.get('src/session.ts')!).split('export ').at(-1)
+  const auth = { token: async () => ({ error: { status: 401 } }), getSession: async () => session }
+  const setUser = vi.fn()
+  await runInNewContext(`${source}; getAccessToken()`, { auth, setUser })
+  expect(setUser).toHaveBeenCalledTimes(signOuts)
 })
 
 test.each(['server/auth.ts', 'logins.json'])('init - the Better Auth recipe shows the tested %s', (path) => {
