@@ -27,7 +27,7 @@ export function addInitCommand({ program, io }: CommandContext): void {
         throw new DebrosError('INPUT_INVALID', `"${dir}" is not an empty directory; choose a new name`)
       const tarball = await (options.package === undefined ? ownTarball() : readTarball(options.package))
       writeAll(dir, [...readTemplate(), ['vendor/debros.tgz', tarball]])
-      io.out(`Created a task board. Start it with:\n\n  ${commandLine(['cd', dir])}`)
+      io.out(`Created a task board. Start it with Node 22.12 or newer:\n\n  ${commandLine(['cd', dir])}`)
       io.out('  npm install\n  npm run dev')
     })
 }
