@@ -270,6 +270,11 @@ test('tutorial - from an empty folder to a deployed app', { timeout: TIMEOUT_MS 
   await button(ben, 'Dismiss').click()
   await ben.getByRole('alert').waitFor({ state: 'detached' })
 
+  // An expired session leads back to the sign-in form.
+  await ben.context().clearCookies()
+  await ben.reload({ waitUntil: 'commit' })
+  await button(ben, 'Send code').waitFor()
+
   await terminal.next('wait')
   expect(await busyPorts()).toEqual([])
   expect(blocks).toEqual([])
