@@ -70,6 +70,10 @@ test('cache - responses and waiting scans are bounded', async () => {
   const waiting = Array.from({ length: 32 }, () => matchKeys('a', ['a'], 'busy'))
   await expect(matchKeys('a', ['a'], 'busy')).rejects.toMatchObject({ status: 429 })
   expect(await Promise.race([Promise.all(waiting), matchKeys('b', ['b'], 'other')])).toEqual(['b'])
+  await Promise.all(waiting)
+  const many = Array.from({ length: 32 }, (_, i) => matchKeys('a', ['a'], `tenant${i}`))
+  await expect(matchKeys('a', ['a'], 'late')).rejects.toMatchObject({ status: 429 })
+  await Promise.all(many)
 })
 
 test('?jwt= - authenticates a WebSocket, selects envelopes, and is not logged', async () => {
@@ -85,6 +89,8 @@ test('?jwt= - authenticates a WebSocket, selects envelopes, and is not logged', 
   expect(JSON.parse((await once(socket, 'message'))[0])).toMatchObject({ topic: 'news', data: 'aGk=' })
   expect((await ask('GET', `/v1/storage/list?jwt=${jwt}`)).json.error).toMatch(/only WebSockets/)
   await stop()
+  // The log is written in the background.
+  await expect.poll(() => readFileSync(requestLog, 'utf8')).toContain('/v1/storage/list')
   expect(readFileSync(requestLog, 'utf8')).toContain('/v1/pubsub/ws')
   expect(readFileSync(requestLog, 'utf8')).not.toContain(jwt)
 })

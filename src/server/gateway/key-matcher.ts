@@ -24,7 +24,8 @@ const queues = new Map<string, Promise<unknown>[]>()
 
 export async function matchKeys(pattern: string, keys: string[], namespace: string): Promise<string[]> {
   const queue = queues.get(namespace) ?? []
-  if (queue.length >= CACHE_LIMITS.matchesWaitingMax)
+  const isFull = queue.length === 0 && queues.size >= CACHE_LIMITS.matchingNamespacesMax
+  if (isFull || queue.length >= CACHE_LIMITS.matchesWaitingMax)
     throw new GatewayError('GATEWAY_LIMIT_REACHED', 429, 'too many scans with match; try again later')
   const job = Promise.allSettled(queue.slice(-1)).then(() => run(pattern, keys))
   queue.push(job)

@@ -14,6 +14,7 @@ export const CACHE_LIMITS = {
   /** How long a pattern may take for one page of keys, and how many scans of a namespace may wait for that. */
   matchMs: 1_000,
   matchesWaitingMax: 32,
+  matchingNamespacesMax: 32,
 }
 
 /** Open connections. There are more than the HTTP server's default, because WebSockets stay open. */
