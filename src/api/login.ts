@@ -72,6 +72,8 @@ export interface LoginOptions extends CallOptions {
    * then read, write, publish and subscribe in it. @default false: the first wallet to log in owns it
    */
   readonly shared?: boolean
+  /** Whether the wallet may become the owner of an unused namespace. @default true */
+  readonly mayClaim?: boolean
   /** The IP address from which the wallet logs in, to limit logins from it. @default no limit */
   readonly address?: string
 }

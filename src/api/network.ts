@@ -104,5 +104,11 @@ export interface ClientTunnel {
   close(): void
 }
 
-/** `caller` is an address as `IdentityService.authenticate` takes it. It only counts for limits. */
-export type OpenTunnel = (caller: string) => Promise<ClientTunnel>
+export interface TunnelCaller {
+  /** As `IdentityService.authenticate` takes it. It only counts for limits. */
+  readonly address: string
+  /** The gateway's own namespace, which the caller must not claim. */
+  readonly gatewayNamespace: string
+}
+
+export type OpenTunnel = (caller: TunnelCaller) => Promise<ClientTunnel>

@@ -137,7 +137,7 @@ export function isUrl(address: string): boolean {
 
 /** Returns the gateway's base URL, with `http` or `https`. Errors do not repeat the URL, which may contain a secret. */
 function checkUrl(given: string | URL): string {
-  const page = (globalThis as { readonly location?: URL }).location?.href
+  const page = (globalThis as { readonly location?: { href: string } }).location?.href
   const url = given && URL.canParse(String(given), page) ? new URL(given, page) : undefined
   if (url === undefined || !isUrl(url.href))
     throw invalid('url must be like https://app.example.org/db; only in browsers may it be relative')

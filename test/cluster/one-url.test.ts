@@ -185,6 +185,17 @@ test('wallets log in, but not with a signature for a site that the gateway does 
   await client.database().query('SELECT 1')
 })
 
+test.each([
+  ['inside', inNode],
+  ['alone', standalone],
+])("no wallet claims the gateway's own namespace: %s", async (namespace, start) => {
+  const client = clientAt(await start({ namespace }), { appName: namespace })
+  await client.logIn(ethereumWallet())
+  await expect(client.database().query('CREATE TABLE mine (v)')).rejects.toMatchObject({
+    code: 'NOT_AUTHORIZED',
+  })
+})
+
 test('a node ignores the addresses that an unlisted gateway reports', async () => {
   const { peer, apiKey, stop } = await startNode({ maxClientsPerAddress: 1, trustedGateways: [] })
   onTestFinished(stop)

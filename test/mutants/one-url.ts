@@ -9,7 +9,7 @@ export const ONE_URL_BUGS: readonly Bug[] = [
     mutants: [
       {
         what: 'a client behind a local proxy counts as local',
-        edits: [edit(SERVER, 'stream, address, true', 'stream, address')],
+        edits: [edit(SERVER, 'stream, address, gatewayNamespace', 'stream, address')],
         caughtBy: [unit('cluster/one-url', 'strangers inherit no trust')],
       },
       {

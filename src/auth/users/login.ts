@@ -100,8 +100,9 @@ export class WalletLogin implements NodeLogin {
     // Rules or a provider that appear after this check suspend what the login is given.
     const isProtected =
       this.#components.endUsers.serves(namespace) || (await this.#hasRules(namespace, options))
-    const isOpen = options.shared === true || namespace === DEFAULT_NAMESPACE
-    const mayOwn = !isProtected && !isOpen && !(await this.#components.holdsData(namespace))
+    const isReserved =
+      options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
+    const mayOwn = !isProtected && !isReserved && !(await this.#components.holdsData(namespace))
     const written = await identity.write(
       logIn({
         nonce,

@@ -38,7 +38,8 @@ export interface MethodComponents {
   readonly version: string
   /** The IP address of the client, or the `pageAddress` of a web page. */
   readonly host: string
-  readonly isViaGateway?: boolean | undefined
+  /** If the client came through a gateway: that gateway's own namespace. */
+  readonly gatewayNamespace?: string | undefined
 }
 
 export type ClientMethod = (

@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { isLoopback, proxiedAddress, withoutPrefix } from '../../api/access/index.ts'
-import type { ClientTunnel } from '../../api/index.ts'
+import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
 import { DebrosError, PacedWarning, SharedLimit, toError, withDefaults } from '../../base/index.ts'
 import { SharedCounts } from '../../base/system/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
@@ -94,18 +94,18 @@ export class ClientServer {
   }
 
   /** For a client of this node's gateway. */
-  openTunnel(address: string): ClientTunnel {
-    return localTunnel((stream) => this.#accept(stream, address, true))
+  openTunnel({ address, gatewayNamespace }: TunnelCaller): ClientTunnel {
+    return localTunnel((stream) => this.#accept(stream, address, gatewayNamespace))
   }
 
   /** Anybody can pose as a standalone gateway, and could evade the limits per address by making addresses up. */
   async #acceptRelayed(stream: Stream, gateway: string): Promise<void> {
-    const claimed = await readRelayHeader(stream)
+    const { address: claimed, gatewayNamespace } = await readRelayHeader(stream)
     const isCredible = this.#isTrustedGateway(gateway) && isIP(claimed) !== 0
-    this.#accept(stream, proxiedAddress(isCredible ? claimed : withoutPrefix(gateway)), true)
+    this.#accept(stream, proxiedAddress(isCredible ? claimed : withoutPrefix(gateway)), gatewayNamespace)
   }
 
-  #accept(stream: Stream, host: string, isViaGateway = false): void {
+  #accept(stream: Stream, host: string, gatewayNamespace?: string): void {
     const refusal = this.#refusalOf(host)
     if (refusal !== undefined) {
       this.#refusals.note({ host, reason: refusal.message })
@@ -119,7 +119,7 @@ export class ClientServer {
     const session: ClientSession = new ClientSession(this.#components, {
       stream,
       host,
-      isViaGateway,
+      gatewayNamespace,
       peerId: this.#components.host.peerId,
       version: this.#version,
       limits: this.#limits,

@@ -25,7 +25,7 @@ interface ClientSessionInit {
   readonly stream: Stream
   /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
-  readonly isViaGateway?: boolean
+  readonly gatewayNamespace?: string | undefined
   readonly peerId: string
   readonly version: string
   readonly limits: ClientLimits
@@ -138,11 +138,15 @@ export class ClientSession {
         }
         const services = this.#node
         this.#callers.note(call, principal, services.identity)
-        const { peerId, version, host, isViaGateway } = this.#init
+        const { peerId, version, host, gatewayNamespace } = this.#init
         const beganMs = performance.now()
         const parts = { principal, decider: services.identity, load: this.#load, signal }
         try {
-          return await method({ services, peerId, version, host, isViaGateway }, request, callOf(call, parts))
+          return await method(
+            { services, peerId, version, host, gatewayNamespace },
+            request,
+            callOf(call, parts),
+          )
         } finally {
           // These two are not load: one keeps the connection alive, and the other waits on purpose.
           if (name !== 'ping' && name !== KV_WAIT) countCall(services.counters, beganMs)
@@ -208,7 +212,11 @@ export class ClientSession {
     try {
       // Anonymous callers and operators reach all namespaces, but a gateway confines every caller to one.
       // A local address proves nothing there: it may be that of a proxy.
-      if (this.#init.isViaGateway && credential.kind !== 'key' && credential.kind !== 'token') {
+      if (
+        this.#init.gatewayNamespace !== undefined &&
+        credential.kind !== 'key' &&
+        credential.kind !== 'token'
+      ) {
         const message = 'a gateway\'s URL needs an API key or an access token; "debros key issue" makes a key'
         throw new DebrosError('AUTH_REQUIRED', message)
       }

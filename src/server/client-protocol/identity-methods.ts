@@ -49,16 +49,18 @@ export const LOGIN_METHODS: ClientMethods = {
     const wire = decodeFrame('challenge', () => ClientChallengeRequest.decode(bytes))
     return ClientChallenge.encode(await services.login.challenge(withChain(wire), limitsOf(call)))
   },
-  'login/verify': async ({ services, host: address, isViaGateway }, bytes, call) => {
+  'login/verify': async ({ services, host: address, gatewayNamespace }, bytes, call) => {
     const wire = decodeFrame('signature', () => ClientWalletProof.decode(bytes))
+    const isViaGateway = gatewayNamespace !== undefined
     // Only the gateway knows which sites are allowed. `logIn` signs the bare nonce.
     if (isViaGateway && (wire.message ?? wire.site ?? siteInNonce(wire.nonce)) !== undefined)
       throw new DebrosError('LOGIN_MESSAGE_INVALID', 'send a login that names a site to /v1/auth/verify')
     const { namespace } = call
     const shared = wire.shared && call.may('admin', { kind: 'namespace', namespace })
     if (wire.shared && !shared && !isOpen(services, namespace)) throw notAdmitted(namespace)
+    const mayClaim = namespace !== gatewayNamespace
     // Many wallets log in through an admitted gateway, so its address does not count.
-    const options = { ...limitsOf(call), shared, ...(!shared && { address }) }
+    const options = { ...limitsOf(call), shared, mayClaim, ...(!shared && { address }) }
     return ClientLogin.encode(await services.login.verify(withChain(wire), options))
   },
   'login/refresh': async ({ services }, bytes, { signal, timeoutMs }) => {

@@ -9,7 +9,7 @@ import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { withoutPrefix } from '../../api/access/index.ts'
-import type { ClientTunnel } from '../../api/index.ts'
+import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
 import { errorMessage, type Logger, PacedWarning, toError } from '../../base/index.ts'
 import { muxer, TCP_OPTIONS } from '../../p2p/index.ts'
 import {
@@ -24,7 +24,7 @@ import {
 export const RELAY_PROTOCOL = '/debros/client-relay/1.0.0'
 /** Clients wait five seconds for a connection, which leaves time for a second node. */
 const RELAY_OPEN_MS = 3_000
-const HEADER = { maxDataLength: 64 }
+const HEADER = { maxDataLength: 512 }
 
 /** `serve` gets the node's end. */
 export function localTunnel(serve: (stream: Stream) => void): ClientTunnel {
@@ -69,13 +69,14 @@ function tunnelOf(stream: Stream, chunks: ChunkQueue, write: ClientTunnel['write
   }
 }
 
-/** The node's side of the relay's handshake. Returns the address that the gateway claims for its client. */
-export async function readRelayHeader(stream: Stream): Promise<string> {
+/** The node's side of the relay's handshake. Returns what the gateway claims: its client's address, and its own namespace. */
+export async function readRelayHeader(stream: Stream): Promise<TunnelCaller> {
   const [frames, signal] = [lpStream(stream, HEADER), AbortSignal.timeout(RELAY_OPEN_MS)]
-  const address = new TextDecoder().decode((await frames.read({ signal })).subarray())
+  const header = new TextDecoder().decode((await frames.read({ signal })).subarray())
   await frames.write(Uint8Array.of(1), { signal })
   frames.unwrap()
-  return address
+  const [gatewayNamespace = '', address = ''] = header.split(' ')
+  return { address, gatewayNamespace }
 }
 
 /** Opens the tunnels of a standalone gateway. Nodes take turns, so a client that reconnects reaches another one. */
@@ -92,13 +93,13 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
       direct: ({ transportManager }: { transportManager: Pick<Libp2p, 'dial'> }) => ({ transportManager }),
     },
   })
-  const openAt = async (address: string, ip: string, signal: AbortSignal): Promise<ClientTunnel> => {
+  const openAt = async (address: string, header: string, signal: AbortSignal): Promise<ClientTunnel> => {
     const connection = await libp2p.services.direct.transportManager.dial(multiaddr(address), { signal })
     try {
       const stream = await connection.newStream(RELAY_PROTOCOL, { signal })
       stream.addEventListener('close', () => void connection.close().catch(() => {}))
       const frames = lpStream(stream, HEADER)
-      await frames.write(Buffer.from(ip), { signal })
+      await frames.write(Buffer.from(header), { signal })
       await frames.read({ signal })
       return remoteTunnel(frames.unwrap())
     } catch (error) {
@@ -108,7 +109,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
   }
   let turn = 0
   return {
-    async open(caller: string): Promise<ClientTunnel> {
+    async open(caller: TunnelCaller): Promise<ClientTunnel> {
+      const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)}`
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
         // The socket keeps the signal, which therefore must not fire once the tunnel is open.
@@ -118,7 +120,7 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
           RELAY_OPEN_MS,
         )
         try {
-          return await openAt(address, withoutPrefix(caller), late.signal)
+          return await openAt(address, header, late.signal)
         } catch (error) {
           failures.note({ address, error: errorMessage(error) })
         } finally {

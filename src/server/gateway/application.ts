@@ -163,7 +163,10 @@ export class GatewayApplication implements HttpApplication {
     try {
       const call = this.#socketCall(request, search, noted, countCaller)
       if (open === undefined) {
-        const tunnel = await this.#parts.openTunnel(this.#addressOf(noted, headers))
+        const tunnel = await this.#parts.openTunnel({
+          address: this.#addressOf(noted, headers),
+          gatewayNamespace: this.#context.namespace,
+        })
         counted.push(tunnel)
         this.#sockets.accept(upgrade, clientSocket(tunnel))
       } else {
@@ -264,7 +267,10 @@ export class GatewayApplication implements HttpApplication {
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
       // The library asks why its handshake failed. If all else works, the proxy is at fault.
-      const tunnel = await this.#parts.openTunnel(this.#addressOf(noted, headers))
+      const tunnel = await this.#parts.openTunnel({
+        address: this.#addressOf(noted, headers),
+        gatewayNamespace: this.#context.namespace,
+      })
       tunnel.close()
       throw invalidRequest(NEEDS_SOCKET)
     }
