@@ -34,6 +34,9 @@ export async function publicFile(
       location: `./${encodeURIComponent(basename(path))}/${url.replace(/^[^?]*/, '')}`,
     })
   }
+  // Static site generators write /about as about.html.
+  const page = await find(root, `${name}.html`)
+  if (page !== undefined) return await send(page, request)
   // The app's router handles other pages. A missing script or image stays an error.
   const isPage = extname(path) === '' || headers.accept?.includes('text/html')
   const app = isPage ? await find(root, INDEX) : undefined
@@ -70,14 +73,15 @@ async function find(root: string, name: string): Promise<Found | undefined> {
 
 async function send({ name, real, stats }: Found, request: HttpRequest): Promise<HttpReply> {
   // @ts-expect-error: the package has no types
-  const type: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
+  const known: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
+  const type = known.replace('application/javascript', 'text/javascript') // RFC 9239
   // Copies on several machines agree on the modification time, but npm and Nix set it to a constant in the last century.
   const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
   const headers = {
     etag,
     'accept-ranges': 'bytes',
     'cache-control': 'no-cache',
-    'content-type': /^text\/|javascript$/.test(type) ? `${type}; charset=utf-8` : type,
+    'content-type': type.startsWith('text/') ? `${type}; charset=utf-8` : type,
     'content-length': String(stats.size),
   }
   request.route = 'public'

@@ -16,7 +16,15 @@ const serving = (publicDir) =>
     { host: '127.0.0.1', port: 0, requireAuth: true, publicDir },
   )
 const server = serving(root)
-const FILES = ['index.html', 'app.js', 'é 1.wasm', 'help/index.html', '.well-known/a.txt', 'health']
+const FILES = [
+  'index.html',
+  'about.html',
+  'app.js',
+  'é 1.wasm',
+  'help/index.html',
+  '.well-known/a.txt',
+  'health',
+]
 
 beforeAll(async () => {
   for (const name of [...FILES, '.env', '../dist-secret.txt']) {
@@ -47,7 +55,8 @@ test.each([
   ['/', 'index.html', 'text/html; charset=utf-8'],
   ['/teams/7', 'index.html', 'text/html'],
   ['/help/', 'help/index.html', 'text/html'],
-  ['/in.js?v=1', 'app.js', 'javascript'],
+  ['/in.js?v=1', 'app.js', 'text/javascript'],
+  ['/about', 'about.html', 'text/html'],
   ['/%C3%A9%201.wasm', 'é 1.wasm', 'application/wasm'],
   ['/.well-known/a.txt', '.well-known/a.txt', 'text/plain'],
 ])('%s serves %s', async (path, text, type) => {
