@@ -2,10 +2,12 @@
 import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../sql/index.ts'
 import type { StatementInput, StatementParameters } from './database.ts'
+import { type SqlTemplate, templateOf } from './sql-template.ts'
 
 /** Only what the tag has made is spliced as SQL. JSON has no symbols, so a request's body cannot pose as a fragment. */
 const FRAGMENT = Symbol.for('debros.sql')
 
+type Fragment = SqlStatement & { readonly [FRAGMENT]: Omit<SqlTemplate, 'before'> }
 type TagValue = SqlParameter | SqlStatement | readonly TagValue[]
 
 /**
@@ -16,7 +18,7 @@ export function sql(text: TemplateStringsArray, ...values: readonly TagValue[]):
   // A text with an invalid escape is undefined. Leaving it out could drop a WHERE clause.
   if (!Array.isArray(text) || text.includes(undefined))
     throw invalid('write sql`…` without parentheses, and double its backslashes')
-  return fragmentOf(text, values)
+  return fragmentOf(text, values, templateOf(text))
 }
 
 /** Joins values or fragments, by default with commas: `` sql.join(conditions, sql` AND `) ``. */
@@ -30,33 +32,46 @@ sql.join = (values: readonly TagValue[], separator: SqlStatement = sql`, `): Sql
 /** The quoted name of a table or column. In double quotes, SQLite would read an unknown name as a string. */
 sql.identifier = (name: string): SqlStatement => fragmentOf([`\`${name.replaceAll('`', '``')}\``], [])
 
-function fragmentOf(texts: readonly string[], values: readonly TagValue[]): SqlStatement {
+function fragmentOf(
+  texts: readonly string[],
+  values: readonly TagValue[],
+  template?: SqlTemplate,
+): SqlStatement {
+  let placeholders = template?.placeholders
   const positional: SqlParameter[] = []
   const listOf = (items: readonly TagValue[], rowLengthMin = Infinity): string =>
     Array.from(items, (item) =>
       Array.isArray(item) && item.length >= rowLengthMin ? `(${listOf(item)})` : textOf(item),
     ).join(', ')
-  const textOf = (value: TagValue, before = ''): string => {
+  const textOf = (value: TagValue, before?: string | null): string => {
+    // `?2` repeats the second value only if each value is one parameter.
+    if (placeholders && (before === null || Array.isArray(value) || isFragment(value)))
+      placeholders = 'shifting'
+    if (before === null) return '?' // commented out, so nothing is bound
     // The text decides where a list may be. Otherwise a request's ["admin"] would pass `!== 'admin'`, and run as ('admin').
     if (Array.isArray(value)) {
-      if (/\bin\s*$/i.test(before)) return `(${listOf(value, 2)})`
-      if (/\bin\s*\(\s*$/i.test(before)) return listOf(value, 2)
-      if (/\bvalues\s*$/i.test(before)) return listOf(value, 1)
+      if (before === 'in') return `(${listOf(value, 2)})`
+      if (before === 'in(') return listOf(value, 2)
+      if (before === 'values') return listOf(value, 1)
     }
     if (!isFragment(value)) {
       positional.push(value as SqlParameter) // checked when the statement runs
       return '?'
     }
     for (const parameter of value.positional) positional.push(parameter)
-    // A comment at the end of the fragment must not swallow what follows it.
-    return value.sql.includes('--') ? `${value.sql}\n` : value.sql
+    if (value[FRAGMENT].isOpen) throw invalid('an sql fragment must close its quotes and comments')
+    if (value[FRAGMENT].placeholders) placeholders = 'shifting'
+    // The fragment's ends must not form `--`, `/*` or `?1` with their neighbours, nor its comment swallow what follows.
+    const start = /^(?:[-*\d]|$)/.test(value.sql) ? ' ' : ''
+    return start + value.sql + (/--|[-/]$/.test(value.sql) ? '\n' : '')
   }
   let text = texts[0] ?? ''
-  for (const [i, value] of values.entries()) text += textOf(value, texts[i]) + (texts[i + 1] ?? '')
-  return Object.defineProperty({ sql: text, positional, named: {} }, FRAGMENT, { value: true })
+  for (const [i, value] of values.entries()) text += textOf(value, template?.before[i]) + (texts[i + 1] ?? '')
+  const value = { placeholders, isOpen: template?.isOpen }
+  return Object.defineProperty({ sql: text, positional, named: {} }, FRAGMENT, { value })
 }
 
-function isFragment(value: unknown): value is SqlStatement {
+function isFragment(value: unknown): value is Fragment {
   return typeof value === 'object' && value !== null && FRAGMENT in value
 }
 
@@ -113,6 +128,9 @@ function nativeOf(input: StatementInput): SqlStatement {
     throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
   }
   const { sql, positional = [], named = {} } = input
+  // The tag itself cannot tell, because a copy may add the missing parameters: `{ ...statement, named }`.
+  if (isFragment(input) && input[FRAGMENT].placeholders === 'shifting' && positional.length > 0)
+    throw invalid('the sql tag cannot mix its values with ? or :name: interpolate every value')
   return { sql, positional, named }
 }
 

@@ -11,6 +11,13 @@ export const ORM_BUGS: readonly Bug[] = [
         caughtBy: [unit('unit/api/statements', 'the sql tag - data never becomes SQL')],
       },
       {
+        what: 'the sql tag accepts a value inside quotes',
+        edits: [edit('src/api/sql-template.ts', 'tokens.start <= at', 'tokens.start === at')],
+        caughtBy: [
+          unit('unit/api/statements', 'the sql tag - never binds a value to the placeholder of another'),
+        ],
+      },
+      {
         what: "Drizzle's batch sends each statement on its own",
         edits: [
           edit(

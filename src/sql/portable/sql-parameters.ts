@@ -40,7 +40,9 @@ export function checkParameters(statements: readonly Given[]): void {
     if (!Array.isArray(positional))
       throw invalid(`the positional parameters of statement ${at + 1}`, 'an array')
     for (const [i, value] of positional.entries()) {
-      if (!isParameter(value)) throw invalid(`parameter ${i + 1} of statement ${at + 1}`, ALLOWED)
+      if (isParameter(value)) continue
+      const hint = Array.isArray(value) ? '; for a list in the sql tag, use sql.join(array)' : ''
+      throw invalid(`parameter ${i + 1} of statement ${at + 1}`, ALLOWED + hint)
     }
     for (const name in named) {
       if (!isParameter(named[name])) throw invalid(`parameter "${name}" of statement ${at + 1}`, ALLOWED)
