@@ -1,7 +1,7 @@
 /** Convenient SQL calls: a failed statement rejects, because an error among results is easily overlooked. */
 import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
-import { outcomeOfFailure, type StepResult } from '../sql/portable/index.ts'
+import { outcomeOfFailure, SEMICOLON, SqlTokens, type StepResult } from '../sql/portable/index.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
 import { ownValue, rowIdFromWire } from './feed-codec.ts'
 import { statementOf, toStatements } from './statements.ts'
@@ -15,7 +15,7 @@ export interface QueryResult<Row = RowValues, Values extends readonly unknown[] 
   readonly values: readonly Values[]
   /** Rows changed by a write; 0 for other statements. */
   readonly rowsAffected: number
-  /** Id of the last inserted row. Undefined if the statement does not write. */
+  /** Id of the last inserted row. Undefined if the statement does not write, and may be with RETURNING. */
   readonly lastInsertId: number | bigint | undefined
 }
 
@@ -55,7 +55,7 @@ export class SqlCalls<
     const statement = statementOf(input, parameters)
     const { results } = await this.#backend.request([statement], options)
     const text = options.transaction === true ? undefined : statement.sql
-    const result: unknown = queryResultsOf(results, text, this.#backend.failure)[0]
+    const result: unknown = queryResultsOf(results, text, [statement], this.#backend.failure)[0]
     return result as QueryResult<Row, Values> // the caller declares the types of the columns
   }
 
@@ -63,7 +63,7 @@ export class SqlCalls<
     const statements = toStatements(inputs).map((input) => statementOf(input))
     if (statements.length === 0 && (options.messages ?? []).length === 0) return []
     const { results } = await this.#backend.request(statements, { ...options, transaction: true })
-    return queryResultsOf(results, undefined, this.#backend.failure)
+    return queryResultsOf(results, undefined, statements, this.#backend.failure)
   }
 }
 
@@ -76,31 +76,49 @@ export async function* rowsOfParts<Row>(
   }
 }
 
-/** Throws for the first error. `text`: see {@link outcomeOfFailure}. */
+/** Throws for the first error. `text`: see {@link outcomeOfFailure}. `statements` are needed if they may write. */
 export function queryResultsOf(
   results: readonly SqlResult[],
   text: string | undefined,
+  statements: readonly SqlStatement[] = [],
   failure?: SqlBackend<unknown>['failure'],
 ): QueryResult[] {
   const failed = results.find((result) => result.kind === 'error')
-  if (failed === undefined) return results.map(queryResultOf)
+  if (failed === undefined) return results.map((result, i) => queryResultOf(result, statements[i]?.sql))
   if (failure !== undefined) throw failure(failed.message, outcomeOfFailure(text, failed.message))
   throw new DebrosError('SQL_FAILED', failed.message, { outcome: outcomeOfFailure(text, failed.message) })
 }
 
-function queryResultOf(result: SqlResult): QueryResult {
+function queryResultOf(result: SqlResult, sql = ''): QueryResult {
   switch (result.kind) {
     case 'rows': {
       const { columns } = result
       const values = result.values.map((row) => row.map(ownValue))
       const rows = values.map((row) => rowOf(columns, row))
-      return { columns, rows, values, rowsAffected: 0, lastInsertId: undefined }
+      // Results with rows carry no count, but RETURNING yields one row for each row changed.
+      const rowsAffected = hasReturning(sql) ? rows.length : 0
+      return { columns, rows, values, rowsAffected, lastInsertId: undefined }
     }
     case 'write':
       return { ...NOTHING, rowsAffected: result.rowsAffected, lastInsertId: result.lastInsertId }
     default:
       return NOTHING
   }
+}
+
+/** Whether the last statement of the text is a write with RETURNING, which is a reserved word. */
+function hasReturning(sql: string): boolean {
+  if (!/returning/i.test(sql)) return false
+  let verb = ''
+  let isFound = false
+  for (const tokens = new SqlTokens(sql); tokens.next(); ) {
+    if (tokens.isSymbol(SEMICOLON)) verb = ''
+    if (tokens.kind !== 'word') continue
+    if (verb === '') isFound = false
+    verb ||= tokens.name()
+    isFound ||= verb !== 'explain' && tokens.name() === 'returning'
+  }
+  return isFound
 }
 
 export function queryResultOfStep(result: StepResult | undefined): QueryResult {

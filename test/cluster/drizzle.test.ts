@@ -1,6 +1,6 @@
 /** Drizzle, and the forms of statements, on everything that takes them. */
-import { eq, sql as raw, TransactionRollbackError } from 'drizzle-orm'
-import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core'
+import { desc, eq, gt, sql as raw, TransactionRollbackError } from 'drizzle-orm'
+import { integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { drizzle, live } from '../../src/client/drizzle/index.ts'
 import { createDatabaseClient, type LocalReplica, type NetworkClient, sql } from '../../src/client/index.ts'
@@ -89,6 +89,18 @@ describe.each(SOURCES)('drizzle on %s', (_, source) => {
     await expect(db.select().from(sqliteTable('teams', { motto: text() }))).rejects.toThrow('no such column')
   })
 
+  test('limits updates and deletes', async () => {
+    const db = open()
+    await db.insert(teams).values([2, 3, 4].map((id) => ({ id, name: String(id) })))
+    const rename = () => db.update(teams).set({ name: 'z' })
+    expect(await rename().orderBy(desc(teams.id)).limit(1).returning()).toEqual([{ id: 4, name: 'z' }])
+    await db.delete(teams).limit(0)
+    await db.delete(teams).where(gt(teams.id, 1)).orderBy(teams.id).limit(2)
+    await replica.synced()
+    expect(await stored()).toEqual(['red', 'z'])
+    await expect(rename().from(tasks).limit(1)).rejects.toThrow('from()')
+  })
+
   test('applies all of a batch, or nothing', async () => {
     const db = open()
     const add = (name) => db.insert(teams).values({ name })
@@ -145,6 +157,20 @@ describe.each(SOURCES)('drizzle on %s', (_, source) => {
     expect((await results.next()).value).toHaveLength(2500)
     await results.return(undefined)
   })
+})
+
+test('drizzle - a replica limits a write to a table with a composite key', async () => {
+  await embedded().query(
+    'CREATE TABLE pairs (a NOT NULL, b NOT NULL, PRIMARY KEY (a, b)); INSERT INTO pairs VALUES (1, 1), (1, 2)',
+  )
+  const pairs = sqliteTable('pairs', { a: integer().notNull(), b: integer().notNull() }, ({ a, b }) => [
+    primaryKey({ columns: [a, b] }),
+  ])
+  await using local = await client.replica({ tables: ['pairs'], owner: 'ben', inMemory: true })
+  const { outcome } = await drizzle(local).delete(pairs).orderBy(desc(pairs.b)).limit(1)
+  expect(await outcome).toMatchObject({ kind: 'done' })
+  const keyless = sqliteTable('pairs', { b: integer() })
+  expect(await drizzle(embedded()).delete(keyless).limit(5).returning()).toEqual([{ b: 1 }])
 })
 
 test('drizzle - transactions are isolated, nest, and roll back', async () => {
@@ -236,4 +262,24 @@ test.each([
 test('statements - an unknown identifier is an error, not a string', async () => {
   const statement = sql`DELETE FROM teams WHERE ${sql.identifier('x')} = ${'x'}`
   await expect(client.database().query(statement)).rejects.toThrow('no such column')
+})
+
+test.each([
+  ['UPDATE teams SET name = name RETURNING *; -- all', 1],
+  ['WITH t AS (VALUES (1), (2)) INSERT INTO tasks (name) SELECT * FROM t returning id', 2],
+  [`SELECT 'returning' AS "returning" -- returning`, 0],
+])('statements - %s affects %i rows everywhere', async (statement, count) => {
+  const run = (target) => target.query(statement)
+  const results = [
+    ...(await Promise.all([client.database(), embedded(), http()].map(run))),
+    ...(await client.database().transaction([statement])),
+    await client.database().transaction(run),
+    ...(await replica.write(statement)).results,
+  ]
+  expect(results.map(({ rowsAffected }) => rowsAffected)).toEqual(Array(6).fill(count))
+})
+
+test('statements - other rows than those of RETURNING are not counted as affected', async () => {
+  for (const text of ['EXPLAIN DELETE FROM tasks RETURNING id', 'DELETE FROM tasks RETURNING id; SELECT 1'])
+    expect((await embedded().query(text)).rowsAffected).toBe(0)
 })

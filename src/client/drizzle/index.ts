@@ -1,6 +1,11 @@
 /** `debros/drizzle`: Drizzle ORM for the cluster and for local replicas (docs/drizzle-react.md). */
 import * as orm from 'drizzle-orm' // named imports would fail before the version is checked
-import { SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core'
+import {
+  getTableConfig,
+  SQLiteAsyncDialect,
+  type SQLiteDeleteConfig,
+  type SQLiteUpdateConfig,
+} from 'drizzle-orm/sqlite-core'
 import { npmVersion } from 'drizzle-orm/version'
 import { sql } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -18,6 +23,39 @@ class Dialect extends SQLiteAsyncDialect {
   /** SQLite reads "name" as a string if there is no such column, as before a migration. With backticks, it fails. */
   override escapeName(name: string): string {
     return sql.identifier(name).sql
+  }
+
+  override buildDeleteQuery(config: SQLiteDeleteConfig): orm.SQL {
+    return super.buildDeleteQuery(withLimitInSubquery(config))
+  }
+
+  override buildUpdateQuery(config: SQLiteUpdateConfig): orm.SQL {
+    return super.buildUpdateQuery(withLimitInSubquery(config))
+  }
+}
+
+/** Our SQLite lacks SQLITE_ENABLE_UPDATE_DELETE_LIMIT, so this does the rewrite that the option would. */
+function withLimitInSubquery<Write extends SQLiteDeleteConfig & { from?: unknown }>(write: Write): Write {
+  const { table, where, limit, orderBy = [], from } = write
+  if (limit === undefined && orderBy.length === 0) return write
+  if (from || limit === undefined)
+    throw new DebrosError(
+      'REQUEST_INVALID',
+      'in a write, orderBy() needs limit(), and neither works with from()',
+    )
+  // A replica's writes cannot use the rowid, but a key that contains NULL would match nothing.
+  const { columns, primaryKeys } = getTableConfig(table)
+  const parts = primaryKeys[0]?.columns ?? columns.filter(({ primary }) => primary)
+  const hasKey = parts.length > 0 && parts.every(({ notNull }) => notNull)
+  const key = hasKey ? orm.sql.join(parts, orm.sql`, `) : orm.sql`_rowid_`
+  const rows = orm.sql`select ${key} from ${table}`
+  if (where) rows.append(orm.sql` where ${where}`)
+  if (orderBy.length > 0) rows.append(orm.sql` order by ${orm.sql.join(orderBy, orm.sql`, `)}`)
+  return {
+    ...write,
+    where: orm.sql`(${key}) in (${rows} limit ${limit})`,
+    limit: undefined,
+    orderBy: undefined,
   }
 }
 

@@ -303,7 +303,7 @@ export class ChannelReplica implements LocalReplica {
     }
     return {
       id,
-      results: queryResultsOf(results, undefined),
+      results: queryResultsOf(results, undefined, statements),
       get outcome() {
         return ask()
       },
