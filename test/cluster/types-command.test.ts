@@ -73,6 +73,15 @@ test('types - compile, and describe the rows that are returned', { timeout: 120_
   expect((await types('--no-bigint')).out).toContain('TasksRow = {\n  id: number\n  title: string\n')
 })
 
+test('types - a broken view is omitted with a warning', async () => {
+  await node.database.query('CREATE TABLE good (a); CREATE VIEW bad AS SELECT * FROM gone', [], {
+    namespace: 'partly',
+  })
+  const { code, out, error } = await types('--namespace', 'partly')
+  expect([code, out.includes('GoodRow'), out.includes('BadRow')]).toEqual([0, true, false])
+  expect(error).toMatch(/bad is omitted.*no such table/)
+})
+
 test('types - a failure leaves the file unchanged', async () => {
   const file = join(temporaryDirectory(), 'tables.ts')
   writeFileSync(file, 'before')

@@ -5,7 +5,8 @@ import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import type { NetworkDatabase } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
-import { prettyJson } from '../io.ts'
+import { type Io, prettyJson } from '../io.ts'
+import { visible } from '../shell/display.ts'
 import { type CatalogColumn, type CatalogTable, type TypeOptions, typeSource } from './type-source.ts'
 
 const HELP = `
@@ -36,7 +37,7 @@ export function addTypesCommand(context: CommandContext): void {
     .addHelpText('after', HELP)
   onCluster(command, context, async (call: CommandCall<TypeOptions & { readonly out?: string }>) => {
     const { client, options, io } = call
-    const tables = await readCatalog(client.database())
+    const tables = await readCatalog(client.database(), io)
     if (tables.length === 0) {
       const message = `the namespace ${client.config().namespace} has no tables. Create them first, or check --namespace`
       throw new DebrosError('NAMESPACE_NOT_FOUND', message)
@@ -49,15 +50,16 @@ export function addTypesCommand(context: CommandContext): void {
   })
 }
 
-async function readCatalog(database: NetworkDatabase): Promise<readonly CatalogTable[]> {
+async function readCatalog(database: NetworkDatabase, io: Io): Promise<readonly CatalogTable[]> {
   const tables: CatalogTable[] = []
   for (const table of (await database.query<Omit<CatalogTable, 'columns'>>(TABLES)).rows) {
-    // SQLite's error for a broken view does not name the view.
-    const { rows } = await database.query<CatalogColumn>(COLUMNS, [table.name]).catch((error: Error) => {
-      if (!hasErrorCode(error, 'SQL_FAILED')) throw error
-      throw new DebrosError('SQL_FAILED', `cannot read ${JSON.stringify(table.name)}: ${error.message}`)
+    const result = await database.query<CatalogColumn>(COLUMNS, [table.name]).catch((error: Error) => {
+      if (table.type === 'table' || !hasErrorCode(error, 'SQL_FAILED')) throw error
+      io.error(
+        visible(`debros: warning: ${table.name} is omitted, because it cannot be read: ${error.message}`),
+      )
     })
-    tables.push({ ...table, columns: rows })
+    if (result) tables.push({ ...table, columns: result.rows })
   }
   return tables
 }
