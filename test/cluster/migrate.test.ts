@@ -80,7 +80,7 @@ const BLOG = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);
   REPLACE INTO debros_rules VALUES ('users', 'read', 'name = caller()'), ('posts', 'update', 'old.author = new.author');`
 const TRIGGER = 'CREATE TRIGGER greet AFTER INSERT ON users BEGIN SELECT 1; END;'
 const rebuild = (select = 'SELECT "id", "name" FROM users') => `PRAGMA foreign_keys=OFF;
-  CREATE TABLE new_users (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+  CREATE TABLE new_users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, CHECK ("new_users"."id" > 0));
   INSERT INTO new_users ${select};
   DROP TABLE users;
   ALTER TABLE new_users RENAME TO users;
@@ -113,6 +113,71 @@ test('migrate - rebuilds never cascade, even after PRAGMA foreign_keys=ON', asyn
   )
 })
 
+test('migrate - views, triggers and foreign keys survive rebuilds, and follow renames', async () => {
+  await migrate({
+    '1.sql': `${BLOG} CREATE VIEW names AS SELECT name FROM users;
+      CREATE TRIGGER mark AFTER INSERT ON posts BEGIN UPDATE users SET name = 'x' WHERE id = new.author; END`,
+  })
+  const files = {
+    '2.sql': `${rebuild()} ALTER TABLE users RENAME TO people`,
+    '3.sql': `${LOG} DROP TABLE log; ALTER TABLE people RENAME TO log`,
+    '4.sql': `CREATE TABLE tree (id); CREATE TABLE t (id PRIMARY KEY, up REFERENCES t);
+      DROP TABLE tree; ALTER TABLE t RENAME TO tree`,
+  }
+  expect(await migrate(files)).toMatchObject({ code: 0, error: '' })
+  await values('INSERT INTO posts VALUES (2); INSERT INTO tree VALUES (1, 1)')
+  expect(await values('SELECT * FROM names')).toEqual(['Ada', 'x'])
+  expect(await values('SELECT * FROM posts')).toEqual([1, 2])
+  await values('DELETE FROM log WHERE id = 1')
+  expect(await values('SELECT * FROM posts')).toEqual([2])
+})
+
+const counted = (name) => `CREATE TABLE ${name} (id INTEGER PRIMARY KEY AUTOINCREMENT);`
+const recount = (name) =>
+  `${counted('n')} INSERT INTO n SELECT * FROM ${name}; DROP TABLE IF EXISTS main.${name}; ALTER TABLE n RENAME TO ${name};`
+
+test.each([
+  [recount('"T"'), 7],
+  [`${recount('t')} INSERT INTO t VALUES (NULL)`, 8],
+  [`ALTER TABLE t RENAME TO u; ${recount('u')}`, 7],
+  [`ALTER TABLE t RENAME TO o; ${counted('t')} INSERT INTO t SELECT * FROM o; DROP TABLE o`, 7],
+  [`CREATE TEMP TABLE o AS SELECT * FROM t; DROP TABLE t; ${counted('t')} INSERT INTO t SELECT * FROM o`, 7],
+  [`${recount('t')} UPDATE sqlite_sequence SET seq = 2`, 2],
+])('migrate - a rebuild keeps the latest AUTOINCREMENT counter (%#)', async (sql, counter) => {
+  await values(counted('t'))
+  write({ '1.sql': sql })
+  await migrateWith((send) => values('INSERT INTO t VALUES (7); DELETE FROM t').then(send))
+  expect(await values('SELECT seq FROM sqlite_sequence')).toEqual([counter])
+})
+
+test('migrate - finds lost indexes, and views and triggers that no longer compile', async () => {
+  await values(`${LOG} CREATE TABLE t (a UNIQUE, b, c); CREATE UNIQUE INDEX b ON t (b); CREATE INDEX c ON t (c);
+    CREATE TABLE u (a, b, c AS (a)); CREATE VIEW old AS SELECT * FROM gone`)
+  const remake = (columns) => `DROP TABLE t; CREATE TABLE t (${columns});`
+  const trigger = (when) => `CREATE TRIGGER g ${when} BEGIN ${ADD} END;`
+  const view = `CREATE VIEW V AS SELECT a FROM u; ${trigger('INSTEAD OF INSERT ON v')}`
+  const cases: [first: string, second: string, code: number, ...checks: string[]][] = [
+    [remake('a UNIQUE, b'), '', 3, 'lost-unique'],
+    [remake('a, b UNIQUE'), '', 3, 'lost-unique'],
+    [remake('a UNIQUE, b UNIQUE, c'), '', 0, 'lost-indexes'],
+    [`DROP INDEX b; ${remake('a, b')}`, 'CREATE UNIQUE INDEX a ON t (a)', 0],
+    [trigger('AFTER INSERT ON u'), 'DROP TABLE log', 3, 'broken-triggers'],
+    [trigger('AFTER UPDATE OF b ON u'), 'ALTER TABLE log ADD m', 3, 'broken-triggers'],
+    [trigger('AFTER DELETE ON u'), 'DROP TABLE log', 3, 'broken-triggers'],
+    [view, 'DROP TABLE u', 3, 'broken-views'],
+    [`${view} DROP TABLE log`, LOG, 0],
+  ]
+  for (const [first, second, code, ...checks] of cases) {
+    const found = await migrate({ '1.sql': first, '2.sql': second }, '--dry-run')
+    expect.soft(found, `${first}; ${found.error}`).toMatchObject({ code, checks })
+  }
+})
+
+test("migrate - the starter's migrations need no flags", async () => {
+  folder = 'examples/board/migrations'
+  expect(await migrate()).toMatchObject({ code: 0, error: '' })
+})
+
 test('migrate - the rehearsal finds damage, and nothing else', async () => {
   await migrate({ '1.sql': BLOG + TRIGGER })
   await client.database().transaction(['PRAGMA foreign_keys=OFF', 'INSERT INTO posts VALUES (99)'])
@@ -138,7 +203,11 @@ test('migrate - the rehearsal finds damage, and nothing else', async () => {
     ['CREATE TABLE tags (name REFERENCES users (name))', '', 'foreign-keys'],
     [LOG + ADD, 'DROP TABLE log'],
     ['CREATE TEMP TABLE users (n); PRAGMA legacy_alter_table=ON', 'ALTER TABLE users RENAME TO people'],
-    ['CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIEW v AS SELECT * FROM nowhere', 'DROP TABLE f'],
+    [
+      'CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIEW v AS SELECT * FROM f',
+      'DROP TABLE f',
+      'broken-views',
+    ],
   ]
   for (const [first, second, ...checks] of cases) {
     const found = await migrate({ '2.sql': first, '3.sql': second }, '--dry-run')
@@ -213,6 +282,7 @@ test.each<[string, Files, string]>([
     },
     "schema_migrations AS SELECT '01' version",
   ],
+  ['D1', { '1_a.sql': LOG, '2_b.sql': ADD }, "d1_migrations AS SELECT '1_a.sql' name"],
   [
     'golang-migrate',
     { '1_a.up.sql': LOG, '2_a.up.sql': ADD, '3_b.up.sql': ADD },
@@ -222,6 +292,24 @@ test.each<[string, Files, string]>([
   await values(`${LOG} CREATE TABLE ${table}`)
   expect(await migrate(files)).toMatchObject({ code: 0, checks: [], applied: [expect.stringMatching(/_b$/)] })
   expect(await migrate()).toMatchObject({ code: 0, checks: [], applied: [] })
+  expect(await values('SELECT n FROM log')).toEqual([1])
+})
+
+test('migrate - stops at a history that it cannot read', async () => {
+  await values(`${LOG} CREATE TABLE goose_db_version AS SELECT 1 version_id`)
+  expect(await migrate({ '1.sql': ADD })).toMatchObject({ code: 3, checks: ['unknown-history'] })
+  expect(await migrate({}, '--baseline', '1')).toMatchObject({ code: 0, applied: [] })
+  expect(await migrate({ '2.sql': ADD })).toMatchObject({ error: '', applied: ['2'] })
+})
+
+test('migrate - an allowed edit is remembered, and a presumed rename is reported', async () => {
+  await values(`${LOG} CREATE TABLE __drizzle_migrations AS SELECT '1' name, ${SUM} hash`)
+  await migrate({ '1.sql': LOG, '2.sql': ADD })
+  await migrate({ '1.sql': '', '2.sql': ADD + ADD }, '--allow', 'changed', '--dry-run')
+  expect(await migrate({}, '--allow', 'changed')).toMatchObject({ code: 0, checks: ['changed', 'changed'] })
+  expect(await migrate()).toMatchObject({ code: 0, error: '' })
+  rmSync(join(folder, '2.sql'))
+  expect((await migrate({ '3.sql': ADD + ADD })).error).toContain('3 is skipped as a rename of the applied 2')
   expect(await values('SELECT n FROM log')).toEqual([1])
 })
 

@@ -2,11 +2,16 @@
 export const MIGRATION_CHECKS = [
   'lost-rows',
   'lost-triggers',
+  'lost-unique',
+  'lost-indexes',
+  'broken-views',
+  'broken-triggers',
   'broken-rules',
   'foreign-keys',
   'changed',
   'missing',
   'out-of-order',
+  'unknown-history',
 ] as const
 
 export interface MigrationFinding {

@@ -1,12 +1,16 @@
-/** Which migrations a database has, according to `debros_migrations` and the tables of drizzle-kit, Prisma and dbmate. */
+/** Which migrations a database has, according to `debros_migrations` and the tables of other tools. */
 import type { RowValues } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { quoteString } from '../../sql/portable/index.ts'
+import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
 import type { MigrationConnection, MigrationStep } from './connection.ts'
 import type { MigrationFinding } from './findings.ts'
 import type { MigrationFile } from './folder.ts'
 
 const TABLE = 'debros_migrations'
+const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL)`
+const NOW = "strftime('%Y-%m-%dT%H:%M:%fZ')"
+/** How goose, Flyway, Atlas, sqlx, Knex and others name their tables. */
+const HISTORY_TABLE = /migrations?$|^goose_db_version$|schema_(?:history|revisions)$/i
 
 type Files = readonly MigrationFile[]
 
@@ -32,6 +36,7 @@ const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied
     if (finished_at !== null) return { name: String(name), checksum: String(checksum) }
     throw halfApplied(name, 'set its finished_at or rolled_back_at in _prisma_migrations')
   },
+  d1_migrations: ({ name }) => ({ name: String(name).replace(/(?:\/migration|\.up)?\.sql$/i, '') }),
   schema_migrations({ version, dirty }, files) {
     if (version === undefined) return []
     if (dirty) throw halfApplied(version, 'correct version and dirty in schema_migrations')
@@ -57,6 +62,7 @@ export interface MigrationHistory {
 export async function readMigrationHistory(
   connection: MigrationConnection,
   files: Files,
+  warn?: (message: string) => void,
 ): Promise<MigrationHistory> {
   const tables = await connection.rows("SELECT name FROM sqlite_schema WHERE type = 'table'")
   const done = new Set<MigrationFile>()
@@ -66,16 +72,28 @@ export async function readMigrationHistory(
     if (!tables.some(({ name }) => name === table)) continue
     const rows = (await connection.rows(`SELECT * FROM ${table}`)).flatMap((row) => read(row, files))
     if (table === TABLE) recorded = rows.length
-    for (const [{ name, checksum }, file] of paired(rows, files)) {
+    for (const [{ name, checksum, matches }, file] of paired(rows, files)) {
       if (file === undefined) {
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
+      // Our table is read first, and has the checksums of accepted edits.
+      if (done.has(file)) continue
       done.add(file)
+      if (file.name !== name && !matches?.(file))
+        warn?.(
+          `${file.name} is skipped as a rename of the applied ${name}, which had the same content. If it is new, add a comment to it`,
+        )
       if (checksum === undefined || file.checksums.includes(checksum)) continue
       const message = 'it was edited after it was applied; undo the edit, and put it in a new migration'
       findings.push({ check: 'changed', migration: file.name, message })
     }
+  }
+  for (const table of done.size === 0 ? tables.map(({ name }) => String(name)) : []) {
+    if (!HISTORY_TABLE.test(table) || table in READERS) continue
+    if ((await connection.rows(`SELECT 1 FROM ${quoteIdentifier(table)} LIMIT 1`)).length === 0) continue
+    const message = `the table ${table} suggests that another tool has applied it; pass the last applied migration to --baseline`
+    findings.push({ check: 'unknown-history', migration: files[0]?.name ?? '', message })
   }
   const last = files.findLastIndex((file) => done.has(file))
   for (const { name } of files.filter((file, at) => at < last && !done.has(file))) {
@@ -103,14 +121,23 @@ function paired(rows: readonly Applied[], files: Files) {
   return rows.map((row, at) => [row, named[at] ?? renamed(row)] as const)
 }
 
+/** Records the current checksum of a file that was edited after it was applied. */
+export function acceptingSteps({ name, checksums, path }: MigrationFile): MigrationStep[] {
+  return [
+    CREATE,
+    `INSERT INTO ${TABLE} VALUES (${quoteString(name)}, '${checksums[0]}', ${NOW})
+      ON CONFLICT DO UPDATE SET checksum = excluded.checksum`,
+  ].map((sql) => ({ sql, place: path }))
+}
+
 /**
  * The first steps of a migration's transaction. They fail unless exactly `recorded` migrations came before, so concurrent
  * runners and retries need no lock.
  */
 export function recordingSteps({ name, checksums, path }: MigrationFile, recorded: number): MigrationStep[] {
   return [
-    `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL)`,
+    CREATE,
     `INSERT INTO ${TABLE} SELECT CASE count(*) WHEN ${recorded} THEN ${quoteString(name)} END,
-      '${checksums[0]}', strftime('%Y-%m-%dT%H:%M:%fZ') FROM ${TABLE}`,
+      '${checksums[0]}', ${NOW} FROM ${TABLE}`,
   ].map((sql) => ({ sql, place: path }))
 }

@@ -4,7 +4,7 @@ import type { NetworkClient } from '../../client/index.ts'
 import { MigrationConnection } from './connection.ts'
 import type { MigrationFinding } from './findings.ts'
 import { invalidMigration, type MigrationFile } from './folder.ts'
-import { readMigrationHistory, recordingSteps } from './history.ts'
+import { acceptingSteps, readMigrationHistory, recordingSteps } from './history.ts'
 import { rehearse } from './rehearsal.ts'
 import type { MigrationReport } from './report.ts'
 import { type Migration, parseMigration } from './script.ts'
@@ -38,7 +38,7 @@ export async function migrateDatabase(
   for (;;) {
     const plan = await connection.onDraft(prepare)
     if (plan === undefined) return false
-    const { migrations, recorded, next } = plan
+    const { migrations, recorded, next, edited } = plan
     if (next !== undefined) {
       const message = `${next.name} exceeds the limits of this rehearsal, and needs its own once the earlier migrations are applied`
       if (dryRun) throw new DebrosError('SQL_TOO_LARGE', message)
@@ -47,31 +47,47 @@ export async function migrateDatabase(
     if (dryRun) return true
     let isCurrent = true
     for (const [at, migration] of migrations.entries()) isCurrent &&= await apply(migration, recorded + at)
-    if (isCurrent && next === undefined) return true
+    if (!isCurrent || next !== undefined) continue
+    for (const file of edited) {
+      await connection.commit(acceptingSteps(file), file.path, timeout)
+      observer.say(`Accepted the edit of ${file.name} without running it`)
+    }
+    return true
   }
 
-  function passes(findings: readonly MigrationFinding[], allowed = allow): boolean {
+  function passes(findings: readonly MigrationFinding[], allowed: readonly string[]): boolean {
     for (const finding of findings) observer.found(finding, allowed.includes(finding.check))
     return findings.every(({ check }) => allowed.includes(check))
   }
 
   async function prepare() {
-    const { pending, findings: all, recorded, hasTables } = await readMigrationHistory(connection, files)
+    const {
+      pending,
+      findings: all,
+      recorded,
+      hasTables,
+    } = await readMigrationHistory(connection, files, observer.warn)
     if (last >= 0 && !hasTables)
       throw invalidMigration('--baseline: the database is empty; omit the option, or check --namespace')
     const findings = all.filter(
-      ({ check, migration }) => check !== 'out-of-order' || !baselined.has(migration),
+      ({ check, migration }) =>
+        (check !== 'out-of-order' && check !== 'unknown-history') || !baselined.has(migration),
     )
     // During a rollout, an application's previous version must still start.
     if (!passes(findings, pending.length === 0 ? [...allow, 'missing'] : allow)) return undefined
-    if (pending.length === 0) return { migrations: [], recorded }
+    const edited = files.filter(({ name }) =>
+      findings.some(({ check, migration }) => check === 'changed' && migration === name),
+    )
+    if (pending.length === 0) return { migrations: [], recorded, edited }
     const parsed = pending.map((file) =>
       baselined.has(file.name) ? { ...file, statements: [] } : parseMigration(file, observer.warn),
     )
     const { migrations, findings: damage } = await rehearse(connection, parsed, recorded)
     for (const { name, rehearsalMs: ms } of migrations)
       if (!baselined.has(name)) observer.progress({ name, status: 'rehearsed', ms })
-    return passes(damage) ? { migrations, recorded, next: pending[migrations.length] } : undefined
+    // Generators remove indexes by rebuilding, and an ordinary one can always be created again.
+    if (!passes(damage, [...allow, 'lost-indexes'])) return undefined
+    return { migrations, recorded, edited, next: pending[migrations.length] }
   }
 
   /** Resolves with false if another runner has applied something else, which outdates the rehearsal. */

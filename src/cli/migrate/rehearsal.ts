@@ -10,6 +10,7 @@ import { formatCount } from '../io.ts'
 import type { MigrationConnection, MigrationStep } from './connection.ts'
 import type { MigrationFinding } from './findings.ts'
 import { recordingSteps } from './history.ts'
+import { keepingCounters, keepingViews } from './rebuilds.ts'
 import type { Migration } from './script.ts'
 import { type DatabaseSurvey, surveyDatabase } from './survey.ts'
 
@@ -24,7 +25,7 @@ interface Change {
   readonly after: DatabaseSurvey
   /** The later name of each earlier table. Undefined if it was dropped, and not rebuilt. */
   readonly successors: ReadonlyMap<string, string | undefined>
-  /** Named by DROP TRIGGER, so their removal is intended. */
+  /** Named by DROP TRIGGER or DROP INDEX, so their removal is intended. */
   readonly dropped: ReadonlySet<string | undefined>
   readonly namesRules: boolean
 }
@@ -49,7 +50,9 @@ export async function rehearse(
   let found: (Damage & MigrationFinding)[] = []
   let before = await surveyDatabase(connection)
   let existing = [...before.rows.keys()]
-  for (const [at, migration] of pending.entries()) {
+  for (const [at, file] of pending.entries()) {
+    const statements = before.hasCounters ? keepingCounters(file.statements, file.path) : file.statements
+    const migration = { ...file, statements: keepingViews(statements) }
     const change = await runFile(connection, migration, recorded + at, before).catch((error: unknown) => {
       if (at === 0 || !hasErrorCode(error, 'SQL_TOO_LARGE')) throw error
     })
@@ -57,8 +60,8 @@ export async function rehearse(
     found = found
       .map((one) => ({ ...one, table: change.successors.get(one.table) ?? one.table }))
       .filter(({ isRepaired, table }) => !isRepaired?.(change, table))
-    for (const damage of [...losses(change, existing), ...brokenRules(change), ...brokenKeys(change)])
-      found.push({ ...damage, migration: migration.name })
+    for (const check of [losses, lostIndexes, brokenStatements, brokenRules, brokenKeys])
+      for (const damage of check(change, existing)) found.push({ ...damage, migration: migration.name })
     migrations.push({ ...migration, rehearsalMs: change.rehearsalMs })
     existing = existing.flatMap((table) => change.successors.get(table) ?? [])
     before = change.after
@@ -93,7 +96,9 @@ async function runFile(
   const successors = new Map(
     [...before.rows.keys()].map((table) => [table, successorOf(table, renames, after)]),
   )
-  const drops = migration.statements.filter(({ sql }) => headOf(sql, 2).join() === 'DROP,TRIGGER')
+  const drops = migration.statements.filter(({ sql }) =>
+    /^DROP,(?:TRIGGER|INDEX)$/.test(headOf(sql, 2).join()),
+  )
   const dropped = new Set(drops.map(({ sql }) => wordsOf(sql).findLast(({ name }) => name)?.name))
   const namesRules = migration.statements.some(({ sql }) => namesIn(sql).has('debros_rules'))
   return { before, after, successors, dropped, namesRules, rehearsalMs }
@@ -129,6 +134,40 @@ function* losses(
       !later.after.rows.has(now) ||
       (!existing.includes(owner) && later.after.triggers.has(name))
     yield { check: 'lost-triggers', table, message, isRepaired }
+  }
+}
+
+/** Compares columns, because a rebuild may rename an index, or turn it into a constraint. */
+function* lostIndexes(change: Change, existing: readonly string[]): Generator<Damage> {
+  for (const { table: owner, name, origin, unique, partial, columns } of change.before.indexes) {
+    const table = change.successors.get(owner)
+    if (table === undefined || origin === 'pk' || !existing.includes(owner)) continue
+    const isRepaired = ({ after, dropped }: Change, now: string): boolean =>
+      dropped.has(name) ||
+      columns.some((column) => column !== null && !after.columns.get(now)?.includes(column)) ||
+      after.indexes.some(
+        (other) =>
+          other.table === now &&
+          other.unique >= unique &&
+          other.partial <= partial &&
+          other.columns.toSorted().join() === columns.toSorted().join(),
+      )
+    if (isRepaired(change, table)) continue
+    const what =
+      origin === 'u' ? `UNIQUE (${columns.join(', ')})` : `the ${unique ? 'unique ' : ''}index ${name}`
+    const message = `${table} loses ${what}; create it again if you still need it`
+    yield { check: unique ? 'lost-unique' : 'lost-indexes', table, message, isRepaired }
+  }
+}
+
+function* brokenStatements({ before, after, successors }: Change): Generator<Damage> {
+  for (const { table, verb, problem } of after.failures) {
+    if (before.failures.some((old) => successors.get(old.table) === table && old.verb === verb)) continue
+    const isRepaired = (later: Change, now: string): boolean =>
+      !later.after.failures.some((other) => other.table === now && other.verb === verb)
+    const kind = verb === 'SELECT' ? 'view' : 'trigger'
+    const message = `${verb} on ${table} would fail with "${problem}"; replace or drop the ${kind}`
+    yield { check: `broken-${kind}s`, table, message, isRepaired }
   }
 }
 

@@ -10,6 +10,18 @@ export interface DatabaseSurvey {
   /** The table of each trigger. */
   readonly triggers: ReadonlyMap<string, string>
   readonly brokenRules: readonly Record<'table' | 'action' | 'problem', string>[]
+  /** Statements that do not compile: SELECT because of a view, the others because of a trigger. */
+  readonly failures: readonly Record<'table' | 'verb' | 'problem', string>[]
+  readonly columns: ReadonlyMap<string, readonly string[]>
+  readonly indexes: readonly SurveyedIndex[]
+  readonly hasCounters: boolean
+}
+
+interface SurveyedIndex extends Readonly<Record<'table' | 'name' | 'origin', string>> {
+  readonly unique: number
+  readonly partial: number
+  /** Null stands for an expression. */
+  readonly columns: readonly (string | null)[]
 }
 
 const TABLES = `SELECT lower(name) AS name, type FROM pragma_table_list
@@ -17,6 +29,12 @@ const TABLES = `SELECT lower(name) AS name, type FROM pragma_table_list
     AND name NOT IN ('debros_rules', 'debros_migrations')`
 const TRIGGERS =
   "SELECT lower(name) AS name, lower(tbl_name) AS owner FROM sqlite_schema WHERE type = 'trigger'"
+const COLUMNS = `SELECT lower(t.name) AS owner, lower(c.name) AS name FROM sqlite_schema t, pragma_table_xinfo(t.name) c
+  WHERE t.type = 'table' AND t.rootpage > 0`
+const INDEXES = `SELECT lower(t.name) AS "table", lower(i.name) AS name, origin, i."unique", partial,
+    (SELECT json_group_array(lower(name)) FROM pragma_index_info(i.name)) AS list
+  FROM sqlite_schema t, pragma_index_list(t.name) i WHERE t.type = 'table'`
+const COUNTERS = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'"
 
 export async function surveyDatabase(connection: MigrationConnection): Promise<DatabaseSurvey> {
   const all = await connection.rows<{ name: string; type: string }>(TABLES)
@@ -28,11 +46,54 @@ export async function surveyDatabase(connection: MigrationConnection): Promise<D
   const rows = await count(quoteIdentifier)
   const triggers = await connection.rows<{ name: string; owner: string }>(TRIGGERS)
   const rules = await connection.rows<DatabaseSurvey['brokenRules'][number]>(RULE_CHECK)
+  const views = all.filter(({ type }) => type === 'view').map(({ name }) => name)
+  const columns = Map.groupBy(
+    await connection.rows<{ name: string; owner: string }>(COLUMNS),
+    ({ owner }) => owner,
+  )
+  const indexes = await connection.rows<Omit<SurveyedIndex, 'columns'> & { list: string }>(INDEXES)
   return {
     // A virtual table that can no longer be read has lost its rows.
     rows: new Map(all.map(({ name }) => [name, Number(rows.get(name)) || 0])),
     violations: await count((table) => `pragma_foreign_key_check(${quoteString(table)})`),
     triggers: new Map(triggers.map(({ name, owner }) => [name, owner])),
     brokenRules: rules.map((rule) => ({ ...rule, table: foldCase(rule.table) })),
+    failures: await failuresOf(connection, views, new Set(triggers.map(({ owner }) => owner))),
+    columns: new Map([...columns].map(([table, list]) => [table, list.map(({ name }) => name)])),
+    indexes: indexes.map(({ list, ...index }) => ({ ...index, columns: JSON.parse(list) })),
+    hasCounters: (await connection.rows(COUNTERS)).length > 0,
   }
+}
+
+/** SQLite resolves the names in a view or trigger only when it compiles a statement that uses it. */
+async function failuresOf(
+  connection: MigrationConnection,
+  views: readonly string[],
+  triggered: ReadonlySet<string>,
+): Promise<DatabaseSurvey['failures']> {
+  const failures: DatabaseSurvey['failures'][number][] = []
+  const compile = async (table: string, statements: Record<string, string>): Promise<void> => {
+    const results = await connection.counts(
+      Object.entries(statements).map((parts) => `EXPLAIN ${parts.join(' ')}`),
+    )
+    for (const [at, verb] of Object.keys(statements).entries()) {
+      const problem = results[at]
+      // A view need not have a trigger for every verb.
+      if (typeof problem === 'string' && foldCase(problem) !== `cannot modify ${table} because it is a view`)
+        failures.push({ table, verb, problem })
+    }
+  }
+  for (const view of views) await compile(view, { SELECT: `* FROM ${quoteIdentifier(view)}` })
+  for (const table of triggered.difference(new Set(failures.map((view) => view.table)))) {
+    const columns = await connection.rows<{ name: string }>(
+      `SELECT name FROM pragma_table_info(${quoteString(table)})`,
+    )
+    const target = quoteIdentifier(table)
+    await compile(table, {
+      INSERT: `INTO ${target} DEFAULT VALUES`,
+      UPDATE: `${target} SET ${columns.map(({ name }) => `${quoteIdentifier(name)} = NULL`)}`,
+      DELETE: `FROM ${target}`,
+    })
+  }
+  return failures
 }

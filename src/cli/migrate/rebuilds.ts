@@ -1,0 +1,93 @@
+/** Adds the steps that generators omit when they rebuild a table: create a new one, copy, drop the old one, rename. */
+import { namesIn, quoteString, wordsOf } from '../../sql/portable/index.ts'
+import type { Migration } from './script.ts'
+
+type Statements = Migration['statements']
+
+const SAVED = 'temp.debros_counters'
+const RESTORE = [
+  `UPDATE main.sqlite_sequence SET seq = max(seq, ifnull((SELECT max(last) FROM ${SAVED} WHERE owner = lower(name)), seq))`,
+  `DELETE FROM ${SAVED} WHERE owner IN (SELECT lower(name) FROM main.sqlite_sequence)`,
+]
+
+/**
+ * SQLite rejects the rename while a view or trigger uses the dropped table. A legacy rename does not look at them, but
+ * updates no references either, so it is used only for a new table that nothing else refers to.
+ */
+export function keepingViews(statements: Statements): Statements {
+  if (statements.some(({ sql }) => namesIn(sql).has('legacy_alter_table'))) return statements
+  const unreferenced = new Map<string, { sql: string }>()
+  const vacant = new Set<string>()
+  return statements.flatMap(({ sql, place }) => {
+    const step = { sql, place }
+    const { verb, table, to } = tableChangeOf(sql)
+    const words = wordsOf(sql)
+    const isStored = verb !== undefined || words[0]?.word === 'create'
+    const hasBody = words.slice(1, 3).some(({ word }) => word === 'view' || word === 'trigger')
+    for (const [at, { name }] of isStored ? words.entries() : [])
+      if (hasBody || words[at - 1]?.word === 'references' || words[at + 1]?.symbol === '.')
+        unreferenced.delete(name)
+    if (verb === 'create') unreferenced.set(table, step)
+    if (verb === 'drop') vacant.add(table)
+    if (to === undefined) return step
+    const creation = unreferenced.get(table)
+    unreferenced.delete(table)
+    if (!vacant.delete(to) || creation === undefined) return step
+    const { start, end } = words.findLast(({ name }) => name === to) ?? {}
+    creation.sql = withoutSelfReferences(creation.sql, table, sql.slice(start, end))
+    const legacy = (value: string) => ({ sql: `PRAGMA legacy_alter_table = ${value}`, place })
+    return [legacy('ON'), step, legacy('OFF')]
+  })
+}
+
+/** Makes a CREATE TABLE valid under its final name. For example, drizzle-kit writes `CHECK("__new_users"."age" > 0)`. */
+function withoutSelfReferences(sql: string, table: string, finalName: string): string {
+  const words = wordsOf(sql)
+  if (words.some(({ word }) => word === 'select')) return sql
+  return words.reduceRight((text, { name, start, end }, at) => {
+    if (name !== table) return text
+    if (words[at - 1]?.word === 'references') return text.slice(0, start) + finalName + text.slice(end)
+    const [dot, column] = words.slice(at + 1, at + 3)
+    if (dot?.symbol !== '.' || column === undefined) return text
+    // Without its table, an unknown "column" would become a string.
+    return `${text.slice(0, start)}\`${column.name.replaceAll('`', '``')}\`${text.slice(column.end)}`
+  }, sql)
+}
+
+/**
+ * Passes a dropped table's AUTOINCREMENT counter to the table that takes its name, so that ids of deleted rows are not
+ * reused. Counters are read in the transaction, because they move on after the rehearsal. Needs `sqlite_sequence`.
+ */
+export function keepingCounters(statements: Statements, path: string): Statements {
+  if (!statements.some(({ sql }) => tableChangeOf(sql).verb === 'drop')) return statements
+  const added = (...texts: string[]): Statements => texts.map((sql) => ({ sql, place: path }))
+  const formerNames = new Map<string, string>()
+  const body = statements.flatMap((statement) => {
+    const { verb, table, to } = tableChangeOf(statement.sql)
+    if (to !== undefined) {
+      formerNames.set(to, table)
+      return [statement, ...added(...RESTORE)]
+    }
+    // A file that sets a counter itself has the last word.
+    if (namesIn(statement.sql).has('sqlite_sequence')) return [...added(...RESTORE), statement]
+    if (verb !== 'drop') return statement
+    const saves = [table, formerNames.get(table) ?? []].flat().map(
+      (owner) => `INSERT OR IGNORE INTO ${SAVED} SELECT ${quoteString(owner)}, seq FROM main.sqlite_sequence
+        WHERE lower(name) = ${quoteString(table)}`,
+    )
+    return [...added(...saves), statement, ...added(...RESTORE)]
+  })
+  // WITHOUT ROWID leaves last_insert_rowid() alone.
+  const create = `CREATE TABLE ${SAVED} (owner, last, PRIMARY KEY (owner, last)) WITHOUT ROWID`
+  return [...added(create), ...body, ...added(...RESTORE, `DROP TABLE ${SAVED}`)]
+}
+
+/** `verb` is set for CREATE, DROP and ALTER TABLE, and `to` if the table is renamed. */
+function tableChangeOf(sql: string): { verb?: string | undefined; table: string; to?: string | undefined } {
+  const [first, second, ...rest] = wordsOf(sql)
+  if (second?.word !== 'table') return { table: '' }
+  if (rest[0]?.word === 'if') rest.splice(0, rest[1]?.word === 'not' ? 3 : 2)
+  const [table, action, next, to] = rest.slice(rest[1]?.symbol === '.' ? 2 : 0)
+  const isRename = action?.word === 'rename' && next?.word === 'to'
+  return { verb: first?.word, table: table?.name ?? '', to: isRename ? to?.name : undefined }
+}
