@@ -54,6 +54,8 @@ const KEYWORD_LENGTH_MAX = 'temporary'.length
 const LINE_END = '\n'
 /** Whitespace for SQLite's parser, but not for `sqlite3_complete`. */
 const VERTICAL_TAB = 11
+/** Text without semicolons, parentheses, or the beginning of a quote or comment. */
+const PLAIN = /[^;()'"`[/-]+/y
 
 export class StatementEnd {
   readonly #holdsFunctions: boolean
@@ -109,6 +111,12 @@ export class StatementEnd {
         if (end === -1) return -1
         at = end + this.#closer.length
         this.#closer = ''
+        continue
+      }
+      // Words cannot change this state, and they make up most of a long statement.
+      PLAIN.lastIndex = at
+      if (this.#state === 'normal' && !this.#holdsFunctions && PLAIN.test(text)) {
+        at = PLAIN.lastIndex
         continue
       }
       const code = text.charCodeAt(at)
