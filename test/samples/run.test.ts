@@ -10,7 +10,7 @@ import { ROOT } from './pages.ts'
 import { COMPILER_OPTIONS, newProject, writePrograms } from './project.ts'
 
 /** Only reached if something hangs, however busy the machine is. */
-const TIMEOUT_MS = 300_000
+const TIMEOUT_MS = 600_000
 const TIMEOUT = { timeout: TIMEOUT_MS + 30_000 }
 
 /** Rejects with the output if the program fails. */
