@@ -2,6 +2,8 @@
 import * as s from '../schemas.ts'
 import type { SettingDefinition } from './setting.ts'
 
+export const LEADER_PRIORITY_MAX = 1000
+
 export const RAFT_SETTINGS = {
   'database.rqlite_raft_port': {
     schema: s.port(),
@@ -99,6 +101,17 @@ export const RAFT_SETTINGS = {
     value: 'size',
     flag: 'raft-snapshot-bytes-per-second',
     env: ['DEBROS_RAFT_SNAPSHOT_BYTES_PER_SECOND'],
+  },
+  'raft.leader_priority': {
+    schema: s.integer(0, LEADER_PRIORITY_MAX),
+    kind: 'integer',
+    fallback: 0,
+    fills: 'node.leaderPriority',
+    group: 'Raft',
+    help: `Leadership moves to the healthy voter with the highest priority, from 0 to ${LEADER_PRIORITY_MAX}`,
+    value: 'number',
+    flag: 'leader-priority',
+    env: ['DEBROS_LEADER_PRIORITY'],
   },
   'raft.non_voter': {
     schema: s.flagAgainst(),
