@@ -63,12 +63,19 @@ export interface LoginComponents {
   readonly holdsData: (namespace: string) => Promise<boolean>
 }
 
+export interface LoginInit {
+  /** Only wallets that already have rights in a namespace may log in to it. */
+  readonly requireWalletGrant: boolean
+}
+
 export class WalletLogin implements NodeLogin {
   readonly #components: LoginComponents
+  readonly #init: LoginInit
   readonly #quota = new LoginQuota()
 
-  constructor(components: LoginComponents) {
+  constructor(components: LoginComponents, init: LoginInit = { requireWalletGrant: false }) {
     this.#components = components
+    this.#init = init
   }
 
   async challenge(init: ChallengeInit = {}, options: CallOptions = {}): Promise<Challenge> {
@@ -94,12 +101,16 @@ export class WalletLogin implements NodeLogin {
     const publicKey = await verifySignature(proof, wallet, times)
 
     if (options.address !== undefined) this.#quota.take(options.address)
+    const { requireWalletGrant } = this.#init
+    if (requireWalletGrant) await this.#checkGranted(wallet.address, namespace, options)
 
     const refreshToken = randomBytes(32).toString('base64url')
     const login = randomBytes(16).toString('hex')
     // Rules or a provider that appear after this check suspend what the login is given.
     const isProtected =
-      this.#components.endUsers.serves(namespace) || (await this.#hasRules(namespace, options))
+      requireWalletGrant ||
+      this.#components.endUsers.serves(namespace) ||
+      (await this.#hasRules(namespace, options))
     const isReserved =
       options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
     const mayOwn = !isProtected && !isReserved && !(await this.#components.holdsData(namespace))
@@ -149,13 +160,32 @@ export class WalletLogin implements NodeLogin {
     return times
   }
 
+  /** Even a login without rights is stored, and its token opens the routes that only need a known caller. */
+  async #checkGranted(wallet: string, namespace: string, options: CallOptions): Promise<void> {
+    await this.#components.catchUp.applied(limitsOf(options))
+    if (this.#hasRights(wallet, namespace)) return
+    throw new DebrosError(
+      'NOT_AUTHORIZED',
+      `this wallet has no rights in the namespace "${namespace}"; an administrator can give them with "debros grant"`,
+    )
+  }
+
+  #hasRights(wallet: string, namespace: string): boolean {
+    const principal: WalletPrincipal = {
+      kind: 'wallet',
+      wallet,
+      namespace,
+      keyNumber: undefined,
+      expiresMs: undefined,
+    }
+    const resource = { kind: 'namespace', namespace } as const
+    return RIGHTS.some((right) => this.#components.identity.decide(principal, right, resource).allowed)
+  }
+
   async #walletKey(wallet: string, namespace: string): Promise<string | undefined> {
     const { identity, secrets } = this.#components
     const key = { wallet, namespace, keyNumber: identity.walletKeyNumber(namespace, wallet) }
-    const principal: WalletPrincipal = { kind: 'wallet', ...key, expiresMs: undefined }
-    const resource = { kind: 'namespace', namespace } as const
-    const isUseful = RIGHTS.some((right) => identity.decide(principal, right, resource).allowed)
-    return isUseful ? writeWalletKey(await secrets.root(), key) : undefined
+    return this.#hasRights(wallet, namespace) ? writeWalletKey(await secrets.root(), key) : undefined
   }
 
   async refresh(refreshToken: string, options: CallOptions = {}): Promise<AccessToken> {
