@@ -173,15 +173,12 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
   const identity = new Identity({ ...shared, clock, logTimeMs: () => stateMachine.lastCommandTimeMs })
   sql.holderOf = (namespace, caller) =>
     namespace === SYSTEM_NAMESPACE ? undefined : identity.tenants.holderOf(NODE, namespace, caller)
-  const login = new WalletLogin({
-    ...shared,
-    identity,
-    holdsData: async (namespace) => {
-      const { namespaces } = await sql.stats()
-      if (namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0)) return true
-      return (await kv.list(namespace, { limit: 1, keysOnly: true })).entries.length > 0
-    },
-  })
+  const holdsData = async (namespace: string): Promise<boolean> => {
+    const { namespaces } = await sql.stats()
+    if (namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0)) return true
+    return (await kv.list(namespace, { limit: 1, keysOnly: true })).entries.length > 0
+  }
+  const login = new WalletLogin({ ...shared, identity, holdsData }, init)
   const quotas = new Quotas({ ...core, identity })
   const apps = new Apps({ system, identity, catchUp })
   return { identity, endUsers, login, catchUp, namespaceChanges, quotas, apps, system }

@@ -34,6 +34,7 @@ import { SHARES } from './shares.ts'
 import { SNAPSHOTS } from './snapshots.ts'
 import { STORAGE } from './storage.ts'
 import { VOTES } from './votes.ts'
+import { WALLET_GRANTS } from './wallet-grants.ts'
 
 /** B1 to B48. */
 export const BUGS_COUNT = 48
@@ -63,6 +64,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...SHARES,
   ...BUDGETS,
   ...LOCK_BUGS,
+  ...WALLET_GRANTS,
   ...BACKUPS,
   ...BOARD,
   ...BUILDS,

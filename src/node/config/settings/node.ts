@@ -74,6 +74,16 @@ export const NODE_SETTINGS = {
     flag: 'login-providers',
     env: ['DEBROS_LOGIN_PROVIDERS'],
   },
+  'node.require_wallet_grant': {
+    schema: s.flag(),
+    kind: 'boolean',
+    fallback: false,
+    fills: 'node.requireWalletGrant',
+    group: 'Node',
+    help: 'Deny sign-in to wallets without rights in the namespace, so that none can claim or open one. Set on all nodes',
+    flag: 'require-wallet-grant',
+    env: ['DEBROS_REQUIRE_WALLET_GRANT'],
+  },
   'node.solana_wallet': {
     schema: s.solanaAddress(),
     kind: 'text',
