@@ -7,6 +7,7 @@
  *    kv/            LevelDB: the key-value state machine
  *    kv.checkpoint/ the durable copy of it, see kv/leveldb/level-checkpoints.ts
  *    snapshots/     snapshots of both state machines
+ *    catch-up/      compacted entries that lagging followers need, see raft/catch-up-log.ts
  *    archive/       states and the log between them, see archive/
  *    applied        how far the log was applied
  *    nodes.json     where other nodes were last seen

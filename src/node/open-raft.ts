@@ -27,6 +27,7 @@ import {
   encodeEntry,
   type LogStore,
   type Member,
+  openCatchUpFiles,
   ownSnapshot,
   promised,
   RaftDriver,
@@ -69,7 +70,7 @@ export interface Raft {
   readonly sql: SqlMachine
   readonly kv: KvMachine
   readonly listeners: RaftListeners
-  /** See `SegmentFiles.retire`. */
+  /** See `SegmentFiles.retire`. Includes the catch-up log. */
   readonly retireLog: () => () => boolean
   /** Undefined if it is off, or everything is in memory. */
   readonly archive: Archive | undefined
@@ -190,10 +191,14 @@ export async function openRaft(
       snapshotBytesPerSecond: settings.snapshotBytesPerSecond,
     },
   )
+  const catchUpStore =
+    dataDir.kind === 'memory' ? undefined : await openCatchUpFiles(join(dataDir.location, 'catch-up'))
+  if (catchUpStore !== undefined) cleanup.add('catch-up log', () => catchUpStore.close())
   const driver = new RaftDriver(
     {
       clock: systemClock,
       logStore,
+      catchUpStore,
       snapshots,
       transport,
       stateMachine: archive === undefined ? stateMachine : archivedMachine(stateMachine, archive),
@@ -248,7 +253,11 @@ export async function openRaft(
     sql,
     kv,
     listeners,
-    retireLog: () => log.retire(),
+    retireLog: () => {
+      const isGone = log.retire()
+      const { lastIndex } = driver.status()
+      return () => isGone() && !driver.hasSpilled(lastIndex)
+    },
     archive,
     olderForeignKeys: foreignKeys,
   }

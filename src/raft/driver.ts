@@ -8,6 +8,7 @@
  */
 import { assert, DebrosError, errorMessage, toError } from '../base/index.ts'
 import { AppliedState } from './applied-state.ts'
+import { CatchUpLog } from './catch-up-log.ts'
 import { ChangeReports } from './change-reports.ts'
 import { type ConfigChange, EMPTY_CONFIG } from './core/config.ts'
 import { RaftCore } from './core/core.ts'
@@ -22,7 +23,7 @@ import type {
   SnapshotMeta,
 } from './core/types.ts'
 import { LogPersister, loadLog } from './log-persister.ts'
-import { Membership, promoteLearner, type Retirement } from './membership.ts'
+import { Membership, PromotionLag, promoteLearner, type Retirement } from './membership.ts'
 import {
   type Applied,
   leadershipLost,
@@ -48,6 +49,7 @@ export class RaftDriver {
   readonly #state: AppliedState
   readonly #keeper: SnapshotKeeper
   readonly #log: LogPersister
+  readonly #catchUp: CatchUpLog | undefined
   readonly #sends: SnapshotSends
   readonly #shares: StateShares
   readonly #proposals = new PendingProposals()
@@ -85,8 +87,16 @@ export class RaftDriver {
       guard: (run) => this.#guard(run),
       fail: (error) => this.#fail(error),
     })
+    const { catchUpStore: store } = components
+    if (store !== undefined && init.settings.catchUpDiskBytes > 0) {
+      this.#catchUp = new CatchUpLog(
+        { ...components, store },
+        { settings: init.settings, input: (run) => this.#input(run) },
+      )
+    }
     this.#log = new LogPersister(components, {
       keeper: this.#keeper,
+      onCompacting: (core, through) => this.#catchUp?.spill(core, through),
       onWritten: (write) => {
         if (write.snapshot !== undefined) this.#state.applier.installDurable(write.snapshot)
         this.#send(write.messages)
@@ -143,12 +153,13 @@ export class RaftDriver {
     this.#state.begin(core, committed, stored?.snapshot, lostBy)
     this.#keeper.begin(core)
     this.#reports.look(core)
+    const promotionLag = new PromotionLag(this.#init.settings)
     this.#ticker = this.#components.clock.every(this.#init.settings.tickMs, () => {
       if (this.#membership.retired !== undefined) return
       this.#input((core) => {
         core.tick()
         this.#state.stepDownIfLost(core)
-        promoteLearner(core, this.#init.settings.promoteLagEntries)
+        promoteLearner(core, promotionLag.next(core))
       })
     })
     if (core.hasReady()) this.#wake()
@@ -198,6 +209,9 @@ export class RaftDriver {
     if (!this.#stopped) this.#log.next(core)
     // The log's next write has started by now, because clients wait for it. Applying entries only serves this node.
     this.#state.proceed(core)
+    if (this.#stopped) return
+    this.#catchUp?.release(core)
+    this.#catchUp?.serve(core)
   }
 
   #handle(ready: Ready): void {
@@ -410,6 +424,11 @@ export class RaftDriver {
     return this.#core?.snapshotsInUse ?? []
   }
 
+  /** Whether the files of the catch-up log may contain an entry up to `index`. */
+  hasSpilled(index: number): boolean {
+    return this.#catchUp?.holds(index) ?? false
+  }
+
   status(): RaftStatus {
     const core = this.#core
     assert(core !== undefined, 'the driver has been started')
@@ -419,6 +438,7 @@ export class RaftDriver {
     return {
       ...status,
       backlogEntries: this.#state.applier.backlogEntries,
+      catchUpLogBytes: this.#catchUp?.bytes ?? 0,
       pendingProposals: this.#proposals.size,
       lastContactMs: status.role === 'leader' ? 0 : contactMs,
       snapshotsTaken: this.#keeper.taken,
@@ -489,6 +509,7 @@ export class RaftDriver {
     this.#stopped = true
     this.#ticker?.cancel()
     this.#sends.stop()
+    this.#catchUp?.stop()
     this.#proposals.abandon(() => true, error)
     this.#reads.fail(stoppedError('not-applied'))
     this.#keeper.stop(stoppedError('unknown'))

@@ -11,6 +11,7 @@ export type {
 } from './core/types.ts'
 export { RaftDriver } from './driver.ts'
 export { type AppliedFile, openAppliedFile } from './log/applied-file.ts'
+export { openCatchUpFiles } from './log/catch-up-files.ts'
 export type { FoundingRecord, NodeIdentity, RecoveryRecord } from './log/codec.ts'
 export { decodeEntry, encodeEntry } from './log/codec.ts'
 export { type LogDirectory, SegmentDirectory } from './log/log-directory.ts'

@@ -81,6 +81,8 @@ export class GroupCommit {
 
 interface LogPersisterInit {
   readonly keeper: SnapshotKeeper
+  /** The core is about to drop the entries up to `through`. */
+  readonly onCompacting: (core: RaftCore, through: number) => void
   /** The write is on disk, and its messages may be sent. */
   readonly onWritten: (write: PendingWrite) => void
   /** A step is over. Unless there is an error, `proceed` tells the core. */
@@ -133,6 +135,7 @@ export class LogPersister {
     this.#busy = true
     logStore.compact(compaction.snapshot, compaction.through, (error) => {
       this.#ended(error, () => {
+        this.#init.onCompacting(core, compaction.through)
         core.compact(compaction.snapshot, compaction.through)
         snapshots.retain(compaction.snapshot, core.snapshotsInUse)
         keeper.compacted(compaction.isNew)

@@ -10,6 +10,7 @@
 import { DebrosError } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
 import type { ClusterConfig, Member, Message, NodeId } from './core/types.ts'
+import type { RaftSettings } from './settings.ts'
 import type { Transport } from './types.ts'
 
 /**
@@ -81,6 +82,29 @@ export class Membership {
   /** Call this when a leader has contacted this node. */
   called(): void {
     this.#retired = undefined
+  }
+}
+
+/**
+ * How many entries a learner may lack at its promotion. A distant one always lacks the writes of a round trip, so a fixed
+ * number would keep it from voting in a busy cluster.
+ */
+export class PromotionLag {
+  readonly #settings: RaftSettings
+  /** The commit index at each tick within `promoteLagMs`, while this node leads. */
+  readonly #commits: number[] = []
+
+  constructor(settings: RaftSettings) {
+    this.#settings = settings
+  }
+
+  /** Call this at every tick. */
+  next({ role, commitIndex }: RaftCore): number {
+    const { promoteLagEntries, promoteLagMs, tickMs } = this.#settings
+    if (role !== 'leader') this.#commits.length = 0
+    this.#commits.push(commitIndex)
+    const earlier = this.#commits.length > promoteLagMs / tickMs ? this.#commits.shift() : undefined
+    return Math.max(promoteLagEntries, commitIndex - (earlier ?? commitIndex))
   }
 }
 

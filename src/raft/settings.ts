@@ -24,7 +24,7 @@ export interface RaftSettings {
   readonly entryBytesMax: number
   /** Entries per message to a follower. @default 1 MiB */
   readonly appendBytesMax: number
-  /** Unacknowledged messages to one follower. @default 256 */
+  /** Unacknowledged messages to one follower. A busy leader sends hundreds within 150 ms. @default 1024 */
   readonly inflightMessagesMax: number
   /** Unacknowledged bytes to one follower, before the last message. @default 8 MiB */
   readonly inflightBytesMax: number
@@ -62,6 +62,8 @@ export interface RaftSettings {
   readonly trailingBytes: number
   /** More is kept for followers that are further behind, up to this many bytes... @default 128 MiB */
   readonly catchUpBytes: number
+  /** ...and this many more on disk... @default 4 GiB */
+  readonly catchUpDiskBytes: number
   /** ...unless they have been silent for this long. @default 60_000 */
   readonly catchUpMs: number
   /** Snapshots sent at one time. Other followers wait for their turn. @default 2 */
@@ -73,6 +75,8 @@ export interface RaftSettings {
   readonly snapshotRetryMaxMs: number
   /** A new voter counts once it is at most this many entries behind. @default 256 */
   readonly promoteLagEntries: number
+  /** It also counts once it has everything that was committed this long ago. @default 500 */
+  readonly promoteLagMs: number
   /** After losing leadership, how long to wait for the outcome of unfinished proposals. @default 2000 */
   readonly outcomeWaitMs: number
 }
@@ -87,7 +91,7 @@ export const DEFAULT_RAFT_SETTINGS: RaftSettings = Object.freeze({
   crashHintMs: 100,
   entryBytesMax: ENTRY_BYTES_MAX,
   appendBytesMax: MIB,
-  inflightMessagesMax: 256,
+  inflightMessagesMax: 1024,
   inflightBytesMax: 8 * MIB,
   uncommittedBytesMax: 64 * MIB,
   unappliedBytesMax: 64 * MIB,
@@ -101,12 +105,14 @@ export const DEFAULT_RAFT_SETTINGS: RaftSettings = Object.freeze({
   trailingEntries: 4096,
   trailingBytes: 16 * MIB,
   catchUpBytes: 128 * MIB,
+  catchUpDiskBytes: 4096 * MIB,
   catchUpMs: 60_000,
   snapshotSendsMax: 2,
   snapshotBytesPerSecond: 32 * MIB,
   snapshotRetryMs: 200,
   snapshotRetryMaxMs: 10_000,
   promoteLagEntries: 256,
+  promoteLagMs: 500,
   outcomeWaitMs: 2000,
 })
 
@@ -116,9 +122,11 @@ const MAY_BE_ZERO: ReadonlySet<string> = new Set<keyof RaftSettings>([
   'trailingEntries',
   'trailingBytes',
   'catchUpBytes',
+  'catchUpDiskBytes',
   'catchUpMs',
   'snapshotBytesPerSecond',
   'promoteLagEntries',
+  'promoteLagMs',
 ])
 
 /** Fills in defaults and checks relations; throws `RAFT_SETTINGS_INVALID`. */

@@ -70,6 +70,14 @@ export interface LogStore {
   compact(snapshot: SnapshotMeta, through: number, done: Callback): void
 }
 
+/** Chunks of the catch-up log, by the index of their first entry. They need not be durable, and no error is final. */
+export interface CatchUpStore {
+  write(first: number, entries: readonly Entry[], done: Callback): void
+  read(first: number, done: Callback<readonly Entry[]>): void
+  /** Ignores a missing chunk. */
+  remove(first: number, done: Callback): void
+}
+
 /** A state machine's consistent state at one index. It can be read once, while applying continues. */
 export interface StateSnapshot {
   chunks(): AsyncIterable<Uint8Array>
@@ -158,6 +166,8 @@ export interface Transport {
 export interface RaftDriverComponents {
   readonly clock: Clock
   readonly logStore: LogStore
+  /** @default followers only get the entries in memory */
+  readonly catchUpStore?: CatchUpStore
   readonly snapshots: SnapshotStore
   readonly transport: Transport
   readonly stateMachine: StateMachine
@@ -188,6 +198,8 @@ export interface RaftDriverInit {
 
 export interface RaftStatus extends CoreStatus {
   readonly backlogEntries: number
+  /** Size of the catch-up log on disk. */
+  readonly catchUpLogBytes: number
   readonly pendingProposals: number
   /** Milliseconds since the leader was heard from; 0 on the leader, undefined if never. */
   readonly lastContactMs: number | undefined

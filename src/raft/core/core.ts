@@ -34,6 +34,7 @@ import {
 import {
   appendEntries,
   beginSnapshot,
+  continuedAfter,
   isCommitToBeTold,
   maybeCommit,
   maybeFinishTransfer,
@@ -45,6 +46,7 @@ import {
   receiveSnapshot,
   replicate,
   sendAppend,
+  sendSpilled,
   snapshotEnded,
   snapshotsInUse,
   tellCommit,
@@ -420,6 +422,37 @@ export class RaftCore {
    */
   neededAfter(silentPeriodsMax: number): number {
     return neededAfter(this.#state, silentPeriodsMax)
+  }
+
+  /** Like {@link neededAfter}, without the followers whose next entries are gone already. */
+  continuedAfter(silentPeriodsMax: number): number {
+    return continuedAfter(this.#state, silentPeriodsMax)
+  }
+
+  /** Returns entries after `index` that are about to be compacted. The caller keeps them until {@link dropSpilled}. */
+  spill(index: number, entriesMax: number, bytesMax: number): readonly Entry[] {
+    const { log } = this.#state
+    const term = log.term(index)
+    assert(term !== undefined && index + entriesMax <= log.commit, 'only committed entries are spilled')
+    const entries = log.slice(index + 1, bytesMax).slice(0, entriesMax)
+    log.spilled.extend({ index, term }, entries)
+    return entries
+  }
+
+  dropSpilled(through: number): void {
+    this.#state.log.spilled.dropThrough(through)
+  }
+
+  /** Leader: followers that wait for {@link sendSpilled}, each with the first entry that it lacks. */
+  get spilledWanted(): { readonly to: NodeId; readonly index: number }[] {
+    const wanted: { to: NodeId; index: number }[] = []
+    for (const [to, one] of this.#state.progress) if (one.awaitsSpilled) wanted.push({ to, index: one.next })
+    return wanted
+  }
+
+  /** Call this with the spilled entries around the wanted one, or with none if they were dropped. */
+  sendSpilled(to: NodeId, entries: readonly Entry[]): void {
+    sendSpilled(this.#state, to, entries)
   }
 
   hasReady(): boolean {

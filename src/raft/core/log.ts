@@ -5,14 +5,15 @@
  *    |  compacted |  entries ...  | stable (on disk) | unwritten |
  *
  * A leader needs old entries whenever a follower lags, and the core cannot wait for a disk in the middle of a
- * step. Reading them on demand would add asynchronous I/O to replication, for followers that a snapshot
- * serves better. The settings that bound the log bound its memory.
+ * step. The settings that bound the log bound its memory. Only followers that lag further wait for the disk
+ * (spilled.ts).
  *
  * Durability is tracked by write number, not by (index, term), so a late acknowledgement of an
  * overwritten entry can never count, even if its replacement has the same index and term.
  */
 import { assert } from '../../base/index.ts'
 import { ConfigHistory, EMPTY_CONFIG } from './config.ts'
+import { SpilledRange } from './spilled.ts'
 import type { Entry, SnapshotMeta } from './types.ts'
 
 /** The size of an entry besides its data, for byte limits: headers on disk and on the wire. */
@@ -30,6 +31,7 @@ export class RaftLog {
   #snapshot: SnapshotMeta | undefined
   #bytes = 0
   readonly configs: ConfigHistory
+  readonly spilled = new SpilledRange()
 
   /** Highest index known to be committed. Never goes back. */
   commit = 0
@@ -103,7 +105,12 @@ export class RaftLog {
 
   /** Whether a node that has restored the snapshot can continue with entries of this log. */
   leadsOn({ index, term }: SnapshotMeta): boolean {
-    return this.matches(index, term)
+    return this.termWithSpilled(index) === term
+  }
+
+  /** Defined exactly if a follower can be sent the entries after `index`. */
+  termWithSpilled(index: number): number | undefined {
+    return this.term(index) ?? this.spilled.term(index)
   }
 
   matches(index: number, term: number): boolean {

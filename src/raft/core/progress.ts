@@ -19,6 +19,8 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** In `probe`: a message has been sent and not answered yet. */
   probeSent = false
+  /** The entry `next` has to be read from disk. */
+  awaitsSpilled = false
   /** In `snapshot`: the snapshot that is being sent. */
   sending: SnapshotMeta | undefined
   /** A snapshot whose transfer was interrupted, and of which the follower has kept a part. */
@@ -57,6 +59,7 @@ export class Progress {
   }
 
   get paused(): boolean {
+    if (this.awaitsSpilled) return true
     if (this.state === 'probe') return this.probeSent
     if (this.state === 'snapshot') return true
     return this.#inflight.length >= this.#limits.messagesMax || this.#inflightBytes >= this.#limits.bytesMax
@@ -145,6 +148,7 @@ export class Progress {
 
   #become(state: Progress['state']): void {
     this.state = state
+    this.awaitsSpilled = false
     this.probeSent = false
     this.sending = undefined
     this.#inflight = []

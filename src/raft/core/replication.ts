@@ -6,7 +6,7 @@ import type { Progress } from './progress.ts'
 import { quorumIndex } from './quorum.ts'
 import { confirmReads, releaseReadsBeforeCommit } from './reads.ts'
 import type { CoreState } from './state.ts'
-import type { Entry, Message, NodeId, SnapshotMeta } from './types.ts'
+import type { Entry, LogPosition, Message, NodeId, SnapshotMeta } from './types.ts'
 
 type Append = Extract<Message, { type: 'append' }>
 type AppendResponse = Extract<Message, { type: 'append-response' }>
@@ -55,17 +55,41 @@ export function tellCommit(state: CoreState): void {
   for (const progress of state.progress.values()) progress.commitDue = progress.sentCommit < state.log.commit
 }
 
-/** Sends the next entries (possibly none), or a snapshot if they are compacted. */
+/** Sends the next entries (possibly none), or a snapshot if they are neither in memory nor on disk. */
 export function sendAppend(state: CoreState, to: NodeId, progress: Progress): void {
   const { log } = state
   const prevIndex = progress.next - 1
   const prevTerm = prevIndex >= log.firstIndex - 1 ? log.term(prevIndex) : undefined
   if (prevTerm === undefined) {
-    sendSnapshot(state, to, progress)
+    if (log.spilled.has(progress.next)) progress.awaitsSpilled = true
+    else sendSnapshot(state, to, progress)
     return
   }
   const entries =
     progress.next <= log.lastIndex ? log.slice(progress.next, state.settings.appendBytesMax) : []
+  sendEntries(state, to, progress, { index: prevIndex, term: prevTerm }, entries)
+}
+
+/** Leader: contiguous entries were read from disk for `to`, which may need others by now. */
+export function sendSpilled(state: CoreState, to: NodeId, read: readonly Entry[]): void {
+  const progress = state.progress.get(to)
+  if (progress?.awaitsSpilled !== true) return
+  progress.awaitsSpilled = false
+  const index = progress.next - 1
+  const term = state.log.spilled.term(index)
+  const entries = read.filter((entry) => entry.index > index)
+  if (term === undefined || entries[0]?.index !== progress.next) return
+  sendEntries(state, to, progress, { index, term }, entries)
+}
+
+function sendEntries(
+  state: CoreState,
+  to: NodeId,
+  progress: Progress,
+  { index: prevIndex, term: prevTerm }: LogPosition,
+  entries: readonly Entry[],
+): void {
+  const { log } = state
   state.send({
     type: 'append',
     from: state.id,
@@ -96,7 +120,7 @@ export function sendAppend(state: CoreState, to: NodeId, progress: Progress): vo
 export function probeInflight(state: CoreState, to: NodeId, progress: Progress): void {
   const { log } = state
   const prevIndex = progress.next - 1
-  const prevTerm = log.term(prevIndex)
+  const prevTerm = log.termWithSpilled(prevIndex)
   if (prevTerm === undefined) {
     // The entries it was sent are compacted by now.
     progress.becomeProbe()
@@ -173,6 +197,22 @@ export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): 
   return needed
 }
 
+/** Like {@link neededAfter}, without the followers whose next entries are gone already. */
+export function continuedAfter({ log, progress }: CoreState, silentPeriodsMax: number): number {
+  const positions = [...progress.values()]
+    .filter((one) => one.recentActive || one.silentPeriods <= silentPeriodsMax)
+    // Between the end of a transfer and the follower's response, only `next` remembers the snapshot.
+    .flatMap(({ reaches, next }) => [reaches, next - 1])
+  return Math.min(...positions.filter((index) => log.termWithSpilled(index) !== undefined))
+}
+
+/** Where the log of a follower that has rejected an append may agree with the leader's. */
+function agreementOf({ log }: CoreState, { hintIndex, hintTerm }: AppendResponse): number {
+  if (hintTerm === 0) return hintIndex
+  const { index } = log.agreementBefore(hintIndex, hintTerm)
+  return log.spilled.has(index) ? log.spilled.agreementBefore(Math.min(index, hintIndex), hintTerm) : index
+}
+
 /** Leader: messages to `id` may have been lost. */
 export function peerUnreachable(state: CoreState, id: NodeId): void {
   const progress = state.progress.get(id)
@@ -230,10 +270,7 @@ export function receiveAppendResponse(state: CoreState, message: AppendResponse)
   if (progress === undefined) return
   progress.recentActive = true
   if (message.reject) {
-    const hint =
-      message.hintTerm > 0
-        ? state.log.agreementBefore(message.hintIndex, message.hintTerm).index
-        : message.hintIndex
+    const hint = agreementOf(state, message)
     if (progress.rejected(message.index, hint)) sendAppend(state, message.from, progress)
     return
   }

@@ -45,7 +45,7 @@ const TENANT_WORLD = 19
 
 export function drawPlan(init: PlanInit): WorldPlan {
   const prng = createPrng(init.seed)
-  const settings = drawSettings(prng.fork())
+  const settings = drawSettings(prng.fork(), spills(init.seed))
   const kinds = drawMachines(prng.between(0, 20), init.seed)
   const machines = init.machines === 'drawn' ? kinds : init.machines
   return {
@@ -59,7 +59,12 @@ export function drawPlan(init: PlanInit): WorldPlan {
   }
 }
 
-function drawSettings(prng: Prng): RaftSettings {
+/** Whether leaders have a catch-up log. It changes a run, so the seeds that are known to catch bugs have none. */
+function spills(seed: number): boolean {
+  return seed >= 1_000 && seed % 5 === 0
+}
+
+function drawSettings(prng: Prng, hasCatchUpLog: boolean): RaftSettings {
   return resolveRaftSettings({
     tickMs: 50,
     heartbeatMs: 100,
@@ -80,6 +85,9 @@ function drawSettings(prng: Prng): RaftSettings {
     ...(prng.chance(0.2) ? { unappliedBytesMax: prng.between(200, 2_000) } : {}),
     ...(prng.chance(0.2) ? { appendBytesMax: prng.between(1, 500) } : {}),
     applyDelayMs: prng.pick([0, 5, 100]),
+    ...(hasCatchUpLog
+      ? { catchUpBytes: 1, catchUpDiskBytes: prng.pick([5_000, 1_000_000]) }
+      : { catchUpDiskBytes: 0, promoteLagMs: 0 }),
   })
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../../../src/raft/index.ts'
 import { SegmentLog } from '../../../src/raft/log/segments/segment-log.ts'
 import type { SnapshotStore } from '../../../src/raft/types.ts'
+import { createSimCatchUpStore } from './catch-up-store.ts'
 import type { Checks } from './checks.ts'
 import type { EventQueue } from './event-queue.ts'
 import { SimFeeds } from './feeds.ts'
@@ -132,6 +133,7 @@ export class SimProcess {
       {
         clock: this.clock,
         logStore: this.#observed(this.#log(diskTime)),
+        catchUpStore: createSimCatchUpStore({ prng, happened, schedule: this.schedule.bind(this) }),
         snapshots: this.#snapshotStore(),
         transport: this.#transport(),
         stateMachine: this.#stateMachine(),

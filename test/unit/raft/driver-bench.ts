@@ -18,7 +18,7 @@ import {
   type StateSnapshot,
   type StoredLog,
 } from '../../../src/raft/index.ts'
-import type { LogWrite } from '../../../src/raft/types.ts'
+import type { CatchUpStore, LogWrite } from '../../../src/raft/types.ts'
 
 /** The outcome of a call. */
 export interface Outcome<T = Applied> {
@@ -41,6 +41,7 @@ export interface BenchInit {
   readonly seed?: number
   /** @default every read waits for all entries */
   readonly scopes?: Scopes
+  readonly catchUpStore?: CatchUpStore
 }
 
 export function memberNamed(id: string): Member {
@@ -101,6 +102,7 @@ export class Bench {
     left,
     seed = 1,
     scopes,
+    catchUpStore,
   }: BenchInit = {}) {
     const clock: Clock = {
       now: () => this.nowMs,
@@ -137,6 +139,7 @@ export class Bench {
       {
         clock,
         logStore,
+        catchUpStore,
         stateMachine,
         scopes,
         appliedNote: { left, write: (position) => this.#note(position) },
@@ -281,8 +284,7 @@ export function memberOfThree(settings: Partial<RaftSettings> = {}, seed = 1): B
 }
 
 /** The leader of three nodes in term 2, elected by c. Its first two entries are committed with c, and applied. */
-export function leaderOfThree(settings: Partial<RaftSettings> = {}): Bench {
-  const bench = memberOfThree(settings)
+export function leaderOfThree(settings: Partial<RaftSettings> = {}, bench = memberOfThree(settings)): Bench {
   while (bench.driver.role !== 'pre-candidate') bench.tick()
   bench.receive({ type: 'pre-vote-response', from: 'c', to: 'a', term: 2, granted: true })
   bench.finishWrite()

@@ -102,6 +102,17 @@ export const RAFT_SETTINGS = {
     flag: 'raft-snapshot-bytes-per-second',
     env: ['DEBROS_RAFT_SNAPSHOT_BYTES_PER_SECOND'],
   },
+  'raft.catch_up_disk': {
+    schema: s.size(0),
+    kind: 'text',
+    fallback: '4g',
+    fills: 'node.raft.catchUpDiskBytes',
+    group: 'Raft',
+    help: 'Disk space for log entries that the leader retains for members that are catching up; 0 disables',
+    value: 'size',
+    flag: 'raft-catch-up-disk',
+    env: ['DEBROS_RAFT_CATCH_UP_DISK'],
+  },
   'raft.leader_priority': {
     schema: s.integer(0, LEADER_PRIORITY_MAX),
     kind: 'integer',

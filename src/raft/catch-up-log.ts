@@ -1,0 +1,188 @@
+/**
+ * Keeps entries on the leader's disk that a compaction drops from memory while a follower still needs them. Without
+ * them, a follower whose snapshot takes long would need the next one as soon as it has arrived.
+ *
+ * It is a cache, apart from the durable log: that one is loaded whole at a start, also by older versions, and pads each
+ * write to 4 KiB. Nothing here is synced or outlives the leadership. After any failure, the follower gets a snapshot.
+ *
+ * Entries are stored in chunks of one message. There is one write or removal at a time, and one read per follower.
+ */
+import { errorMessage } from '../base/index.ts'
+import type { RaftCore } from './core/core.ts'
+import { entryBytes } from './core/log.ts'
+import type { Entry, NodeId } from './core/types.ts'
+import type { RaftSettings } from './settings.ts'
+import type { CatchUpStore, RaftDriverComponents, Timer } from './types.ts'
+
+/** Decoding this many entries takes a few milliseconds of Raft's thread. */
+const CHUNK_ENTRIES_MAX = 4096
+/** If more than this is still in memory at the next compaction, the disk is too slow. */
+const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
+
+interface Chunk {
+  readonly first: number
+  readonly last: number
+  readonly bytes: number
+}
+
+interface CatchUpLogComponents extends Pick<RaftDriverComponents, 'clock' | 'logger'> {
+  readonly store: CatchUpStore
+}
+
+interface CatchUpLogInit {
+  readonly settings: RaftSettings
+  /** Runs an input of the core, unless the driver has stopped. */
+  readonly input: (run: (core: RaftCore) => void) => void
+}
+
+export class CatchUpLog {
+  readonly #components: CatchUpLogComponents
+  readonly #init: CatchUpLogInit
+  /** Contiguous, up to the log in memory. */
+  readonly #chunks: Chunk[] = []
+  readonly #unwritten = new Map<Chunk, readonly Entry[]>()
+  /** Dropped chunks whose files may still exist, oldest first. */
+  readonly #obsolete: Chunk[] = []
+  readonly #reading = new Set<NodeId>()
+  #bytes = 0
+  #busy = false
+  #retry: Timer | undefined
+
+  constructor(components: CatchUpLogComponents, init: CatchUpLogInit) {
+    this.#components = components
+    this.#init = init
+  }
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Whether a file may contain an entry up to `index`. */
+  holds(index: number): boolean {
+    const oldest = this.#obsolete[0] ?? this.#chunks[0]
+    return oldest !== undefined && oldest.first <= index
+  }
+
+  /** Call this just before the core drops the entries up to `through`. */
+  spill(core: RaftCore, through: number): void {
+    const { appendBytesMax, catchUpDiskBytes } = this.#init.settings
+    this.release(core)
+    const unwrittenBytes = [...this.#unwritten.keys()].reduce((sum, { bytes }) => sum + bytes, 0)
+    if (unwrittenBytes > UNWRITTEN_BYTES_MAX) this.#giveUp(core, 'the disk is too slow')
+    let index = this.#chunks.at(-1)?.last ?? this.#neededAfter(core)
+    while (index < through) {
+      const entries = core.spill(index, Math.min(through - index, CHUNK_ENTRIES_MAX), appendBytesMax)
+      const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
+      const chunk = { first: index + 1, last: index + entries.length, bytes }
+      this.#chunks.push(chunk)
+      this.#unwritten.set(chunk, entries)
+      this.#bytes += bytes
+      index = chunk.last
+    }
+    if (this.#bytes > catchUpDiskBytes) this.#warn('it has reached raft.catch_up_disk')
+    this.#dropWhile(core, () => this.#bytes > catchUpDiskBytes)
+  }
+
+  /** Drops what no follower needs any more. Call this in every pass. */
+  release(core: RaftCore): void {
+    if (this.#chunks.length === 0) return
+    const needed = this.#neededAfter(core)
+    this.#dropWhile(core, ({ last }) => last <= needed)
+  }
+
+  /** Reads the entries that the core waits for. */
+  serve(core: RaftCore): void {
+    for (const { to, index } of core.spilledWanted) {
+      if (this.#reading.has(to)) continue
+      const chunk = this.#chunks.find(({ first, last }) => first <= index && index <= last)
+      if (chunk !== undefined && !this.#unwritten.has(chunk)) this.#read(to, chunk)
+      else this.#init.input(() => core.sendSpilled(to, (chunk && this.#unwritten.get(chunk)) ?? []))
+    }
+  }
+
+  stop(): void {
+    this.#retry?.cancel()
+  }
+
+  #neededAfter(core: RaftCore): number {
+    const { catchUpMs, electionTimeoutMs } = this.#init.settings
+    return core.continuedAfter(Math.ceil(catchUpMs / electionTimeoutMs))
+  }
+
+  #read(to: NodeId, chunk: Chunk): void {
+    this.#reading.add(to)
+    this.#components.store.read(chunk.first, (error, entries) =>
+      this.#init.input((core) => {
+        this.#reading.delete(to)
+        const isWhole =
+          error === undefined &&
+          entries.at(-1)?.index === chunk.last &&
+          entries.every(({ index }, i) => index === chunk.first + i)
+        if (isWhole) core.sendSpilled(to, entries)
+        else if (this.#chunks.includes(chunk)) this.#giveUp(core, errorMessage(error ?? 'a file is corrupt'))
+      }),
+    )
+  }
+
+  #dropWhile(core: RaftCore, isDropped: (oldest: Chunk) => boolean): void {
+    for (let chunk = this.#chunks[0]; chunk !== undefined && isDropped(chunk); chunk = this.#chunks[0]) {
+      this.#chunks.shift()
+      this.#bytes -= chunk.bytes
+      // Its write may have begun, unless a removal keeps failing. The queue must not grow then.
+      if (!this.#unwritten.delete(chunk) || this.#retry === undefined) this.#obsolete.push(chunk)
+      core.dropSpilled(chunk.last)
+    }
+    this.#work()
+  }
+
+  /** Removals come first, so that the files never exceed the limit. */
+  #work(): void {
+    if (this.#busy) return
+    const [obsolete] = this.#obsolete
+    const [unwritten] = this.#unwritten
+    if (obsolete !== undefined) this.#remove(obsolete)
+    else if (unwritten !== undefined) this.#write(...unwritten)
+  }
+
+  #write(chunk: Chunk, entries: readonly Entry[]): void {
+    this.#busy = true
+    this.#components.store.write(chunk.first, entries, (error) =>
+      this.#init.input((core) => {
+        this.#busy = false
+        this.#unwritten.delete(chunk)
+        if (error === undefined) this.#work()
+        else this.#giveUp(core, errorMessage(error))
+      }),
+    )
+  }
+
+  #remove(chunk: Chunk): void {
+    const { store, clock, logger } = this.#components
+    this.#busy = true
+    store.remove(chunk.first, (error) =>
+      this.#init.input(() => {
+        if (error !== undefined) {
+          logger.warn({ error: errorMessage(error) }, 'a file of the catch-up log could not be removed')
+          this.#retry = clock.after(this.#init.settings.snapshotRetryMaxMs, () => this.#remove(chunk))
+          return
+        }
+        this.#busy = false
+        this.#retry = undefined
+        this.#obsolete.shift()
+        this.#work()
+      }),
+    )
+  }
+
+  #giveUp(core: RaftCore, reason: string): void {
+    this.#warn(reason)
+    this.#dropWhile(core, () => true)
+  }
+
+  #warn(reason: string): void {
+    this.#components.logger.warn(
+      { reason },
+      'the catch-up log drops entries, so a lagging member needs another snapshot',
+    )
+  }
+}

@@ -1,0 +1,50 @@
+/** The chunks of the catch-up log, one per file. Each entry has its checksum. */
+import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Callback, CatchUpStore } from '../types.ts'
+import { decodeBatch, encodeBatch } from './segments/batch.ts'
+
+/** Left for the log and the databases, because a full disk stops the node. */
+const FREE_BYTES_MIN = 1024 ** 3
+
+export interface CatchUpFiles extends CatchUpStore {
+  /** Waits for calls in progress, and removes all files. */
+  close(): Promise<void>
+}
+
+/** Removes what an earlier process has left. The directory is created when it is needed. */
+export async function openCatchUpFiles(
+  directory: string,
+  freeBytesMin = FREE_BYTES_MIN,
+): Promise<CatchUpFiles> {
+  const running = new Set<Promise<void>>()
+  const pathOf = (first: number): string => join(directory, String(first))
+  const clear = (): Promise<void> => rm(directory, { recursive: true, force: true })
+  const run = <T>(done: Callback<T>, work: () => Promise<T>): void => {
+    const call: Promise<void> = work()
+      .then(
+        (value) => done(undefined, value),
+        (error: Error) => done(error, undefined as never),
+      )
+      .finally(() => running.delete(call))
+    running.add(call)
+  }
+  await clear()
+  return {
+    write: (first, entries, done) =>
+      run(done, async () => {
+        await mkdir(directory, { recursive: true, mode: 0o700 })
+        const { bavail, bsize } = await statfs(directory)
+        if (bavail * bsize < freeBytesMin) throw new Error('the disk is nearly full')
+        const last = first + entries.length - 1
+        const batch = { first, last, entries, hardState: undefined, snapshot: undefined, writesBefore: 0 }
+        await writeFile(pathOf(first), Buffer.concat(encodeBatch(batch)), { mode: 0o600 })
+      }),
+    read: (first, done) => run(done, async () => decodeBatch(await readFile(pathOf(first))).entries),
+    remove: (first, done) => run(done, () => rm(pathOf(first), { force: true })),
+    close: async () => {
+      await Promise.all(running)
+      await clear()
+    },
+  }
+}
