@@ -17,6 +17,8 @@ export interface NodeRegistration {
   /** Number of connections of peers and clients. */
   readonly connections: number
   readonly uptimeMs: number
+  /** Leadership moves to the healthy voter with the highest one. */
+  readonly leaderPriority: number
 }
 
 /** A member, as in `/nodes` and `/leader`. */

@@ -16,6 +16,8 @@ export interface PeerInfo {
   readonly lastSeen: Date | undefined
   readonly leader: boolean
   readonly voter: boolean
+  /** Leadership moves to the healthy voter with the highest one. Undefined if it is unknown. */
+  readonly leaderPriority?: number | undefined
   readonly version: string
   /** Base URL of its HTTP API; "" if it does not respond. */
   readonly apiUrl: string
@@ -29,7 +31,10 @@ export interface PeerInfo {
 }
 
 /** The load figures that a node reports. */
-export type PeerLoad = Omit<NodeRegistration, 'ready' | 'wallet' | 'multiaddrs' | 'uptimeMs'>
+export type PeerLoad = Omit<
+  NodeRegistration,
+  'ready' | 'wallet' | 'multiaddrs' | 'uptimeMs' | 'leaderPriority'
+>
 
 /** The node that the client uses, and its cluster. */
 export interface NetworkStatus {

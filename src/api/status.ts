@@ -44,6 +44,8 @@ export interface NodeStatus {
     readonly snapshotTerm: number
     readonly logEntries: number
     readonly logBytes: number
+    /** Older entries that the leader keeps on disk for lagging members. */
+    readonly catchUpLogBytes: number
     /** Milliseconds since the leader was heard from; 0 on the leader, undefined if never. */
     readonly lastContactMs: number | undefined
   }
@@ -79,6 +81,7 @@ export interface NodeStatus {
     readonly electionTimeoutMs: number
     readonly snapshotThreshold: number
     readonly trailingLogs: number
+    readonly leaderPriority: number
     /** How long members may be silent before they are removed; 0: forever. */
     readonly reapNodeTimeoutMs: number
     readonly reapReadOnlyNodeTimeoutMs: number

@@ -51,6 +51,7 @@ export {
   tryMember,
 } from './membership/join-cluster.ts'
 export { JoinHandler, JoinResponder } from './membership/join-responder.ts'
+export { LeaderPriority } from './membership/leader-priority.ts'
 export { askNodeInfo, tellNodeInfo } from './membership/node-info.ts'
 export { Peers } from './membership/peers.ts'
 export { checkNoHttp, Reach } from './membership/reach.ts'

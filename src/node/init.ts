@@ -15,7 +15,7 @@ import {
 } from '../p2p/index.ts'
 import { type RaftSettings, resolveRaftSettings } from '../raft/index.ts'
 import type { SqlReadLimits } from '../sql/index.ts'
-import { type Checked, defaultOptions, type OptionsOf } from './config/index.ts'
+import { type Checked, defaultOptions, LEADER_PRIORITY_MAX, type OptionsOf } from './config/index.ts'
 import type { CreateServer } from './lifecycle.ts'
 import type { MaintenanceIntervals } from './status/maintenance.ts'
 
@@ -181,6 +181,10 @@ export function resolveNodeInit(init: NodeInit): ResolvedNodeInit {
     if (address !== undefined) hostPortOf(address)
   }
   checkBootstrap(resolved)
+  const { leaderPriority } = resolved
+  if (!(Number.isInteger(leaderPriority) && leaderPriority >= 0 && leaderPriority <= LEADER_PRIORITY_MAX)) {
+    throw invalidInit(`the leader priority must be a whole number from 0 to ${LEADER_PRIORITY_MAX}`)
+  }
   for (const timeoutMs of [resolved.reapNodeTimeoutMs, resolved.reapReadOnlyNodeTimeoutMs]) {
     if (!(timeoutMs >= 0))
       throw invalidInit('the time after which silent nodes are removed must not be negative')

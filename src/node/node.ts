@@ -358,6 +358,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #stop(): Promise<void> {
     this.#lifetime.abort(new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true }))
+    // Otherwise, leadership could return while this node drains its requests.
+    void this.#services?.leaderPriority.stop()
     // While this node still answers: its clients then only wait for the next leader, and find it when they move.
     const isFollower = await this.#handOver()
     // So that their owners move to other nodes.

@@ -26,6 +26,7 @@ import {
   FeatureLevel,
   Integrity,
   JoinResponder,
+  LeaderPriority,
   LogTime,
   OutcomeExpiry,
   openShedders,
@@ -284,7 +285,17 @@ function createCluster(
       stagingDirectory,
     },
   )
-  const changes = new ClusterChanges(core, { selfId, servedBy })
+  const leaderPriority = new LeaderPriority(
+    {
+      ...core,
+      isReady: () => cluster.ready && consensus.resumed,
+      isConnected: (peerId) => network.host.connection(peerId) !== undefined,
+      logger,
+    },
+    { selfId, priority: init.leaderPriority, settings },
+  )
+  const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
+  const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown })
   const cluster: Cluster = new Cluster(
     {
       ...network,
@@ -312,6 +323,7 @@ function createCluster(
         get foreignKeys() {
           return stateMachine.foreignKeys
         },
+        leaderPriority: init.leaderPriority,
         reapNodeTimeoutMs,
         reapReadOnlyNodeTimeoutMs,
       },
@@ -342,7 +354,17 @@ function createCluster(
   const erasure = new Erasure({ ...parts, raft, rpc: core.rpc, dataDir, archiveCopy, outbound }, selfId)
   const usage = clusterUsage(core.rpc, consensus, identity, selfId)
   const namespaces = new Namespaces({ ...core, ...parts, usage, erase: (...call) => erasure.erase(...call) })
-  return { namespaces, outbound, archiveCopy, cluster, maintenance, reaper, reach, joinResponder }
+  return {
+    namespaces,
+    outbound,
+    archiveCopy,
+    cluster,
+    maintenance,
+    reaper,
+    leaderPriority,
+    reach,
+    joinResponder,
+  }
 }
 
 /** Peer discovery, and this node's activity. */
@@ -381,6 +403,8 @@ async function startServices(
   cleanup.add('feeds', () => feeds.end())
   reaper.start()
   cleanup.add('reaper', () => reaper.stop())
+  parts.leaderPriority.start()
+  cleanup.add('leader priority', () => parts.leaderPriority.stop())
   outcomeExpiry.start()
   cleanup.add('forgetting', () => outcomeExpiry.stop())
   cleanup.add('followed rows', () => tableHistories.stop())

@@ -75,6 +75,11 @@ function formatHealth({ status, checks, lastUpdated, responseTimeMs }: HealthSta
   ].join('\n')
 }
 
+function roleOf({ leader, voter, leaderPriority }: PeerInfo): string {
+  const role = leader ? 'leader' : voter ? 'follower' : 'read replica'
+  return voter && leaderPriority ? `${role} (priority ${leaderPriority})` : role
+}
+
 function formatPeers(peers: readonly PeerInfo[], io: Io): string {
   if (peers.length === 0) return 'No peers connected'
   const connected = peers.filter((peer) => peer.connected).length
@@ -82,7 +87,7 @@ function formatPeers(peers: readonly PeerInfo[], io: Io): string {
     `${i + 1}.`,
     peer.connected ? paint(io, 'green', '✓') : paint(io, 'red', '✗'),
     visible(peer.id),
-    peer.leader ? 'leader' : peer.voter ? 'follower' : 'read replica',
+    roleOf(peer),
     visible(peer.addresses[0] ?? ''),
     peer.connected ? peer.health : 'does not answer',
     visible(peer.version),
@@ -138,6 +143,7 @@ function peerToJson({ apiUrl, peerId, ...peer }: PeerInfo): object {
     last_seen: lastSeen,
     leader,
     voter,
+    leader_priority: peer.leaderPriority ?? null,
     version,
     api_url: apiUrl,
     health,

@@ -16,7 +16,7 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
     const now = new Date()
     return members.map(({ time, error, ...member }) => {
       const { address, reachable, ready, multiaddrs, uptimeMs, wallet, lastSeenMs, ...rest } = member
-      const { id, peerId, leader, voter, version, apiUrl, ...load } = rest
+      const { id, peerId, leader, voter, version, apiUrl, leaderPriority, ...load } = rest
       // No running process has an uptime of 0, so 0 means that the node did not say.
       const says = uptimeMs > 0
       return {
@@ -24,6 +24,7 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
         peerId,
         leader,
         voter,
+        leaderPriority: says ? leaderPriority : undefined,
         version,
         apiUrl,
         addresses: [address, ...multiaddrs],

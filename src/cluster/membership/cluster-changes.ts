@@ -42,6 +42,8 @@ export interface ClusterChangesInit {
   readonly selfId: string
   /** The name of this node in its own answers. */
   readonly servedBy: () => string
+  /** This node has transferred leadership on request. `to`: the successor, if the request named it. */
+  readonly onSteppedDown?: (to: string | undefined) => void
 }
 
 export class ClusterChanges {
@@ -159,6 +161,7 @@ export class ClusterChanges {
     if (leader === this.#init.selfId || (to !== undefined && leader !== to)) {
       throw new DebrosError('RAFT_TRANSFER_FAILED', `node ${leader} was elected instead`, { retryable: true })
     }
+    this.#init.onSteppedDown?.(to)
     logger.info({ leader }, 'handed over the lead as an operator asked')
     return leader
   }

@@ -10,6 +10,7 @@ export { type Checked, defaultOptions, type OptionsOf } from './options.ts'
 export { ConfigError } from './problems.ts'
 export { readConfig, readGatewayConfig } from './read-config.ts'
 export { raftListenHost } from './resolve.ts'
+export { LEADER_PRIORITY_MAX } from './settings/raft.ts'
 export { SETTING_PATHS, type SettingDefinition, type SettingPath, settingAt } from './settings.ts'
 export type {
   ConfigEntry,

@@ -76,7 +76,7 @@ interface ClusterInit {
   readonly wallet: string
   readonly options: Pick<
     NodeStatus['settings'],
-    'reapNodeTimeoutMs' | 'reapReadOnlyNodeTimeoutMs' | 'foreignKeys'
+    'reapNodeTimeoutMs' | 'reapReadOnlyNodeTimeoutMs' | 'foreignKeys' | 'leaderPriority'
   >
   readonly apiUrl: () => string | undefined
   /** Base URL of the gateway, or undefined if it is off. */
@@ -97,7 +97,10 @@ export class Cluster implements ClusterService {
     this.#components = components
     this.#init = init
     const { host, members } = components
-    this.#registration = new Registration(host, init.wallet)
+    this.#registration = new Registration(host, {
+      wallet: init.wallet,
+      leaderPriority: init.options.leaderPriority,
+    })
     // Clients connect as well, each time under a new id.
     host.onConnectionEvent(({ peerId }) => members.has(peerId) && this.#lastSeenMs.set(peerId, Date.now()))
     tellNodeInfo(components.rpc, () => this.#self())
@@ -281,6 +284,7 @@ export class Cluster implements ClusterService {
         snapshotTerm: raft.snapshot?.term ?? 0,
         logEntries: raft.lastIndex - raft.firstIndex + 1,
         logBytes: raft.logBytes,
+        catchUpLogBytes: raft.catchUpLogBytes,
         lastContactMs: raft.lastContactMs,
       },
       members: config.members.map(({ id, peerId, address }) => ({
@@ -314,8 +318,8 @@ export class Cluster implements ClusterService {
 }
 
 function registrationOf(info: NodeInfo): NodeRegistration {
-  const { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs } = info
-  return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs }
+  const { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority } = info
+  return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority }
 }
 
 /** rqlite's names, which know no pre-vote. */
@@ -334,19 +338,22 @@ const CPU_WINDOW_MS = 5_000
 /** A node's description of itself, besides its part in the cluster. */
 class Registration {
   readonly #host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>
-  readonly #wallet: string
+  readonly #settings: Pick<NodeRegistration, 'wallet' | 'leaderPriority'>
   #since = { atMs: performance.now(), usage: process.cpuUsage() }
   #cpu = 0
 
-  constructor(host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>, wallet: string) {
+  constructor(
+    host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>,
+    settings: Pick<NodeRegistration, 'wallet' | 'leaderPriority'>,
+  ) {
     this.#host = host
-    this.#wallet = wallet
+    this.#settings = settings
   }
 
   now(ready: boolean): NodeRegistration {
     return {
       ready,
-      wallet: this.#wallet,
+      ...this.#settings,
       multiaddrs: this.#host.multiaddrs().slice(0, ADDRESSES_MAX),
       cpu: this.#cpuNow(),
       memoryBytes: process.memoryUsage.rss(),

@@ -183,6 +183,8 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
     election_timeout: formatDuration(settings.electionTimeoutMs),
     snapshot_threshold: settings.snapshotThreshold,
     trailing_logs: settings.trailingLogs,
+    leader_priority: settings.leaderPriority,
+    catch_up_log_size: status.raft.catchUpLogBytes,
     reap_timeout: formatDuration(settings.reapNodeTimeoutMs),
     reap_read_only_timeout: formatDuration(settings.reapReadOnlyNodeTimeoutMs),
     snapshot_store: {

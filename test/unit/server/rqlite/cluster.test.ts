@@ -58,6 +58,8 @@ describe('/status', () => {
         snapshot_store: { dir: '/var/lib/debros/snapshots', dir_size: 4_096, snapshots: ['1-20', '2-30'] },
         reap_timeout: '72h0m0s',
         reap_read_only_timeout: '0s',
+        leader_priority: 0,
+        catch_up_log_size: 0,
         db_conf: { fk_constraints: true },
         fsm_term: 3,
         sqlite3: {

@@ -1,0 +1,185 @@
+/**
+ * Moves leadership to the voter with the highest priority. Elections ignore priorities, so they cost no availability.
+ *
+ * A healthy voter with a priority offers to lead, once per election timeout. The leader transfers leadership only in
+ * response to an offer, so never to a node that has begun to stop. A cluster without priorities sends nothing. Older
+ * versions make no offers, and reject them.
+ */
+import { errorMessage, type Logger } from '../../base/index.ts'
+import { BackgroundJob, pause } from '../../base/system/index.ts'
+import type { Rpc } from '../../p2p/index.ts'
+import type { RaftSettings } from '../../raft/index.ts'
+import { decodeFrame, LeadOffer } from '../../wire/index.ts'
+import type { Consensus } from '../consensus.ts'
+
+const OFFER = 'cluster/offer-lead'
+const KEEP = 'cluster/keep-lead'
+const EMPTY = new Uint8Array(0)
+
+/** A voter must have kept up with the log for this many offers in a row. */
+const STEADY_OFFERS = 5
+/** An offer is outdated after this many election timeouts. */
+const OFFER_PERIODS = 3
+/** The first and the longest pause between transfers to the same node. Each attempt doubles it. */
+const BACKOFF_MS = 15_000
+const BACKOFF_MS_MAX = 600_000
+/** How long an operator's transfer overrides priorities. */
+const MANUAL_MS = 300_000
+
+export interface LeaderPriorityComponents {
+  readonly consensus: Pick<
+    Consensus,
+    'status' | 'config' | 'leader' | 'configCommitted' | 'transferLeadership'
+  >
+  readonly rpc: Pick<Rpc, 'handle' | 'call'>
+  /** Whether this node serves requests. */
+  readonly isReady: () => boolean
+  readonly isConnected: (peerId: string) => boolean
+  readonly logger: Logger
+}
+
+export interface LeaderPriorityInit {
+  readonly selfId: string
+  readonly priority: number
+  readonly settings: Pick<RaftSettings, 'electionTimeoutMs' | 'trailingEntries'>
+  /** Monotonic milliseconds. @default performance.now */
+  readonly now?: () => number
+}
+
+interface Offer {
+  readonly priority: number
+  readonly atMs: number
+  /** The leader's term and commit index at that time. */
+  readonly term: number
+  readonly commit: number
+  /** Offers in a row at which the voter had applied what was committed at the one before. */
+  readonly steady: number
+}
+
+export class LeaderPriority extends BackgroundJob {
+  readonly #components: LeaderPriorityComponents
+  readonly #init: LeaderPriorityInit
+  readonly #now: () => number
+  readonly #offers = new Map<string, Offer>()
+  /** Includes successful transfers: if another one is due so soon, the node could not stay leader. */
+  readonly #attempts = new Map<string, { readonly atMs: number; readonly backoffMs: number }>()
+  /** Set when an operator has made this node the leader. */
+  #kept = { term: 0, untilMs: 0 }
+  /** Set when an operator has made this node step down. */
+  #abstainsUntilMs = 0
+  #transferring = false
+
+  constructor(components: LeaderPriorityComponents, init: LeaderPriorityInit) {
+    super()
+    this.#components = components
+    this.#init = init
+    this.#now = init.now ?? (() => performance.now())
+    const { rpc, consensus } = components
+    rpc.handle(OFFER, 'member', async (bytes, { peerId }) => {
+      const offer = decodeFrame('offer to lead', () => LeadOffer.decode(bytes))
+      const member = consensus.config.members.find((one) => one.peerId === peerId)
+      if (member !== undefined && this.#accepts(member.id, offer)) await this.#transfer(member.id)
+      return EMPTY
+    })
+    rpc.handle(KEEP, 'member', async () => {
+      this.#kept = { term: consensus.status.term, untilMs: this.#now() + MANUAL_MS }
+      return EMPTY
+    })
+  }
+
+  protected async run(): Promise<void> {
+    if (this.#init.priority === 0) return
+    while (await pause(this.#init.settings.electionTimeoutMs, this.signal)) await this.offer()
+  }
+
+  /** Makes one offer, if this node is fit to lead. */
+  async offer(): Promise<void> {
+    const { consensus, isReady, isConnected } = this.#components
+    const { selfId, priority } = this.#init
+    const { voters, members } = consensus.config
+    if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
+    // Without a majority, its campaign would only depose the leader.
+    const reached = members.filter(
+      ({ id, peerId }) => voters.includes(id) && (id === selfId || isConnected(peerId)),
+    )
+    if (2 * reached.length <= voters.length) return
+    await this.#tellLeader(OFFER, LeadOffer.encode({ priority, appliedIndex: consensus.status.applied }))
+  }
+
+  /** Call this on the former leader after an operator's transfer. `to`: the successor, if the operator chose it. */
+  async steppedDown(to: string | undefined): Promise<void> {
+    if (to === undefined) this.#abstainsUntilMs = this.#now() + MANUAL_MS
+    else await this.#tellLeader(KEEP, EMPTY)
+  }
+
+  async #tellLeader(method: string, request: Uint8Array): Promise<void> {
+    const { consensus, rpc, logger } = this.#components
+    const { leader } = consensus
+    if (leader === undefined || leader.id === this.#init.selfId || this.signal.aborted) return
+    try {
+      await rpc.call(leader, method, request, { timeoutMs: this.#offerMs, signal: this.signal })
+    } catch (error) {
+      logger.debug({ method, error: errorMessage(error) }, 'a call about leader priority failed')
+    }
+  }
+
+  get #offerMs(): number {
+    return OFFER_PERIODS * this.#init.settings.electionTimeoutMs
+  }
+
+  /** Records an offer, and returns whether to transfer leadership now. */
+  #accepts(id: string, { priority, appliedIndex }: LeadOffer): boolean {
+    const { role, term, commit, config } = this.#components.consensus.status
+    if (role !== 'leader' || priority <= this.#init.priority || !config.voters.includes(id)) return false
+    const atMs = this.#now()
+    this.#expire(term, atMs)
+    const attempt = this.#attempts.get(id)
+    if (attempt !== undefined && atMs < attempt.atMs + attempt.backoffMs) return false
+    const last = this.#offers.get(id)
+    const steady = last !== undefined && appliedIndex >= last.commit ? last.steady + 1 : 0
+    this.#offers.set(id, { priority, atMs, term, commit, steady })
+    if (steady < STEADY_OFFERS) return false
+    if ([...this.#offers.values()].some((other) => other.priority > priority && other.steady > 0))
+      return false
+    return this.#mayStepDown(atMs)
+  }
+
+  #expire(term: number, nowMs: number): void {
+    for (const [id, offer] of this.#offers) {
+      if (offer.term !== term || nowMs - offer.atMs > this.#offerMs) this.#offers.delete(id)
+    }
+    for (const [id, { atMs, backoffMs }] of this.#attempts) {
+      if (nowMs - atMs > backoffMs + BACKOFF_MS_MAX) this.#attempts.delete(id)
+    }
+  }
+
+  #mayStepDown(nowMs: number): boolean {
+    const { consensus, isReady } = this.#components
+    const { term, transferTarget, progress, snapshot } = consensus.status
+    if (this.signal.aborted || !isReady() || !consensus.configCommitted) return false
+    if (this.#transferring || transferTarget !== undefined) return false
+    if (term === this.#kept.term && nowMs < this.#kept.untilMs) return false
+    // Only the leader keeps older entries. With another one, a member that needs them would start over.
+    const keptByAll = (snapshot?.index ?? 0) - this.#init.settings.trailingEntries
+    return ![...progress.values()].some(
+      (one) => one.heardLately && (one.state === 'snapshot' || one.match < keptByAll),
+    )
+  }
+
+  async #transfer(to: string): Promise<void> {
+    const { consensus, logger } = this.#components
+    const last = this.#attempts.get(to)
+    const backoffMs = last === undefined ? BACKOFF_MS : Math.min(2 * last.backoffMs, BACKOFF_MS_MAX)
+    this.#attempts.set(to, { atMs: this.#now(), backoffMs })
+    this.#offers.delete(to)
+    this.#transferring = true
+    try {
+      logger.info({ to }, `transferring leadership to node ${to}, which has a higher priority`)
+      await consensus.transferLeadership(to, { timeoutMs: this.#offerMs })
+    } catch (error) {
+      logger.warn({ to, backoffMs, error: errorMessage(error) }, `node ${to} did not take over as leader`)
+    } finally {
+      this.#transferring = false
+    }
+  }
+}
