@@ -27,6 +27,7 @@ import { ORM_BUGS } from './orm.ts'
 import { PAGES } from './pages.ts'
 import { QUOTAS } from './quotas.ts'
 import { READ_BUGS } from './reads.ts'
+import { REGIONS } from './regions.ts'
 import { REPLICATION_BUGS } from './replication.ts'
 import { RULES } from './rules.ts'
 import { SECURITY } from './security.ts'
@@ -73,6 +74,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...ORM_BUGS,
   ...PAGES,
   ...QUOTAS,
+  ...REGIONS,
   ...COPIES,
   ...CHECKPOINTS,
   ...DELETION,
