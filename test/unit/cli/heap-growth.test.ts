@@ -47,7 +47,7 @@ test('heap growth - short-lived buffers do not trigger full collections', async 
       await new Promise(setImmediate)
     }
     console.log('passed', kept.length)`
-  const flags = ['--no-warnings', '--expose-gc', '--trace-gc', '--input-type=module']
+  const flags = ['--no-warnings', '--expose-gc', '--trace-gc', '--no-memory-reducer', '--input-type=module']
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program])
   const [, meanwhile] = /filled([\s\S]*)passed/.exec(stdout) ?? []
   expect(meanwhile).toBeDefined()

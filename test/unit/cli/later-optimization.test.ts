@@ -19,9 +19,13 @@ async function optimizedBy(statements: number): Promise<boolean> {
     const engine = new SqlEngine({ binary: compileSqlite() })
     for (let i = 0; i < ${statements}; i++) {
       engine.query('default', [{ sql: 'SELECT ' + i, positional: [], named: {} }])
-    }
-    await new Promise((resolve) => setTimeout(resolve, 500))`
-  const flags = ['--no-warnings', '--trace-wasm-compilation-times', '--input-type=module']
+    }`
+  const flags = [
+    '--no-warnings',
+    '--wasm-sync-tier-up',
+    '--trace-wasm-compilation-times',
+    '--input-type=module',
+  ]
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program], {
     maxBuffer: 16 * 1024 * 1024,
   })

@@ -6,6 +6,7 @@ import type { Stream } from '@libp2p/interface'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { CertificateGuardInit } from '../../../src/p2p/certificates/certificate-guard.ts'
 import { type PeerHost, RpcService } from '../../../src/p2p/index.ts'
+import { holdTimeouts } from '../../clocks.ts'
 import { type Logged, recordingLogger } from '../cli/recording-logger.ts'
 import { Cleanup, connect, linked, startHost, startNode, until } from './support.ts'
 
@@ -221,12 +222,11 @@ test('a node that ends the exchange - is not waited for', async () => {
   await using cleanup = new Cleanup()
   const a = await start(cleanup, certificate())
   const b = await start(cleanup)
+  holdTimeouts(5_000) // for the proof: a node that waited for it would hang
   const endings = ['close', 'abort'] as const
   for (const ending of endings) {
     await b.host.handle(CERTIFICATES, (stream) => void stream[ending](new Error('no')), { streamsMax: 1 })
-    const beganMs = performance.now()
     await expect(call(a, b)).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
-    expect(performance.now() - beganMs).toBeLessThan(4_000)
   }
 })
 

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import { createSqlMachine, type SqlMachine } from '../../../src/sql/index.ts'
 import { flagReader, READ_FLAGS, ReadFlags } from '../../../src/sql/threads/reader-protocol.ts'
+import { steppingClock } from '../../clocks.ts'
 import { NAMESPACE, stmt, TestEngine, timeless } from './support.ts'
 
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT max(x) FROM r'
@@ -42,6 +43,7 @@ describe('engine', () => {
 
   it('a deadline counts as well', () => {
     const { engine } = new TestEngine()
+    steppingClock()
     const soon = Number(process.hrtime.bigint()) / 1e6 + 20
     const options = { isAbandoned: () => false, deadlineMs: soon }
     expect(engine.query(NAMESPACE, [stmt(ENDLESS)], options)).toEqual([

@@ -5,6 +5,7 @@ import { silentLogger } from '../../../src/base/index.ts'
 import { ReadEngine, ReaderHost } from '../../../src/sql/threads/reader-host.ts'
 import { ReaderPool } from '../../../src/sql/threads/reader-pool.ts'
 import { CONTROL, ReadFlags } from '../../../src/sql/threads/reader-protocol.ts'
+import { steppingClock } from '../../clocks.ts'
 import { binary, stmt } from './support.ts'
 
 vi.mock('node:os', async (original) => ({ ...(await original()), availableParallelism: () => 2 }))
@@ -94,7 +95,11 @@ test('read shares - a throttled read pauses, and its pauses count neither as usa
   vi.useRealTimers()
   const control = new SharedArrayBuffer(CONTROL.words * Int32Array.BYTES_PER_ELEMENT)
   new Int32Array(control)[CONTROL.restPercent] = 100
-  const wait = vi.spyOn(Atomics, 'wait')
+  const pass = steppingClock()
+  const wait = vi.spyOn(Atomics, 'wait').mockImplementation((_words, _index, _value, ms) => {
+    pass(ms)
+    return 'timed-out'
+  })
   onTestFinished(() => wait.mockRestore())
   const post = vi.fn()
   const engine = new ReadEngine(binary, { timeBudgetMs: 0 })

@@ -14,6 +14,7 @@ import {
 } from '../../../src/sql/threads/reader-protocol.ts'
 import { type Read, ReaderThread } from '../../../src/sql/threads/reader-thread.ts'
 import type { SqlMachineInit } from '../../../src/sql/threads/sql-machine.ts'
+import { steppingClock } from '../../clocks.ts'
 import { binary, NAMESPACE, resultsOf, statementsOf, stmt, TestEngine, timeless } from './support.ts'
 
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT max(x) FROM r'
@@ -146,6 +147,7 @@ describe('read engine', () => {
   })
 
   it('ends a read that exceeds its time, and names the limit', () => {
+    steppingClock()
     const reader = new ReadEngine(binary, { timeBudgetMs: 30 })
     const message = expect.stringMatching(/0\.03 s .*database\.read_timeout/)
     const tooLong = expect.objectContaining({ code: 'SQL_READ_TIMEOUT', outcome: 'not-applied', message })
@@ -281,14 +283,14 @@ describe('reader threads', () => {
   })
 
   it('a read that takes too long ends with an error, and its thread continues', async () => {
-    const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 500 } })
+    const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 3_000 } })
     await expect(read(machine, ENDLESS)).rejects.toMatchObject({ code: 'SQL_READ_TIMEOUT' })
     expect(await count(machine)).toMatchObject({ values: [[0]] })
   })
 
   it('a read that cannot be interrupted is ended with its thread, and another takes its place', async () => {
     // Long enough for the reads behind it to be taken by a new thread on a busy machine.
-    const machine = await started({ worker: faulty, reads: { readersMax: 1, readTimeoutMs: 1_000 } })
+    const machine = await started({ worker: faulty, reads: { readersMax: 1, readTimeoutMs: 3_000 } })
     const hanging = read(machine, 'hang')
     const behind = [count(machine), count(machine)]
     await expect(hanging).rejects.toMatchObject({ code: 'SQL_READ_TIMEOUT', outcome: 'not-applied' })

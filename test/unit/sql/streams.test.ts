@@ -4,6 +4,7 @@ import { silentLogger } from '../../../src/base/index.ts'
 import { createSqlMachine, type SqlMachine } from '../../../src/sql/index.ts'
 import { ReadEngine } from '../../../src/sql/threads/reader-host.ts'
 import type { SqlMachineInit } from '../../../src/sql/threads/sql-machine.ts'
+import { steppingClock } from '../../clocks.ts'
 import { binary, NAMESPACE, statementsOf, stmt } from './support.ts'
 
 const machines: SqlMachine[] = []
@@ -97,10 +98,11 @@ test('a slow reader holds up nobody else, and sees the database as it was', { ti
 })
 
 test('the time for which rows wait for their reader does not count', () => {
+  const pass = steppingClock()
   const engine = new ReadEngine(binary, { timeBudgetMs: 1_000 })
   let parts = 0
   const handOver = () => {
-    if (parts++ < 2) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_010)
+    if (parts++ < 2) pass(1_010)
   }
   const [last] = engine.stream(NAMESPACE, [stmt(numbers(50_000))], { runMs: 1_000, handOver })
   expect(parts).toBeGreaterThan(2)
@@ -126,7 +128,7 @@ test('too many large results are refused, until one is given up', { timeout: 60_
   const small = machine.stream(NAMESPACE, stmt('SELECT 1'))[Symbol.asyncIterator]()
   expect(await small.next()).toMatchObject({ value: { values: [[1]] } })
   await open[0]?.rows.return?.()
-  await expect.poll(() => begun(machine).catch(({ code }) => code), { timeout: 10_000 }).not.toBe('SQL_BUSY')
+  await expect.poll(() => begun(machine).catch(({ code }) => code)).not.toBe('SQL_BUSY')
 })
 
 test('a signal ends a stream whose reader waits', async () => {

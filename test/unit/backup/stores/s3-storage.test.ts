@@ -6,6 +6,7 @@ import { createAgents } from '../../../../src/backup/stores/library.ts'
 import type { ObjectStore } from '../../../../src/backup/stores/object-store.ts'
 import { openBucket } from '../../../../src/backup/stores/open-store.ts'
 import { createClient, S3Library } from '../../../../src/backup/stores/s3.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 import { type Answer, standIn } from './stand-in.ts'
 import { bytesOf, downloaded, fileWith, PART, QUICK } from './support.ts'
 
@@ -113,7 +114,7 @@ describe('S3', () => {
     ['no bucket, once', { status: 404, body: refusal('NoSuchBucket') }, 1, /404 NoSuchBucket/],
     ['a problem that may pass, three times', { status: 500 }, 3, /^the object store responded with 500$/],
     ['a broken connection, three times', { cut: undefined }, 3, /socket hang up/],
-    ['silence, three times', 'silence', 3, /127.0.0.1 was silent for 0.2 s/],
+    ['silence, three times', 'silence', 3, /127.0.0.1 was silent for 54 s/],
     [
       'the answer of something else, three times',
       { status: 502, body: '<html>Bad gateway' },
@@ -121,8 +122,12 @@ describe('S3', () => {
       /^the object store responded with 502 but not as S3 does: is this its endpoint\?$/,
     ],
   ])('S3 - reports errors: %s', async (_, answer, count, message) => {
-    const server = await standIn(() => answer)
-    const http = { ...QUICK, ...(answer === 'silence' && { silenceMs: 200 }) }
+    const expire = holdTimeouts(54_000)
+    const server = await standIn(() => {
+      if (answer === 'silence') expire()
+      return answer
+    })
+    const http = { ...QUICK, silenceMs: 54_000 }
     const upload = storageAt(server.url, {}, http).putBackup(NAME, await fileWith('x'), { id: '1' }, signal)
     const error: Error = await upload.catch((reason) => reason)
     expect(error.message).toMatch(message)

@@ -7,6 +7,7 @@ import { Readable } from 'node:stream'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Endpoint, type EndpointInit, type TlsOptions } from '../../../../src/cli/shell/endpoint.ts'
 import { responseText } from '../../../../src/cli/shell/responses.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 
 async function listen(listener: RequestListener): Promise<{ host: string; server: Server }> {
   const server = createServer(listener).listen(0, '127.0.0.1')
@@ -145,11 +146,13 @@ describe('time', () => {
     })
   })
 
-  // Long enough for a busy machine to receive the start of the answer.
   test.each(['whole', 'silence'] as const)('an answer that stops - does too (%s)', async (timeout) => {
     const { host } = await listen((_, response) => void response.write('begun'))
+    const expire = holdTimeouts(1_500)
     const answer = await endpoint([host], { timeoutMs: 1_500 }).call({ path: 'x', timeout })
-    await expect(responseText(answer)).rejects.toMatchObject({
+    const text = responseText(answer)
+    expire()
+    await expect(text).rejects.toMatchObject({
       code: 'REQUEST_CONNECTION_LOST',
       message: `the answer was interrupted: ${timeout === 'whole' ? 'no complete answer within' : 'nothing arrived for'} 1.5s`,
     })

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { DebrosError, type Outcome } from '../../../../src/base/index.ts'
 import { type Attempt, type Routed, type RoutedKind, Router } from '../../../../src/cluster/log/router.ts'
 
@@ -43,6 +43,14 @@ const LAST_FAILURES = [
   ['RAFT_BUSY', 'not-applied'],
   ['REQUEST_FORGOTTEN', 'not-applied'],
 ] as const
+
+// Time jumps to the next timer, and otherwise stands still.
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  vi.setTimerTickMode('nextTimerAsync')
+  return () => void vi.useRealTimers()
+})
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 describe('router', () => {
   test.each([
@@ -201,6 +209,7 @@ describe('router', () => {
   })
 
   test('patience - another leader ends the wait for the next attempt', async () => {
+    vi.setTimerTickMode('manual')
     const { router, route, calls } = routerTo([failure('RAFT_NO_LEADER', 'not-applied'), 'done'])
     const routed = route('write')
     while (calls() === 0) await setImmediate()
@@ -214,6 +223,7 @@ describe('router', () => {
   })
 
   test('patience - an election does not disturb waiting requests until it has a leader', async () => {
+    vi.setTimerTickMode('manual')
     let leader: typeof LEADER | undefined
     const router = new Router(
       { rpc: { handle: () => {}, call: async () => new Uint8Array(0) }, leader: () => leader },

@@ -3,8 +3,10 @@ import type { Stream } from '@libp2p/interface'
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { createIdentity, type PeerIdentity, RpcService } from '../../../../src/p2p/index.ts'
+import { MEETING_MS } from '../../../../src/pubsub/gossip/limits.ts'
 import type { Subscription } from '../../../../src/pubsub/gossip/subscription.ts'
 import { Topics } from '../../../../src/pubsub/index.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 import { Cleanup, connect, linked, startNode, type TestNode, until } from '../../p2p/support.ts'
 
 interface TopicNode extends TestNode {
@@ -124,12 +126,21 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   }
   const count = 200
   const accounted = account(subscription, count)
-  const startMs = performance.now()
+  const [toReader, toStuck] = [reader, stuck].map(({ host }) =>
+    publisher.host.libp2p
+      .getConnections(host.libp2p.peerId)
+      .flatMap(({ streams }) => streams)
+      .find((stream) => gossipStreams(publisher, 'outbound').includes(stream)),
+  )
+  // A busy machine must not make the healthy node seem stuck, too.
+  const drained = toReader.onDrain.bind(toReader)
+  toReader.onDrain = () => drained()
+  const waits = vi.spyOn(toStuck, 'onDrain')
   // 12 MB in total.
   for (let number = 0; number < count; number++)
     await publisher.topics.publish('a', [numbered(number, 60_000)])
   expect((await accounted).lost).toBe(0)
-  expect(performance.now() - startMs).toBeLessThan(10_000)
+  expect(waits.mock.settledResults.filter(({ type }) => type === 'rejected').length).toBeLessThan(5)
   expect((await account(late, count)).lost).toBeGreaterThan(0)
 })
 
@@ -140,11 +151,10 @@ test('topics - a member that is not running delays the first subscription only',
   for (const { transport } of nodes) transport.setMembers([...nodes.map(({ member }) => member), absent])
   const [publisher, reader] = nodes as [TopicNode, TopicNode]
   await reader.topics.subscribe('a', subscriber)
-  const startMs = performance.now()
+  holdTimeouts(MEETING_MS) // waiting for it again would hang
   const subscription = await reader.topics.subscribe('b', subscriber)
   await publisher.topics.publish('b', [numbered(1)])
   expect(await subscription.read()).toHaveLength(1)
-  expect(performance.now() - startMs).toBeLessThan(1_500)
 })
 
 test('topics - subscribing while a connection is restored loses nothing yet', async () => {

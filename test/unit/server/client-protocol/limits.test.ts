@@ -15,9 +15,10 @@ import {
 } from '../../../../src/server/client-protocol/limits.ts'
 import { ClientHello, ClientReadLevel, ClientSqlRequest } from '../../../../src/wire/index.ts'
 import { FrameStream, RpcCaller } from '../../../../src/wire/rpc/index.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 import { streamPair } from '../../wire/rpc/stream-pair.ts'
 
-const timeoutMs = 5_000
+const timeoutMs = 60_000
 const ROWS = { columns: ['a'], types: ['text'], values: Array(2_000).fill(['x'.repeat(500)]) }
 
 async function serve(limits: Partial<ClientLimits>, services: object = {}) {
@@ -150,6 +151,7 @@ test('client limits - nodes that join have room when clients have none left', ()
 })
 
 test('client limits - unread results', async () => {
+  const expire = holdTimeouts(300)
   const pages = 1_200_000 // the size of ROWS
   const { connect } = await serve({
     responsesBytesMax: pages,
@@ -162,7 +164,8 @@ test('client limits - unread results', async () => {
   await expect(slow.stream(query)).rejects.toMatchObject({ code: 'RPC_BUSY', retryable: true })
   await connect().stream(query)
   await expect(connect().stream(query)).rejects.toMatchObject({ code: 'RPC_BUSY' })
-  await new Promise((resolve) => setTimeout(resolve, 400))
+  await slow.call(ping) // by now, the stream waits for its reader
+  expire()
   const read = async () => {
     for await (const _ of rows);
   }
@@ -190,9 +193,11 @@ test('client limits - calls in progress, and the size of requests', async () => 
 })
 
 test('client limits - time without a valid credential', async () => {
+  using clock = vi.spyOn(performance, 'now').mockReturnValue(0)
   const { connect } = await serve({ greetingMs: 100 })
   const stranger = connect({ greeting: { apiKey: 'guess' } })
   await expect(stranger.call(ping)).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   expect(stranger.bytesReceived).toBeDefined()
+  clock.mockReturnValue(101)
   await vi.waitFor(() => expect(stranger.bytesReceived).toBeUndefined())
 })

@@ -6,6 +6,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../../../src/api/access/index.ts'
 import type { HttpLimits } from '../../../../src/server/http/types.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 import { rowsResult } from '../rqlite/fake-node.ts'
 import { type Served, serve } from '../rqlite/serve.ts'
 import { onOneThread } from './one-thread.ts'
@@ -158,9 +159,10 @@ describe('answers that wait for earlier ones', () => {
   })
 
   test('while none is ready - the caller is not hurried', async () => {
+    const expire = holdTimeouts(54_321)
     const { node, socket, answerFirst } = await serveSlowly(
       { slow: 9, next: 20_000_000 },
-      { sendTimeoutMs: 100 },
+      { sendTimeoutMs: 54_321 },
     )
     socket.write(NEXT + SLOW)
     await vi.waitFor(() => expect(node.calls.length).toBe(2))
@@ -171,7 +173,8 @@ describe('answers that wait for earlier ones', () => {
     })
     socket.resume()
     await vi.waitFor(() => expect(received).toBeGreaterThan(20_000_000))
-    await sleep(300)
+    await setImmediate()
+    expire()
     const before = received
     answerFirst()
     await vi.waitFor(() => expect(received).toBeGreaterThan(before))

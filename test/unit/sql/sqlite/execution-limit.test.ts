@@ -1,8 +1,9 @@
 /** Statements that run for too long: log entries are limited by instructions, and reads by time. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import type { SqlCommand, SqlResult } from '../../../../src/sql/index.ts'
 import { monotonicMs } from '../../../../src/sql/sqlite/execution-guard.ts'
 import type { SqliteBinary } from '../../../../src/sql/sqlite/sqlite-binary.ts'
+import { steppingClock } from '../../../clocks.ts'
 import {
   binary,
   error,
@@ -267,10 +268,7 @@ describe('reads', () => {
 
   it('end when their time is over, and those after them at once', () => {
     const engine = withTable()
-    // Time passes only when the clock is read, so only a statement that keeps running reaches the deadline.
-    let now = process.hrtime.bigint()
-    const clock = vi.spyOn(process.hrtime, 'bigint').mockImplementation(() => (now += 100_000n))
-    onTestFinished(() => clock.mockRestore())
+    steppingClock()
     expect(read(engine, monotonicMs() + 20, 'SELECT 1', ENDLESS, 'SELECT 2')).toEqual([
       { kind: 'rows', columns: ['1'], types: ['integer'], values: [[1]] },
       error('query timeout'),
