@@ -9,6 +9,7 @@ import { createNode } from '../../src/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
+import { keepLeases } from './unhurried.ts'
 
 let cluster: TestCluster
 let directory: string
@@ -193,6 +194,7 @@ describe('callers', () => {
 
 describe('transactions', () => {
   test('20 clients read, modify and write without a retry', async () => {
+    keepLeases()
     const { namespace, rows } = await database()
     const client = async (_, i: number) => {
       const one = connect({ namespace }, i)

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type NetworkClient, sql } from '../../src/client/index.ts'
 import { KV_VALUE_BYTES_MAX } from '../../src/kv/limits.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { waitForGreetings } from './unhurried.ts'
 
 let cluster: TestCluster
 let client: NetworkClient
@@ -193,6 +194,7 @@ test('client health - is measured', async () => {
   expect(status).toBe('healthy')
   expect(responseTimeMs).toBeGreaterThan(0)
   await two.kill(1)
+  waitForGreetings()
   const degraded = await one.health({ timeoutMs: 500 })
   expect(degraded).toMatchObject({ status: 'degraded', checks: { connection: 'ok' } })
   expect(degraded.checks.storage).not.toBe('ok')

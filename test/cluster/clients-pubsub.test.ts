@@ -85,7 +85,7 @@ test.each(['live', 'kept'])(
     }
     await Promise.all(numbers.slice(0, 300).map(publish))
     await Promise.all(numbers.slice(300).map(publish))
-    await vi.waitFor(() => expect(heard).toEqual({ anna: numbers, bert: numbers }), 10_000)
+    await vi.waitFor(() => expect(heard).toEqual({ anna: numbers, bert: numbers }))
   },
 )
 

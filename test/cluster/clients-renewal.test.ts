@@ -106,10 +106,11 @@ const LASTING: Readonly<Record<string, Kept>> = {
   },
   'a held lock': {
     begin: async (client) => {
-      const held = await client.locks().acquire('backup', { ttlMs: 1_000 })
+      const held = await client.locks().acquire('backup', { ttlMs: 6_000 })
       return async () => {
-        const beganMs = held.leftMs
-        await expect.poll(() => held.leftMs > beganMs || held.signal.aborted).toBe(true)
+        const endMs = () => performance.now() + held.leftMs
+        const before = endMs()
+        await expect.poll(() => endMs() > before + 1_000 || held.signal.aborted).toBe(true)
         expect(held.signal.aborted).toBe(false)
       }
     },

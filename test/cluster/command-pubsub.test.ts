@@ -1,6 +1,7 @@
 /** `debros pubsub`, in this process, against a real node. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { holdTimeouts } from '../clocks.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 
 let cluster: TestCluster
@@ -39,12 +40,14 @@ test('pubsub - messages of any bytes go through a pipe unchanged', async () => {
 })
 
 test('pubsub - lists who is present, and ends after a given time', async () => {
-  const subscriber = d('pubsub subscribe room 3s --member anna --presence')
+  const expire = holdTimeouts(54_000)
+  const subscriber = d('pubsub subscribe room 54s --member anna --presence')
   await untilSubscribed('room')
   await vi.waitFor(async () => {
     const answer = JSON.parse((await d('pubsub presence room --json')).out)
     expect(answer).toEqual({ topic: 'room', members: [{ id: 'anna', joined: expect.any(String) }], count: 1 })
   })
+  expire()
   expect(await subscriber).toMatchObject({ code: 0, error: 'Subscribed to topic: room\nanna is here' })
   expect((await d('pubsub topics --json')).out).toBe('[]')
 })

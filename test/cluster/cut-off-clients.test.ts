@@ -4,8 +4,14 @@ import type { ClientConfig, NetworkClient } from '../../src/client/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startGateway } from './gateway.ts'
 
-// A minute otherwise.
-vi.mock('../../src/auth/limits.ts', async (load) => ({ ...(await load()), LEADERLESS_MS: 2_000 }))
+// Short only while the node is cut off, because a stall would otherwise look the same.
+const leaderless = vi.hoisted(() => ({ ms: 60_000 }))
+vi.mock('../../src/auth/limits.ts', async (load) => ({
+  ...(await load()),
+  get LEADERLESS_MS() {
+    return leaderless.ms
+  },
+}))
 
 let cluster: TestCluster
 beforeAll(async () => {
@@ -40,8 +46,10 @@ test('cut-off clients - a revoked key ends there, a valid one goes on elsewhere,
 
   cluster.isolate(cutOff)
   await operator.keys().revoke(revoked.id)
+  leaderless.ms = 2_000
   const read = () => staying.storage().get('a', { level: 'none', timeoutMs: 2_000 })
   await expect.poll(() => read().catch((error: unknown) => error)).toMatchObject(LEADERLESS)
+  leaderless.ms = 60_000
   // On a busy machine, the time may be over before the node's answer arrives.
   const publish = () => staying.pubsub().publish('news', 'no', { timeoutMs: 2_000 })
   await expect.poll(() => publish().catch((error: unknown) => error)).toMatchObject(LEADERLESS)
@@ -70,7 +78,7 @@ test('cut-off clients - a revoked key ends there, a valid one goes on elsewhere,
 
   cluster.heal()
   expect(await clientAt([cutOff], { apiKey: valid.text }).storage().get('a')).toBeDefined()
-  await expect(read()).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  await expect(staying.storage().get('a', { level: 'none' })).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   await expect(
     (async () => {
       while ((await feed.read()).length > 0);

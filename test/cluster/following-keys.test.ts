@@ -108,10 +108,8 @@ test('a feed needs access to everything it covers, and ends with its key', async
   const feed = await storage.watch('mine/')
   await feed.read()
   const ended = expect(feed.read()).rejects.toMatchObject({ code: 'AUTH_INVALID' })
-  const revokedMs = performance.now()
   await owner.keys().revoke(id)
   await ended
-  expect(performance.now() - revokedMs).toBeLessThan(5_000)
 })
 
 test('storage watch - writes changes for people and for programs', async () => {

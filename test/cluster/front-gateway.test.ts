@@ -167,7 +167,7 @@ describe('a front thread of the gateway', () => {
     let { requests } = await usage()
     do requests += Number((await read()).status === 200)
     while (counters.get('http', 'lookups') === 0)
-    await expect.poll(usage, { timeout: 10_000 }).toMatchObject({ requests })
+    await expect.poll(usage).toMatchObject({ requests })
     const before = await usage()
     await node().namespaces.limit('rated', { requestsPerSecond: 1 })
     const responses = await Promise.all(Array.from({ length: 30 }, read))

@@ -16,10 +16,10 @@ test('a caller whose key is revoked while it waits for a lock leaves the queue',
     headers: { 'x-api-key': text, 'content-type': 'application/json' },
     body: JSON.stringify({ name: 'job', ttl_ms: 3_600_000, wait_ms: 60_000 }),
   })
-  await vi.waitFor(async () => expect(await queueLength()).toBe(2), 10_000)
+  await vi.waitFor(async () => expect(await queueLength()).toBe(2))
   await node.identity.revoke(id)
   await node.storage.delete(holder)
 
   expect((await waiting).status).toBe(403)
-  await vi.waitFor(async () => expect(await queueLength()).toBe(0), 5_000)
+  await vi.waitFor(async () => expect(await queueLength()).toBe(0))
 })

@@ -341,7 +341,7 @@ describe('gateway - storage', () => {
       status: 409,
       json: { code: 'LOCK_TAKEN' },
     })
-    const waiting = lock('acquire', { name: 'job', wait_ms: 20_000, ttl_ms: 1_000 })
+    const waiting = lock('acquire', { name: 'job', wait_ms: 20_000, ttl_ms: 60_000 })
     const { token } = first.json
     expect(await lock('renew', { name: 'job', token })).toMatchObject({ status: 200 })
     expect(await lock('release', { name: 'job', token })).toMatchObject({ status: 200 })
@@ -351,6 +351,7 @@ describe('gateway - storage', () => {
       status: 409,
       json: { code: 'LOCK_LOST' },
     })
+    await lock('renew', { name: 'job', token: second.json.token, ttl_ms: 1_000 })
     expect(await lock('acquire', { name: 'job', wait_ms: 20_000 })).toMatchObject({ status: 200 }) // it expires
     expect(await lock('acquire', {})).toMatchObject({ status: 400 })
   })

@@ -35,7 +35,7 @@ describe('lifetimes', () => {
 
   test("touch - extends a key's life, and keeps its revision", async () => {
     const storage = client.storage()
-    const ttlMs = 2_000
+    const ttlMs = 6_000
     await storage.batch([
       { put: 'lease', value: 'x', ttlMs },
       { put: 'kept', value: 'x', ttlMs },

@@ -2,11 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { type Logger, silentLogger } from '../../src/base/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { waitForCatchUp } from './unhurried.ts'
 
 let cluster: TestCluster
 let directory: string
@@ -35,6 +36,7 @@ beforeAll(async () => {
     rmSync(directory, { recursive: true, force: true })
   }
 })
+beforeEach(waitForCatchUp)
 
 async function contents(namespace: string, position = 0) {
   const options = { namespace, level: 'linearizable' } as const
@@ -74,7 +76,7 @@ async function expectAgreement() {
     const { integrity } = await node().cluster.status()
     expect(integrity?.index).toBeGreaterThan(raftIndex)
     expect(integrity?.agreeing).toHaveLength(3)
-  }, 20_000)
+  })
   expect(errors).toEqual([])
 }
 

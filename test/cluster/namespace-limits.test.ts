@@ -1,6 +1,6 @@
 /** The limits of namespaces: who sees and changes them, where they travel, and request rates on every route. */
 import { gunzipSync } from 'node:zlib'
-import { beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { diagnose } from '../../src/server/console/index.ts'
@@ -8,6 +8,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
+import { stopRefills, waitForCatchUp } from './unhurried.ts'
 
 /** The feature level that new clusters get, and that `finalize` leads to. */
 const level = vi.hoisted(() => ({ newest: undefined as number | undefined }))
@@ -28,6 +29,10 @@ const node = (position = 0) => cluster.nodes[position]!.node
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 2 })
   return () => cluster.close()
+})
+beforeEach(() => {
+  waitForCatchUp()
+  stopRefills()
 })
 
 const RULED = ['CREATE TABLE notes (x)', "INSERT INTO debros_rules VALUES ('notes', 'read', 'true')"]
@@ -211,7 +216,7 @@ test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
     (as) => storage.put(BYTES, BYTES, as),
     (as) => storage.watch(BYTES, { ...as, signal }),
   ]
-  /** Two requests in the same instant exceed a rate of 1. */
+  /** Two requests exceed a rate of 1. */
   const second = (route, as) => Promise.allSettled([route(as), route(as)]).then(([, last]) => last)
   const exceeded = (name) => ({ reason: { code: 'LIMIT_EXCEEDED', message: expect.stringContaining(name) } })
 

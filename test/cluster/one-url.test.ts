@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, connect as dial } from 'node:net'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/index.ts'
 import { Counters, silentLogger } from '../../src/base/index.ts'
 import { clientConfig } from '../../src/cli/connect/client-options.ts'
@@ -17,6 +17,7 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { isInstalled, startNginx } from '../conformance/gateway/reverse-proxies.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { waitForGreetings } from './unhurried.ts'
 
 const PER_ADDRESS = 20
 const PATIENT = { timeout: 30_000 }
@@ -106,9 +107,10 @@ function clientAt(url, config = { apiKey: main.apiKey }) {
 const isDenied = (url) =>
   expect(clientAt(url, {}).database().query('SELECT 1')).rejects.toMatchObject({ code: 'AUTH_REQUIRED' })
 
-/** Clients retry until their time is up, and on a busy machine that may be before the first response. */
-const fails = (client, why) =>
-  vi.waitFor(() => expect(client.connect({ timeoutMs: 300 })).rejects.toThrow(why), PATIENT)
+beforeEach(waitForGreetings)
+
+/** Clients retry until their time is up. */
+const fails = (client, why) => expect(client.connect({ timeoutMs: 1 })).rejects.toThrow(why)
 
 async function echoesLargeValue(client) {
   const bytes = randomBytes(6_000_000)

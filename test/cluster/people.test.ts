@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
-import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { PersonPrincipal, Right, WalletPrincipal } from '../../src/api/access/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
@@ -191,7 +191,9 @@ test('what a person follows - ends with the token, unless the same person has an
   const { id_token: text } = await provider.logIn('anna')
   const anna = (await identity.authenticate({ kind: 'token', text }, '192.0.2.7')) as PersonPrincipal
   const ends = (next?: PersonPrincipal) => {
-    const soon = { ...anna, expiresMs: Date.now() + 50 }
+    const nowMs = Date.now()
+    using _clock = vi.spyOn(Date, 'now').mockReturnValue(nowMs)
+    const soon = { ...anna, expiresMs: nowMs + 50 }
     const { promise, resolve } = Promise.withResolvers<Error>()
     onTestFinished(identity.watch(soon, resolve))
     if (next !== undefined) identity.succeed(soon, next)

@@ -1,11 +1,12 @@
 /** Storage quotas on every path into the log. Requests go through a follower, which forwards them. */
 import { Readable } from 'node:stream'
-import { beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
 import { overShare, Proposer } from '../../src/cluster/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
+import { waitForCatchUp } from './unhurried.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -19,6 +20,7 @@ beforeAll(async () => {
   leading = await cluster.leader()
   return () => cluster.close()
 })
+beforeEach(waitForCatchUp)
 
 const key = (text: string) => new TextEncoder().encode(text)
 const zeros = (bytes: number) => new Uint8Array(bytes)
@@ -238,10 +240,10 @@ test('quotas - the namespaces of wallets have one cap together', async () => {
   await database.transaction(rows, { namespace: 'w3' })
   await node().namespaces.delete('w1')
   const put = () => storage.put(key('k'), zeros(400 * KIB), { namespace: 'w2' })
-  await vi.waitFor(put, 10_000)
+  await vi.waitFor(put)
   await node().namespaces.delete('w2')
   const { keys, sql } = (await node().namespaces.show('w3')).storedBytes
-  await expect.poll(() => stored('_wallets'), { timeout: 10_000 }).toBe(keys + sql)
+  await expect.poll(() => stored('_wallets')).toBe(keys + sql)
 })
 
 test('quotas - large concurrent writes of wallets do not each get the free space', async () => {
@@ -314,6 +316,12 @@ test('quotas - do not stop the restore of a backup', async () => {
 })
 
 test('quotas - bytes per day count what each caller stores, also under the next leader', async () => {
+  // Midnight must not reset the counts.
+  const [{ of }, todayMs] = [DailyBytes.prototype, Date.now()]
+  using _sameDay = vi.spyOn(DailyBytes.prototype, 'of').mockImplementation(function (...names) {
+    using _clock = vi.spyOn(Date, 'now').mockReturnValue(todayMs)
+    return of.apply(this, names)
+  })
   const at = await create('daily', { callerWrittenBytesPerDay: MIB })
   const [anna, bob] = [await restrictedIn('daily'), await restrictedIn('daily')]
   await node().storage.put(key('k'), zeros(300 * KIB), anna)
@@ -340,7 +348,6 @@ test('quotas - bytes per day count what each caller stores, also under the next 
     () =>
       new Set(save.mock.contexts.filter((_, i) => save.mock.settledResults[i]?.type === 'fulfilled')).size ===
       3,
-    20_000,
   )
   await cluster.stop(former)
   leading = await cluster.leader()

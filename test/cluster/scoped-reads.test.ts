@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const LINEARIZABLE = { level: 'linearizable' } as const
+const LINEARIZABLE = { level: 'linearizable', timeoutMs: 60_000 } as const
 const KEY = Buffer.from('key')
 
 let cluster: TestCluster
@@ -41,7 +41,10 @@ async function slowWrite(value: string) {
     step()
   }
   onTestFinished(release)
-  const written = leader.database.execute([`UPDATE t SET v = '${value}'`], { namespace: 'a' })
+  const written = leader.database.execute([`UPDATE t SET v = '${value}'`], {
+    namespace: 'a',
+    timeoutMs: 60_000,
+  })
   await expect.poll(() => threads.size).toBe(cluster.nodes.length)
   return { leader, written, step, release }
 }
