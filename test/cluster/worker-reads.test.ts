@@ -40,7 +40,8 @@ afterEach(() => void vi.restoreAllMocks())
 // Neither a permit nor a budget ends by the clock, however busy the machine is. The nodes' clocks still advance.
 beforeEach(() => {
   const now = performance.now.bind(performance)
-  const isWorker = () => /bridge\/reads|budgeted-reader/.test(new Error().stack?.split('\n', 4)[3] ?? '')
+  const isWorker = () =>
+    /bridge\/reads|budgeted-reader|sql\/lookups/.test(new Error().stack?.split('\n', 4)[3] ?? '')
   const slow = () => (isWorker() ? 0 : now())
   Object.defineProperty(performance, 'now', { value: slow, configurable: true })
   return () => void Reflect.deleteProperty(performance, 'now')
@@ -49,6 +50,11 @@ beforeEach(() => {
 async function inWorker(namespace: string, { services } = first) {
   const write = (sql: string) => first.node.database.execute([sql], { namespace })
   await write('CREATE TABLE t (v); INSERT INTO t VALUES (0)')
+  // A slow read index would send the read to the main thread.
+  const readIndex = services.consensus.readIndex.bind(services.consensus)
+  vi.spyOn(services.consensus, 'readIndex').mockImplementation((limits, scope) =>
+    readIndex({ ...limits, timeoutMs: 60_000 }, scope),
+  )
   const counters = new Counters()
   const grants = vi.fn()
   const share = services.lookups.share()
@@ -175,8 +181,7 @@ test('a read-only transaction runs here if its batch ends it', async () => {
   })
   const whole = batchOf('BEGIN TRANSACTION READONLY', 'SELECT v FROM t', 'COMMIT')
   const expected = await first.services.batches.run(whole, options)
-  // A slow read index sends it to the main thread.
-  for (let i = 0; i < 10 && local() === 0; i++) expect(await batches.run(whole, options)).toEqual(expected)
+  expect(await batches.run(whole, options)).toEqual(expected)
   expect(local()).toBe(1)
   const { transaction } = await batches.run(batchOf('BEGIN', 'SELECT v FROM t'), options)
   expect(transaction).toBeDefined()
