@@ -1,9 +1,10 @@
+import { globSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { configDefaults, defineConfig } from 'vitest/config'
 import { generateCodecs } from './scripts/generate-proto.ts'
 import { bundledThreads } from './test/bundled-threads.ts'
-import { failureList } from './test/failure-list.ts'
+import { summary } from './test/summary.ts'
 
 await generateCodecs()
 
@@ -32,37 +33,37 @@ const LONG = [
   'test/conformance/{rqlite,gateway,libp2p,libsql,storage}/**/*.test.ts',
 ]
 
-/** They replace a module for all tests in their worker. */
-const MOCKS = [
-  'test/cluster/namespace-limits.test.ts',
-  'test/sim/archive.test.ts',
-  'test/sim/kv-checkpoints.test.ts',
-  'test/sim/off-site.test.ts',
-  'test/unit/kv/checkpoint-disk.test.ts',
-  'test/unit/raft/log/disk-files.test.ts',
-  'test/unit/raft/log/snapshot-sync.test.ts',
-  'test/cluster/cut-off-clients.test.ts',
-  'test/cluster/foreign-keys.test.ts',
-  'test/cluster/revision.test.ts',
-  'test/unit/wire/changed-runtime.test.ts',
-]
+/** A mock replaces a module for all tests in its worker, so these files get a worker each. */
+const MOCKS = globSync('test/{cluster,property,sim,unit}/**/*.test.ts', { cwd: import.meta.dirname }).filter(
+  (path) => /\bvi\.(mock|doMock)\(/.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
+)
 
 // See src/cli/v8-tuning.ts. It applies to the programs that run the tests, too.
 const STABLE = '--no-sparkplug'
 setFlagsFromString(STABLE)
 
+/**
+ * By default, V8 collects the whole heap after every 64 MB of new buffers, which is a few instances of SQLite. That
+ * takes half of the CPU time of tests that create many.
+ */
+const LARGE_HEAP = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=1024',
+  '--min-semi-space-size=32',
+]
+
 export default defineConfig({
   plugins: [bundledThreads()],
   test: {
-    execArgv: [STABLE],
+    execArgv: [STABLE, ...LARGE_HEAP],
     // These tests run whole clusters, and two cores can handle two at a time.
     maxWorkers: 2,
     // Only reached by a test that hangs, however busy the machine is.
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: Number(process.env.PATIENCE_MS) } },
-    reporters: ['default', failureList],
-    setupFiles: ['test/fresh-worker.ts', 'test/patience.ts', 'test/property-seed.ts'],
+    reporters: ['minimal', summary],
+    setupFiles: ['test/equal-bytes.ts', 'test/fresh-worker.ts', 'test/patience.ts', 'test/property-seed.ts'],
     // Built code needs no transformation.
     server: { deps: { external: [/\/dist\/build-/] } },
     projects: [

@@ -2,6 +2,7 @@
  * A process that embeds a node through the library, as other programs do, and lets its parent use the
  * key-value store over IPC. Started by node.ts with an `EmbeddedInit`, as JSON.
  */
+import { flushCompileCache } from 'node:module'
 import type { createNode as CreateNode, Logger, NodeOptions } from '../../src/index.ts'
 
 export interface EmbeddedInit {
@@ -28,6 +29,8 @@ export type KvAnswer =
 
 const { library, options } = JSON.parse(process.argv[2] as string) as EmbeddedInit
 const { createNode } = (await import(library)) as { createNode: typeof CreateNode }
+// Node writes the cache when a process exits, and tests kill this one.
+flushCompileCache()
 const node = await createNode({ ...(options as NodeOptions), logger: printing({}) })
 node.stopped.catch((error: unknown) => {
   console.error(error)

@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config'
+import { summary } from '../summary.ts'
 
 export default defineConfig({
   test: {
@@ -6,5 +7,6 @@ export default defineConfig({
     globalSetup: ['test/upgrades/released-program.ts'],
     // The default on two cores is one.
     maxWorkers: 2,
+    reporters: ['minimal', summary],
   },
 })

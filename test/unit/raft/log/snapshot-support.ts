@@ -17,7 +17,7 @@ import { SNAPSHOT_CHUNK_BYTES } from '../../../../src/raft/log/snapshots.ts'
 
 export function randomBytes(size: number, seed = 1): Uint8Array {
   const prng = createPrng(seed)
-  return Uint8Array.from({ length: size }, () => prng.nextUint32() & 0xff)
+  return new Uint8Array(size).map(() => prng.nextUint32() & 0xff)
 }
 
 export async function* cut(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array> {
