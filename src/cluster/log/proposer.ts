@@ -2,7 +2,7 @@
  * The path into the log, for everything that services write. A write has an id, so it can be retried after a lost response
  * and is still applied once. Reads at the leader take the same path.
  */
-import { countdown, type Sharer } from '../../base/index.ts'
+import { countdown, type Sharer, withinLimits } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import type { PrincipalFields } from '../codec/principal-codec.ts'
@@ -92,13 +92,18 @@ export class Proposer<Write, Result> {
     const kind = this.#kind
     const attempts = new Attempts(call.kind ?? 'write', limits)
     for (let isRetry = false; ; isRetry = true) {
-      const attempt = attempts.next()
+      let attempt = attempts.next()
       try {
         const leader = router.remoteLeader()
         if (leader === undefined) {
           // This node may have authenticated the caller while it was cut off, before it became the leader.
-          if ((isRetry || !consensus.inherited) && identity && call.caller)
-            await checkKey(identity, call.caller())
+          if ((isRetry || !consensus.inherited) && identity && call.caller) {
+            const caller = call.caller()
+            await withinLimits<void>(attempt, attempt.mayHaveHappened ? 'unknown' : 'not-applied', (done) => {
+              checkKey(identity, caller).then(() => done(undefined), done)
+            })
+            attempt = attempts.next()
+          }
           return await this.#propose(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
         }
         const { timeoutMs } = attempt

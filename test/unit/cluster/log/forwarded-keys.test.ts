@@ -3,7 +3,7 @@
  * them out then.
  */
 
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { KeyPrincipal } from '../../../../src/api/access/index.ts'
 import { kvCommandToWire } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
@@ -98,4 +98,26 @@ test.each([
   )
   const written = proposer.write({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
   await expect(written).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+})
+
+test.each([
+  [400, { timeoutMs: 600 }],
+  [2_000, { code: 'CALL_TIMEOUT', outcome: 'not-applied' }],
+])('forwarded keys - a check of %i ms counts against the time limit of a write', async (ms, expected) => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const components = {
+    consensus: { inherited: false },
+    router: { remoteLeader() {}, backOff: (_: unknown, error: Error) => Promise.reject(error) },
+    rpc: { handle() {} },
+    admission: new Admission(),
+    identity: { checkForwarded: () => new Promise((resolve) => setTimeout(resolve, ms)) },
+  }
+  const propose = vi.fn(async (_write, _request, limits) => limits)
+  const ended = new Proposer(components as never, { propose } as never)
+    .write({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
+    .catch((error) => error)
+  await vi.advanceTimersByTimeAsync(ms)
+  expect(await ended).toMatchObject(expected)
+  expect(propose).toHaveBeenCalledTimes(ms < 1_000 ? 1 : 0)
 })
