@@ -24,6 +24,8 @@ const FORWARDED_PARAMETERS = ['queue', 'stream', 'redirect']
 /** Cloning the statements of a larger body would block the main thread, which parses such a body in steps. */
 const BODY_BYTES_MAX = 16 * 1024
 const CALLERS_MAX = 10_000
+/** Headers can take a megabyte. Callers with such long ones are always forwarded. */
+const CALLER_LENGTH_MAX = 1_024
 
 export class WorkerApi implements HttpApplication {
   readonly #main: HttpWorkerContext['main']
@@ -79,10 +81,11 @@ export class WorkerApi implements HttpApplication {
 
   async #forwardFirst(request: HttpRequest, caller: string): Promise<HttpReply> {
     const reply = await this.#main.answer(request)
-    if (reply.status !== 200) return reply
+    if (reply.status !== 200 || caller.length > CALLER_LENGTH_MAX) return reply
     if (this.#allowed.size >= CALLERS_MAX) this.#allowed.clear()
     this.#allowed.add(caller)
-    await this.#node.open()
+    // The reply may confirm a write, so no error may replace it. The next request tries again.
+    await this.#node.open().catch(() => {})
     return reply
   }
 }

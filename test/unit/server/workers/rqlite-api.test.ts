@@ -3,7 +3,7 @@ import { Counters } from '../../../../src/base/index.ts'
 import { BridgedNode } from '../../../../src/server/workers/bridge/index.ts'
 import { WorkerApi } from '../../../../src/server/workers/rqlite-api.ts'
 
-test('rqlite API in a worker - requests of web pages are always checked by the main thread', async () => {
+function inWorker() {
   const open = vi.spyOn(BridgedNode.prototype, 'open').mockImplementation(async function (this: BridgedNode) {
     this.services = { database: { query: async () => ({ results: [], servedBy: '' }) } } as never
     return this.services
@@ -14,8 +14,24 @@ test('rqlite API in a worker - requests of web pages are always checked by the m
   const api = new WorkerApi(context as never, { headers: {} } as never)
   const ask = (headers: object) =>
     api.answer({ method: 'GET', url: '/db/query?q=SELECT+1', remoteAddress: '127.0.0.1', headers } as never)
+  return { ask, open }
+}
 
+test('rqlite API in a worker - requests of web pages are always checked by the main thread', async () => {
+  const { ask, open } = inWorker()
   expect(await ask({})).toEqual({ status: 200 })
   expect(open).toHaveBeenCalledOnce() // the worker now serves this caller itself
   expect((await ask({ origin: 'https://elsewhere.test' })).status).toBe(403)
+})
+
+test("rqlite API in a worker - the main thread's response is sent even if the services fail to load", async () => {
+  const { ask, open } = inWorker()
+  open.mockRejectedValue(new Error('too many open files'))
+  expect(await ask({})).toEqual({ status: 200 })
+})
+
+test('rqlite API in a worker - long headers are not cached', async () => {
+  const { ask } = inWorker()
+  const headers = { 'accept-language': 'x'.repeat(100_000) }
+  expect([await ask(headers), await ask(headers)]).toEqual([{ status: 200 }, { status: 200 }])
 })
