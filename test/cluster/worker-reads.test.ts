@@ -188,6 +188,28 @@ test('a read-only transaction runs here if its batch ends it', async () => {
   await batches.abandon(transaction, options)
 })
 
+test('a worker that ends while it waits for its first version pins none', async () => {
+  const share = first.services.lookups.share()
+  const granting = share.grant({ level: 'none', callers: [] })
+  share.close()
+  expect((await granting)?.servedBy).toBeUndefined()
+})
+
+test('waiting for a version counts against both time limits of a read', async () => {
+  const { query, grants } = await inWorker('waiting')
+  const forwarded = vi.spyOn(first.services.database, 'query').mockResolvedValue({ results: [] } as never)
+  await query('SELECT 1', { level: 'linearizable', timeoutMs: 900 })
+  expect(grants).not.toHaveBeenCalled()
+  grants.mockImplementation(async () => {
+    const askedMs = performance.now()
+    await vi.waitUntil(() => performance.now() > askedMs + 1, { timeout: 20_000 })
+  })
+  await query('SELECT 1', { level: 'linearizable', timeoutMs: 5_000, linearizableTimeoutMs: 5_000 })
+  const { timeoutMs, linearizableTimeoutMs } = forwarded.mock.lastCall[1]
+  expect(timeoutMs).toBeLessThan(5_000)
+  expect(linearizableTimeoutMs).toBe(timeoutMs)
+})
+
 test('a former leader has no permit for weak reads', async () => {
   const { read, write } = await inWorker('deposed')
   await read()

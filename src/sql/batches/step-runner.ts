@@ -39,6 +39,8 @@ export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly restricted?: Texts | undefined
   /** The connection's transaction is a shared one, which the steps must not notice. */
   readonly isShared?: boolean
+  /** Only for reads, because replicas must agree on the limit of an entry. @default SQL_RESULT_BYTES_MAX */
+  readonly resultBytesMax?: number | undefined
   /** Sees every row, even if the step's result leaves it out. */
   readonly onRow?: (row: readonly TypedValue[]) => void
 }
@@ -58,6 +60,7 @@ export class StepRunner {
   /** Those of `#runner`. The mode is `query` in a transaction that began with READONLY. */
   readonly #options: StatementRunnerInit & { mode: SqlMode }
   #resultBytes = 0
+  readonly #resultBytesMax: number
   readonly #settings: Record<string, number>
   /** Of the current step. */
   #wantsRows = true
@@ -68,6 +71,7 @@ export class StepRunner {
   constructor({ connection, foreignKeys }: SqliteSession, state: SessionState, init: StepRunnerInit) {
     this.#connection = connection
     this.init = init
+    this.#resultBytesMax = init.resultBytesMax ?? SQL_RESULT_BYTES_MAX
     this.#settings = { ...state.settings }
     if (init.restricted === undefined) {
       connection.enforceForeignKeys((state.settings.foreign_keys ?? Number(foreignKeys)) === 1)
@@ -91,7 +95,7 @@ export class StepRunner {
   /** Why no further step may run, and all must be undone. */
   get fatal(): string | undefined {
     // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
-    if (this.#resultBytes > SQL_RESULT_BYTES_MAX) return RESULTS_TOO_LARGE
+    if (this.#resultBytes > this.#resultBytesMax) return RESULTS_TOO_LARGE
     // An error may have ended a shared transaction, and the next step would commit by itself.
     return this.init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
   }
@@ -208,7 +212,7 @@ export class StepRunner {
     for (; isRow; isRow = compiled.step(guard)) {
       if (!this.#wantsRows && onRow === undefined) continue
       this.#resultBytes += compiled.measureRow()
-      if (this.#resultBytes > SQL_RESULT_BYTES_MAX) break
+      if (this.#resultBytes > this.#resultBytesMax) break
       keeper.count(compiled.rowBytes)
       if (!keeper.readsAll && !keeper.isGathering) continue
       const row = compiled.exactRow()

@@ -136,7 +136,7 @@ export class DatabaseReads {
    * then ends. Transactions end in any case, as in `runSession`.
    */
   #readTogether(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
-    const { batch, caller, limit, seed, timeMs, transaction = false } = reading
+    const { batch, caller, limit, resultBytesMax, seed, timeMs, transaction = false } = reading
     const { analyses, elapsedMs } = this.#database.components
     const request = { statements, batch, caller, featureLevel: NEWEST_LEVEL }
     const { usesSession, reshapes } = traitsOf(request, analyses)
@@ -150,7 +150,7 @@ export class DatabaseReads {
       if (batch !== undefined) {
         const [keeper, guard] = [new RowKeeper({ isWanted: true }), limit && session.guard]
         const init = { analyses, restricted: texts, keepStatements, keeper, guard, seed, elapsedMs }
-        return runBatch(session, { statements, batch }, { ...init, mode: 'query' })
+        return runBatch(session, { statements, batch }, { ...init, resultBytesMax, mode: 'query' })
       }
       if (caller !== undefined) connection.sticky = NOTHING_STICKY // others must not show in the counters
       const runner = this.#readerOf(session, reading, results, { keepStatements, texts: texts ?? analyses })

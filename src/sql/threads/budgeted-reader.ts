@@ -58,6 +58,8 @@ export class BudgetedReader {
   /** How many reads each namespace still skips. */
   readonly #cold = new Recent<{ left: number }>(TEXTS)
   #place = 0
+  /** An update has failed halfway. Later ones build on it, so the reader would mix pages of different versions. */
+  #isBroken = false
 
   constructor({ sqlite, words, pageFile }: BudgetedReaderInit) {
     this.#words = new Int32Array(words)
@@ -71,10 +73,18 @@ export class BudgetedReader {
     this.#place = place
     this.#budget.renew(0) // a new schema is parsed immediately
     try {
-      this.#engine.follow(publications)
+      this.#follow(publications)
       read()
     } finally {
       Atomics.store(this.#words, FEED.finished, place)
+    }
+  }
+
+  #follow(publications: VersionUpdate['publications']): void {
+    try {
+      this.#engine.follow(publications)
+    } catch {
+      this.#isBroken = true
     }
   }
 
@@ -91,7 +101,7 @@ export class BudgetedReader {
 
   /** Whether the read is worth trying. Call this once for each. */
   accepts(read: BudgetedRead): boolean {
-    if (stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
+    if (this.#isBroken || stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
     const cold = this.#cold.get(read.namespace)
     if (cold !== undefined && cold.left-- > 0) return false
     const backoff = this.#backoffs.get(keyOf(read))
@@ -100,6 +110,7 @@ export class BudgetedReader {
 
   /** Undefined if the reader pool has to run it. */
   query(read: BudgetedRead): readonly SqlResult[] | undefined {
+    if (this.#isBroken) return undefined
     const results = this.#tryQuery(read)
     if (this.#budget.hasRefusedPage) {
       const cold = this.#cold.get(read.namespace)

@@ -331,10 +331,12 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
     let pool: ReaderPool | undefined
     let feed: VersionFeed | undefined
+    let isClosed = false
     return {
       init: { words, sqlite: sqliteCode(), pageFile: this.#pageFile?.shared } satisfies BudgetedReaderInit,
       next: async (): Promise<() => VersionUpdate> => {
         const reading = await this.#reading()
+        if (isClosed) throw notRunning() // nobody would release the version
         if (pool !== reading) {
           pool = reading
           feed = pool.follow(words)
@@ -346,7 +348,10 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
         return feed?.isStale === true
       },
       expire: () => feed?.expire(),
-      close: () => feed?.close(),
+      close: () => {
+        isClosed = true
+        feed?.close()
+      },
     }
   }
 

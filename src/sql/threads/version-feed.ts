@@ -101,9 +101,10 @@ function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
 /**
  * Words of memory that a feed shares with its I/O worker, in 32 bits that wrap around.
  * - `finished`: the worker is not reading the updates up to this place. It steps back to read the last one again;
- * - `stamp`: changes when all updates so far have expired, above all because there is a newer version.
+ * - `stamp`: changes when all updates so far have expired, above all because there is a newer version;
+ * - `given`: the place of the last update. It outlasts a restart of the engine, whose updates may still be on their way.
  */
-export const FEED = { finished: 0, stamp: 1, words: 2 } as const
+export const FEED = { finished: 0, stamp: 1, given: 2, words: 3 } as const
 
 export interface VersionUpdate {
   readonly place: number
@@ -123,21 +124,18 @@ export class VersionFeed {
   readonly #backlog = new Backlog()
   /** Versions that the thread may be reading, or may read again. */
   #given: { readonly place: number; readonly version: number }[] = []
-  #lastPlace: number
 
   /** `words`: see {@link FEED}. */
   constructor(state: PublishedState, words: SharedArrayBuffer, onClose: () => void) {
     this.#state = state
     this.#words = new Int32Array(words)
-    this.#lastPlace = Atomics.load(this.#words, FEED.finished) + 1 // the thread may have followed another engine before
     this.#onClose = onClose
   }
 
   /** The newest version. Send it to the thread immediately. */
   next(): VersionUpdate {
     this.#forgetFinished()
-    this.#lastPlace = (this.#lastPlace + 1) | 0
-    const place = this.#lastPlace
+    const place = (Atomics.add(this.#words, FEED.given, 1) + 1) | 0
     this.#given.push({ place, version: this.#state.version })
     const stamp = Atomics.load(this.#words, FEED.stamp)
     return { place, stamp, publications: this.#backlog.take(() => this.#state.whole()) }

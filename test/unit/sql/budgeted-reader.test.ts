@@ -1,8 +1,10 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
-import { type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
+import { batchRequest, type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
+import { FileView } from '../../../src/sql/pages/file-view.ts'
 import { Pages } from '../../../src/sql/pages/pages.ts'
+import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
 import { sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
 import { BudgetedReader } from '../../../src/sql/threads/budgeted-reader.ts'
 import { FEED, VersionFeed } from '../../../src/sql/threads/version-feed.ts'
@@ -145,4 +147,45 @@ it('tries a text less and less often while it fails', () => {
   threads.write('CREATE TABLE later (v)')
   successes(100)
   expect(successes(3)).toEqual([true, true, true])
+})
+
+it('reads nothing after an update has failed halfway', () => {
+  const threads = new TwoThreads()
+  threads.newest(ALL)
+  threads.write('UPDATE t SET v = 1')
+  const update = threads.feed.next()
+  const apply = vi.spyOn(FileView.prototype, 'apply').mockImplementationOnce(() => {
+    throw new RangeError('Array buffer allocation failed')
+  })
+  onTestFinished(() => apply.mockRestore())
+  try {
+    threads.reader.move(update, () => {})
+  } catch {
+    // The worker continues in any case.
+  }
+  expect(threads.newest(ALL)).toBeUndefined()
+  expect(threads.pinned).toEqual([])
+})
+
+it("late updates of a stopped engine do not unpin the next engine's version", () => {
+  const words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
+  const reader = new BudgetedReader({ sqlite: sqliteCode(), words, pageFile: undefined })
+  const stopped = new VersionFeed(new PublishedState(), words, () => {})
+  const late = [stopped.next(), stopped.next()]
+  const feed = new VersionFeed(new PublishedState(), words, () => {})
+  feed.next()
+  for (const update of late) reader.move(update, () => {})
+  const pinned = new Set<number>()
+  feed.addVersions(pinned)
+  expect(pinned.size).toBe(1)
+})
+
+it('gives up on a batch with large results', () => {
+  const { feed, reader } = new TwoThreads()
+  const batch = (...sql: string[]) =>
+    reader.query({ namespace: NAMESPACE, ...batchRequest({ steps: statementsOf(sql), state: NEW_SESSION }) })
+  reader.move(feed.next(), () => {
+    expect(batch('SELECT filling FROM t')).toBeDefined()
+    expect(batch('SELECT filling FROM t', 'SELECT filling FROM t')?.length).toBeUndefined()
+  })
 })

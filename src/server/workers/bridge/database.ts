@@ -142,7 +142,8 @@ function needsMainThread(options: SqlOptions): boolean {
   const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
   if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
   if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
-  return Math.min(timeoutMs, linearizableTimeoutMs) <= LOOKUP_WAIT_MS
+  // A read may wait for an earlier request for a version, and then for its own.
+  return Math.min(timeoutMs, linearizableTimeoutMs) <= 2 * LOOKUP_WAIT_MS
 }
 
 function countedAs({ principal }: SqlOptions, caller: BudgetedRead['caller']): LookupCaller {
@@ -152,7 +153,8 @@ function countedAs({ principal }: SqlOptions, caller: BudgetedRead['caller']): L
 
 /** The options for the main thread, after an attempt here. */
 function again(options: SqlOptions, beganMs: number, isCounted = false): SqlOptions {
-  const { timeoutMs } = options
-  const leftMs = timeoutMs && Math.max(1, timeoutMs - Math.floor(performance.now() - beganMs))
-  return { ...options, timeoutMs: leftMs, isCounted }
+  const spentMs = Math.floor(performance.now() - beganMs)
+  const left = (ms: number | undefined) => ms && Math.max(1, ms - spentMs)
+  const linearizableTimeoutMs = left(options.linearizableTimeoutMs)
+  return { ...options, timeoutMs: left(options.timeoutMs), linearizableTimeoutMs, isCounted }
 }
