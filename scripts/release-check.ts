@@ -31,7 +31,11 @@ const STEPS: Readonly<Record<string, Step>> = {
   build: { what: 'the library is built', check: command('npm run --silent build') },
   release: {
     what: 'executable, Debian package, compose file, library and tutorial do what the manual says',
-    check: command('npx vitest run test/release --maxWorkers=1'),
+    check: command('npx vitest run test/release --exclude test/release/kubernetes/** --maxWorkers=1'),
+  },
+  kubernetes: {
+    what: 'the Helm chart is valid, and its cluster survives restarts, lost volumes and scaling',
+    check: command('npx vitest run test/release/kubernetes --maxWorkers=1'),
   },
   upgrades: {
     what: 'a running cluster is upgraded, and goes back',
@@ -116,6 +120,6 @@ const done = Object.entries(STEPS)
   })
 console.log('\nChecked:')
 for (const { name, what, failure } of done) {
-  console.log(`${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(8)} ${failure ?? what}`)
+  console.log(`${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(10)} ${failure ?? what}`)
 }
 process.exitCode = done.some(({ failure }) => failure !== undefined) ? 1 : 0

@@ -1,0 +1,63 @@
+{{- define "debros.name" -}}
+{{- .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-debros" .Release.Name) (contains "debros" .Release.Name)) -}}
+{{- end }}
+
+{{- define "debros.secret" -}}
+{{- .Values.existingSecret | default (include "debros.name" .) -}}
+{{- end }}
+
+{{- define "debros.selector" -}}
+app.kubernetes.io/name: debros
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Ends with the labels, so that an object can add its own. */}}
+{{- define "debros.metadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "debros.selector" . | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+  helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* The suffix of each StatefulSet and its Service, by component. */}}
+{{- define "debros.components" -}}
+voter: ''
+{{- if .Values.readReplicas.replicas }}
+read-replica: -read
+{{- end }}
+{{- end }}
+
+{{/* Pod settings of both the nodes and the hook. */}}
+{{- define "debros.pod" -}}
+automountServiceAccountToken: false
+# A Service named "rqlite" would otherwise set RQLITE_PORT, which is a node setting.
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* Container settings of both. Ends with the variables, so that each can add its own. */}}
+{{- define "debros.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {{ toJson .Values.securityContext }}
+terminationMessagePolicy: FallbackToLogsOnError
+workingDir: /tmp
+env:
+  - name: STATEFUL_SET
+    value: {{ include "debros.name" . }}
+  - name: PEER_DOMAIN
+    value: {{ include "debros.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+  - name: ADMIN_PASSWORD
+    valueFrom:
+      # Under Argo CD, the hook first runs before the Secret exists.
+      secretKeyRef: {name: {{ include "debros.secret" . | quote }}, key: admin-password, optional: true}
+  - name: DEBROS_USER
+    value: admin:$(ADMIN_PASSWORD)
+{{- end }}

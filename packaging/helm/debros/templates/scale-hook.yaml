@@ -1,0 +1,57 @@
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "debros.name" . }}-scale
+  {{- include "debros.metadata" . | nindent 2 }}
+  annotations:
+    # Afterwards too, because a removed node rejoins if it restarts before its pod is deleted.
+    helm.sh/hook: pre-upgrade,post-upgrade,pre-rollback,post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 2
+  # Less than Helm's default timeout, so that no member is removed after Helm has given up.
+  activeDeadlineSeconds: 280
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      # Another name keeps this pod out of the Services.
+      {{- $labels := set (include "debros.selector" . | fromYaml) "app.kubernetes.io/name" "debros-scale" }}
+      labels: {{- merge $labels .Values.podLabels | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- include "debros.pod" . | nindent 6 }}
+      restartPolicy: Never
+      {{- range $key := list "nodeSelector" "tolerations" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.affinity.nodeAffinity }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: scale
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get "files/scale.sh" | trim | nindent 14 }}
+          {{- include "debros.container" . | nindent 10 }}
+            - name: VOTERS
+              value: {{ quote .Values.replicas }}
+            - name: READ_REPLICAS
+              value: {{ quote .Values.readReplicas.replicas }}
+            - name: CURRENT_VOTERS
+              valueFrom:
+                configMapKeyRef: {name: {{ include "debros.name" . }}, key: voters, optional: true}
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+            limits: {cpu: '1', memory: 512Mi}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: tmp
+          emptyDir: {}

@@ -1,0 +1,28 @@
+{{- if not .Values.existingSecret }}
+{{- $name := include "debros.name" . }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  {{- include "debros.metadata" . | nindent 2 }}
+  annotations:
+    # The volumes and the backups that it decrypts outlive the release, too.
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+type: Opaque
+# Without access to the cluster, every rendering has new values. This makes Kubernetes reject them.
+immutable: true
+data:
+  {{- with (lookup "v1" "Secret" .Release.Namespace $name).data }}
+  {{- toYaml . | nindent 2 }}
+  {{- else }}
+  {{- $admin := dict "username" "admin" "password" (randAlphaNum 32) "perms" (list "all") }}
+  {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list "status") }}
+  {{- $probes := dict "username" "*" "perms" (list "ready") }}
+  admin-password: {{ b64enc $admin.password }}
+  auth.json: {{ list $admin $metrics $probes | toJson | b64enc }}
+  cluster-secret: {{ randAlphaNum 64 | b64enc }}
+  metrics-password: {{ b64enc $metrics.password }}
+  metrics-username: {{ b64enc $metrics.username }}
+  {{- end }}
+{{- end }}
