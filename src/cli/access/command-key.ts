@@ -51,7 +51,7 @@ export function addKeyCommand(context: CommandContext): void {
     .option('--name <name>', 'a name for the key')
     .option(
       '--rights <rights>',
-      `any of ${RIGHTS.join(', ')}, separated by commas (default: all but admin)`,
+      `any of ${RIGHTS.join(', ')}, separated by commas (default: all but rows and admin)`,
       commaList,
     )
     .option('--keys <patterns>', 'restrict access to these key-value keys, such as user/*', commaList)
