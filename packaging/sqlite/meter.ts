@@ -1,7 +1,7 @@
 /**
  * Where SQLite calls the meter (meter.h). Each place must occur exactly once in its source. A loop whose length is the
  * product of two inputs is charged as it runs, so that the clock of a read is checked meanwhile. With a new version of
- * SQLite, test/property/sql-work.test.ts finds functions that need a charge of their own.
+ * SQLite, test/release/sql-work.test.ts finds functions that need a charge of their own.
  */
 type Change = readonly [found: string | RegExp, replacement: string]
 

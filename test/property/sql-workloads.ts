@@ -26,6 +26,20 @@ export const VALUES = {
   real: '1.2345e300',
 }
 
+/** Functions, with columns of `v` as arguments, whose work exceeds the size of those. */
+export const COSTLY_CALLS = [
+  ['instr', 'text', 'half'],
+  ['replace', 'text', 'half', 'size'],
+  ['ltrim', 'text', 'others'],
+  ['rtrim', 'text', 'others'],
+  ['like', 'pattern', 'text'],
+  ['glob', 'glob', 'text'],
+  ['json_patch', 'object', 'object'],
+  ['json_pretty', 'deep', 'text'],
+  ['geopoly_overlap', 'polygon', 'polygon'],
+  ['randomblob', 'size'],
+]
+
 export function database(): TestEngine {
   const db = new TestEngine()
   const results = db.execute(
