@@ -16,7 +16,9 @@ import type { App, Written } from './offline-page.ts'
 import { PoorNetwork, type Quality } from './poor-network.ts'
 
 const SECONDS = Number(process.env.OFFLINE_SECONDS ?? 15)
-const SEED = Number(process.env.OFFLINE_SEED ?? Math.floor(Math.random() * 1_000_000))
+const SEED = Number(
+  process.env.OFFLINE_SEED ?? process.env.PROPERTY_SEED ?? Math.floor(Math.random() * 1_000_000),
+)
 /** Few enough for two devices to want the same now and then. */
 const SEATS = 20 * SECONDS
 const SCHEMA = [

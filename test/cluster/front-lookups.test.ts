@@ -1,7 +1,7 @@
 /** Threads of the HTTP API that look up rows themselves, in real processes. */
 import http from 'node:http'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ProcessCluster } from '../processes/cluster.ts'
+import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
 
 const BY_KEY = 'SELECT v FROM t WHERE id = ?'
@@ -12,7 +12,7 @@ let leader: ProcessNode
 let follower: ProcessNode
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start({ flags: ['--http-threads', '2'] })
+  cluster = await ProcessCluster.start({ flags: ['--http-threads', '2', ...STEADY_LEADER] })
   leader = await cluster.leader()
   follower = cluster.nodes.find((node) => node !== leader)!
   await post(leader, '/db/execute', ['CREATE TABLE t (id INTEGER PRIMARY KEY, v)'])

@@ -7,7 +7,7 @@ import { getPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
-import { ProcessCluster } from '../processes/cluster.ts'
+import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 
 const USERS = [
   { username: '*', perms: ['status', 'ready', 'join', 'query'] },
@@ -33,6 +33,7 @@ beforeAll(async () => {
       file,
       '--write-timeout',
       '200ms',
+      ...STEADY_LEADER,
     ],
   })
 })

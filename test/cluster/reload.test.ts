@@ -19,7 +19,7 @@ test('debros node - SIGHUP reloads the file, and the node keeps running', async 
   expect(node.output).toContain('node.max_connections')
   await reloads('node: {max_connections: none}\n', 'the configuration is not valid, so nothing has changed')
   await reloads('database: {foreign_keys: true}\n', 'these settings take effect at the next start')
-  expect(await node.ready()).toBe(true)
+  await cluster.ready()
   expect(await node.stop()).toBe(0)
   await removeDirectory(directory)
 })

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { ProcessCluster } from '../processes/cluster.ts'
+import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
@@ -17,7 +17,7 @@ let node: ProcessNode
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'debros-shell-'))
-  cluster = await ProcessCluster.start()
+  cluster = await ProcessCluster.start({ flags: STEADY_LEADER })
   const leader = await cluster.leader()
   node = cluster.nodes.find((one) => one !== leader) as ProcessNode
 })

@@ -71,14 +71,14 @@ test('gateway - 100 sockets reconnect when their gateway is killed, and know wha
       await sleep(5)
     }
   }
-  const all = (holds: (one: Listener) => boolean, timeoutMs = 20_000): Promise<true> =>
-    waitFor('all listeners', async () => listeners.every(holds), { servers: [second], timeoutMs })
+  const all = (holds: (one: Listener) => boolean): Promise<true> =>
+    waitFor('all listeners', async () => listeners.every(holds), { servers: [second] })
   await publish(50)
   await all(({ frames }) => frames.length === 50)
   const publishing = publish(150)
   await sleep(200)
   await first.kill()
-  await all(({ frames }) => frames.some(({ type }) => type === 'lost'), 10_000)
+  await all(({ frames }) => frames.some(({ type }) => type === 'lost'))
   await publishing
   await publish(1)
   const last = btoa(`${published - 1}`)

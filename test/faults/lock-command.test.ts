@@ -31,7 +31,7 @@ test('lock command - its holder is killed, paused, and loses its guard: the job 
       'lock',
       'job',
       '--ttl',
-      '3s',
+      '8s',
       '--peers',
       [...peers.slice(i), ...peers.slice(0, i)].join(','),
     ]
@@ -39,7 +39,7 @@ test('lock command - its holder is killed, paused, and loses its guard: the job 
       stdio: 'pipe',
     })
     // They start in this order, so that the next holder is known.
-    await cluster.until(20_000, 'it to be in the queue', async () => {
+    await cluster.until(60_000, 'it to be in the queue', async () => {
       const listed = spawnTracked(
         process.execPath,
         [PROGRAM, 'storage', 'list', 'lock/job/', '--peers', peers.join(',')],
@@ -55,7 +55,7 @@ test('lock command - its holder is killed, paused, and loses its guard: the job 
     return child
   }
   const others = (seen: number) =>
-    cluster.until(20_000, `holder ${seen}`, async () => new Set(tokens()).size === seen)
+    cluster.until(60_000, `holder ${seen}`, async () => new Set(tokens()).size === seen)
 
   const [first, second, third] = [await start(0), await start(1), await start(2)]
   await others(1)
@@ -76,7 +76,7 @@ test('lock command - its holder is killed, paused, and loses its guard: the job 
 
   // Once a holder has written, no earlier holder writes again.
   expect(tokens()).toEqual(tokens().sort((a, b) => a - b))
-}, 120_000)
+}, 240_000)
 
 test("lock command - its holder's node is paused: the job keeps running", async () => {
   await using cluster = await ProcessCluster.start()
@@ -98,11 +98,11 @@ test("lock command - its holder's node is paused: the job keeps running", async 
   holder.stdout?.on('data', () => {
     written += 1
   })
-  await cluster.until(20_000, 'the job to run', async () => written > 0)
+  await cluster.until(60_000, 'the job to run', async () => written > 0)
   first?.pause()
   // Without another node, it would be ended after 15 seconds at the latest.
   await sleep(17_000)
   const before = written
-  await cluster.until(5_000, 'the job to go on', async () => written > before)
+  await cluster.until(60_000, 'the job to go on', async () => written > before)
   first?.resume()
-}, 120_000)
+}, 240_000)

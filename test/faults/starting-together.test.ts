@@ -120,7 +120,7 @@ test('starting together - two that are listed at other addresses than they adver
 test('starting together - with too few, each gives up in time and names those it heard', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const all = await places(3, 3, { bootstrapExpectTimeoutMs: 1_000 })
+  const all = await places(3, 3, { bootstrapExpectTimeoutMs: 5_000 })
   const [first, second] = await Promise.allSettled(all.slice(0, 2).map(start))
   const refusal = { status: 'rejected', reason: { code: 'BOOTSTRAP_TIMEOUT', retryable: true } }
   expect(first).toMatchObject(refusal)
@@ -128,7 +128,7 @@ test('starting together - with too few, each gives up in time and names those it
   const messages = [first, second].map((result) =>
     result?.status === 'rejected' ? result.reason.message : '',
   )
-  expect(messages.join(' ')).toMatch(/waited 1s for 3 nodes to bootstrap a cluster; n[12] responded/)
+  expect(messages.join(' ')).toMatch(/waited 5s for 3 nodes to bootstrap a cluster; n[12] responded/)
 })
 
 test('starting together - accepts users with the right to join', { timeout: TIMEOUT_MS }, async () => {

@@ -5,6 +5,7 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { createPrng } from '../../src/base/index.ts'
 import { Load } from '../cluster/load.ts'
 import { expectEqualReplicas, expectHistoryKept } from '../cluster/replicas.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
@@ -81,7 +82,7 @@ test('processes - all killed at once, at any moment, come back with everything a
   const load = new Load(cluster, 8)
   for (let round = 0; round < ROUNDS; round++) {
     // Kills them at a random moment.
-    await writeUntil(cluster, load, 100 + Math.floor(Math.random() * 400))
+    await writeUntil(cluster, load, createPrng(round).between(100, 500))
     await Promise.all(cluster.nodes.map((node) => node.kill()))
     for (const node of cluster.nodes) cluster.restart(node)
     await cluster.ready()
@@ -99,7 +100,7 @@ test('processes - a node returns after the log it needs was compacted', { timeou
   })
   await createLoadTable(cluster)
   const absent = await followerOf(cluster)
-  const { last_log_index: leftAt } = (await absent.status()).store.raft
+  const { last_log_index: leftAt } = (await absent.client.status()).store.raft
   await absent.kill()
   const load = new Load(cluster, 8)
   await hasDropped(cluster, leftAt + 1)
@@ -128,7 +129,7 @@ test('processes - an interrupted snapshot resumes after a restart, while writes 
   ])
   expect(filled).toMatchObject([{}, { rows_affected: 30 }])
   const absent = await followerOf(cluster)
-  const { last_log_index: leftAt } = (await absent.status()).store.raft
+  const { last_log_index: leftAt } = (await absent.client.status()).store.raft
   await absent.kill()
   const load = new Load(cluster, 2)
   await hasDropped(cluster, leftAt + 1)
@@ -194,7 +195,7 @@ test('processes - a wiped node joins again and receives everything', { timeout: 
 /** Waits until the leader's log starts after `index`. */
 async function hasDropped(cluster: ProcessCluster, index: number): Promise<void> {
   await cluster.until(60_000, `the leader to have dropped entry ${index}`, async () => {
-    const { raft } = (await (await cluster.leader()).status()).store
+    const { raft } = (await (await cluster.leader()).client.status()).store
     return raft.last_log_index - raft.log_entries >= index
   })
 }

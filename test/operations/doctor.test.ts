@@ -52,21 +52,29 @@ const kinds = async (...args) => (await findings(...args)).map(({ kind }) => kin
 
 test('doctor - finds nothing in a healthy cluster', TIMEOUT, async () => {
   await expect.poll(() => findings(), WAIT).toEqual([])
-  const { code, out } = await debros(['doctor'], { BOOTSTRAP_PEERS: nodes[1].multiaddrs[0] })
-  expect({ code, out }).toEqual({ code: 0, out: 'Nothing is wrong.' })
+  // After a stall, the doctor rightly reports slow responses.
+  await expect
+    .poll(() => debros(['doctor'], { BOOTSTRAP_PEERS: nodes[1].multiaddrs[0] }))
+    .toMatchObject({ code: 0, out: 'Nothing is wrong.' })
 })
 
 test('doctor - asks nodes by addresses that only clients take', TIMEOUT, async () => {
   const [address] = nodes[0].multiaddrs[0].split('/p2p/')
-  const { out } = await debros(['doctor'], { BOOTSTRAP_PEERS: address })
-  expect(out).toBe('Nothing is wrong.')
+  await expect
+    .poll(() => debros(['doctor'], { BOOTSTRAP_PEERS: address }))
+    .toMatchObject({ out: 'Nothing is wrong.' })
 })
 
 test('doctor - a slow disk', TIMEOUT, async () => {
   disks[1].diskMs = 300
-  expect(await findings()).toEqual([
-    expect.objectContaining({ kind: 'disk', problem: 'the disk of b takes 300 ms to persist a small write' }),
-  ])
+  await expect
+    .poll(() => findings())
+    .toEqual([
+      expect.objectContaining({
+        kind: 'disk',
+        problem: 'the disk of b takes 300 ms to persist a small write',
+      }),
+    ])
   disks[1].diskMs = 0
 })
 
@@ -87,10 +95,12 @@ test('doctor - a clock that is wrong, and a node of another version', TIMEOUT, a
   })
   try {
     await once(late.stdout, 'data')
-    await expect.poll(() => kinds(), WAIT).toEqual(['versions', 'clock'])
-    const [versions, clock] = await findings()
-    expect(versions.problem).toMatch(/9\.9\.9 on late/)
-    expect(clock.problem).toMatch(/^the clock of late is 1m(29\.9|30|30\.1)s ahead$/)
+    await expect
+      .poll(() => findings(), WAIT)
+      .toMatchObject([
+        { kind: 'versions', problem: expect.stringMatching(/9\.9\.9 on late/) },
+        { kind: 'clock', problem: expect.stringMatching(/^the clock of late is 1m(29\.9|30|30\.1)s ahead$/) },
+      ])
   } finally {
     late.kill('SIGKILL')
     await once(late, 'close')
@@ -153,7 +163,7 @@ describe('without a quorum', () => {
   }, 90_000)
 
   test('doctor - no quorum', TIMEOUT, async () => {
-    expect(await kinds()).toEqual(['quorum', 'silent', 'silent'])
+    await expect.poll(() => kinds()).toEqual(['quorum', 'silent', 'silent'])
     const [{ problem, next }] = await findings()
     expect(problem).toContain('1 of 3 voters respond, and 2 are needed')
     expect(next).toContain('start 1 more')

@@ -34,12 +34,15 @@ function settled(response: DatabaseResponse): unknown {
   return { results, raftIndex: response.raftIndex }
 }
 
+/** Calls wait for a new leader for a few election timeouts. A crash is noticed sooner. */
+const PATIENT = { electionTimeoutMs: 2_500 }
+
 /** Keeps a node's SQL thread busy, so that committed entries wait there to be applied. */
 const BUSY =
   'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT max(x) FROM c'
 
 test('exactly once - the leader dies between commit and answer', { timeout: TIMEOUT_MS }, async () => {
-  await using cluster = await startCluster({ raft: { electionTimeoutMs: 500 } })
+  await using cluster = await startCluster({ raft: PATIENT })
   const leader = await cluster.leader()
   const [asked, witness] = await othersThan(cluster, leader)
   await nodeAt(cluster, asked).database.execute(['CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v)'])
@@ -63,7 +66,7 @@ test('exactly once - the leader dies between commit and answer', { timeout: TIME
 test('exactly once - a named request made again through another node after a failover', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await startCluster({ raft: { electionTimeoutMs: 500 } })
+  await using cluster = await startCluster({ raft: PATIENT })
   const leader = await cluster.leader()
   const [first, second] = await othersThan(cluster, leader)
   await nodeAt(cluster, first).database.execute(['CREATE TABLE t (n)', 'INSERT INTO t VALUES (0)'])
@@ -92,7 +95,7 @@ test('exactly once - outcomes outlive snapshots and restarts of every node', {
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await startCluster({
-    raft: { electionTimeoutMs: 500, snapshotEntries: 20, trailingEntries: 2 },
+    raft: { snapshotEntries: 20, trailingEntries: 2 },
   })
   await cluster.leader()
   const node = (): DebrosNode => nodeAt(cluster, 0)
@@ -101,7 +104,9 @@ test('exactly once - outcomes outlive snapshots and restarts of every node', {
   const put = () => node().storage.put(bytes('k'), bytes('v'), { requestId: 'put-1' })
   const [before, stored] = [await increment(), await put()]
   for (let i = 0; i < 60; i++) await node().database.execute(['UPDATE t SET n = n'])
-  expect((await node().cluster.status()).raft.snapshotIndex).toBeGreaterThan(before.raftIndex ?? 0)
+  await expect
+    .poll(async () => (await node().cluster.status()).raft.snapshotIndex)
+    .toBeGreaterThan(before.raftIndex ?? 0)
 
   for (const position of [0, 1, 2]) await cluster.kill(position)
   await Promise.all([0, 1, 2].map((position) => cluster.restart(position)))

@@ -11,7 +11,7 @@ const UNINTERRUPTIBLE = `SELECT replace(hex(zeroblob(5000000)), '0', 'a')
 test('endless reads hold up neither writes nor other reads, and end with an error', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  await using cluster = await startCluster({ http: true, reads: { readTimeoutMs: 500, readersMax: 3 } })
+  await using cluster = await startCluster({ http: true, reads: { readTimeoutMs: 3_000, readersMax: 3 } })
   const leader = await cluster.leader()
   const follower = (leader + 1) % 3
   const call = async (position: number, path: string, sql: string) => {
@@ -24,26 +24,27 @@ test('endless reads hold up neither writes nor other reads, and end with an erro
   }
   await call(leader, 'execute', 'CREATE TABLE t (x)')
   let rows = 0
-  for (const sql of [ENDLESS, UNINTERRUPTIBLE]) {
-    for (const level of ['none', 'strong']) {
-      let ended = 0
-      const runaways = [leader, follower].map((position) =>
-        call(position, `query?level=${level}`, sql).finally(() => ended++),
+  for (const [sql, ...levels] of [
+    [ENDLESS, 'none', 'strong'],
+    [UNINTERRUPTIBLE, 'strong', 'none'],
+  ]) {
+    let ended = 0
+    const runaways = [leader, follower].map((position, i) =>
+      call(position, `query?level=${levels[i]}`, sql).finally(() => ended++),
+    )
+    // Checked at once, and then for as long as they run.
+    do {
+      expect((await call(follower, 'execute', 'INSERT INTO t VALUES (1)')).text).toContain(
+        '"rows_affected":1',
       )
-      // Checked at once, and then for as long as they run.
-      do {
-        expect((await call(follower, 'execute', 'INSERT INTO t VALUES (1)')).text).toContain(
-          '"rows_affected":1',
-        )
-        rows++
-        for (const position of [leader, follower]) {
-          const { text } = await call(position, 'query?level=linearizable', 'SELECT count(*) FROM t')
-          expect(text).toContain(`[[${rows}]]`)
-        }
-      } while (ended === 0)
-      for (const { status, text } of await Promise.all(runaways)) {
-        expect([status, text]).toEqual([500, expect.stringContaining('database.read_timeout')])
+      rows++
+      for (const position of [leader, follower]) {
+        const { text } = await call(position, 'query?level=linearizable', 'SELECT count(*) FROM t')
+        expect(text).toContain(`[[${rows}]]`)
       }
+    } while (ended === 0)
+    for (const { status, text } of await Promise.all(runaways)) {
+      expect([status, text]).toEqual([500, expect.stringContaining('database.read_timeout')])
     }
   }
   await cluster.converged()

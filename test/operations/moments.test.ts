@@ -9,6 +9,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { linesIn, openBackup, openLayers } from '../../src/backup/format/index.ts'
+import { createPrng } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { runs } from '../runs.ts'
@@ -141,8 +142,9 @@ test('moments - each has exactly the transactions before it, whatever fails', {
 
   const last = lastIndex()
   const file = join(temporaryDirectory(), 'past.tar')
+  const prng = createPrng(1)
   for (let run = 0; run < runs(20); run++) {
-    const at = first + Math.floor(Math.random() * (last - first + 1))
+    const at = prng.between(first, last + 1)
     const { url } = cluster.nodes[run % cluster.nodes.length]!
     expect(await debros(['backup', '--all', '--at', String(at), file, '--api', url])).toMatchObject({
       code: 0,

@@ -68,7 +68,7 @@ describe('rqlited', { timeout: 240_000 }, () => {
   test('three nodes - join through leader and follower, redirect, fail over, restart without joining', async () => {
     await using nodes = await RqlitedNodes.create()
     // Host names work like IP addresses.
-    const cluster = await nodes.addThree([], 'localhost')
+    const cluster = await nodes.addThree(['-raft-heartbeat-timeout', '5s'], 'localhost') // no stall causes an election
     const [first, second, third] = cluster
     const leader = { addr: first.raftAddress, node_id: '0' }
     for (const node of cluster) expect((await node.status()).store.leader).toEqual(leader)

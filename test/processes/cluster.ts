@@ -8,6 +8,9 @@ import { waitFor } from './wait.ts'
 
 const CLUSTER_SECRET = 'a secret of this test cluster only'
 
+/** Flags for tests that rely on who leads: a leader that a busy machine stalls is not replaced. */
+export const STEADY_LEADER = ['--raft-election-timeout', '5s']
+
 export interface ProcessClusterInit extends ProcessNodeOptions {
   /** @default 3 */
   readonly nodes?: number
@@ -68,7 +71,7 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   async allVoters(): Promise<void> {
-    await this.until(20_000, 'every node to be a voter', async () => {
+    await this.until(60_000, 'every node to be a voter', async () => {
       const { nodes } = (await (await this.leader()).client.nodes()) as { nodes: { voter: boolean }[] }
       return nodes.length === this.nodes.length && nodes.every((node) => node.voter)
     })
@@ -76,7 +79,7 @@ export class ProcessCluster implements AsyncDisposable {
 
   async leader(): Promise<ProcessNode> {
     let found: ProcessNode | undefined
-    await this.until(20_000, 'a leader', async () => {
+    await this.until(60_000, 'a leader', async () => {
       const running = this.nodes.filter((node) => node.running)
       const seen = await Promise.all(running.map((node) => node.status().catch(() => undefined)))
       const leaders = running.filter((_, i) => seen[i]?.store.raft?.state === 'Leader')

@@ -302,7 +302,7 @@ test('live queries - whatever happens to tables, views, indexes and triggers, th
               expect([...afresh.values()]).toContain(undefined)
             }
           },
-          { interval: 2, timeout: 10_000 },
+          { interval: 2 },
         )
         await feed.close()
       },

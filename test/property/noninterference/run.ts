@@ -72,7 +72,15 @@ class Side {
   }
 
   read(sql: string, caller?: typeof CALLER): SqlResult[] {
-    return this.#engine.query('n', [stmt(sql)], { caller, deadlineMs: monotonicMs() + 2_000 }).map(timeless)
+    // The clock counts how often it is read, so that a stall cannot end a read in only one of two runs.
+    const { bigint } = process.hrtime
+    let nanoseconds = 0n
+    process.hrtime.bigint = () => (nanoseconds += 50_000n)
+    try {
+      return this.#engine.query('n', [stmt(sql)], { caller, deadlineMs: monotonicMs() + 2_000 }).map(timeless)
+    } finally {
+      process.hrtime.bigint = bigint
+    }
   }
 
   state(): State {

@@ -14,18 +14,23 @@ async function loadOn(answer: RequestListener, plan: Partial<LoadPlan> = {}) {
     server.closeAllConnections()
     server.close()
   })
+  // The load ends after a number of requests, however long they take.
+  const enough = new AbortController()
+  let asked = 0
+  server.on('request', () => ++asked === 200 && enough.abort())
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   return await runLoad(
     {
       addresses: [`127.0.0.1:${port}`],
       clients: 4,
-      seconds: 0.2,
-      warmUpSeconds: 0.05,
+      seconds: 3_600,
+      warmUpSeconds: 0,
       requests: [{ template: post('/a', ['000000000000']), weight: 1 }],
       ...plan,
     },
     new AbortController().signal,
+    enough.signal,
   )
 }
 
@@ -77,14 +82,20 @@ test('generator - kinds of requests keep their shares', async () => {
       counts[path] = (counts[path] ?? 0) + 1
       response.end('{}')
     },
-    { requests },
+    { requests, clients: 1 },
   )
   const { '/often': often = 0, '/seldom': seldom = 0 } = counts
   expect(Math.abs(often - 9 * seldom)).toBeLessThanOrEqual(9)
 })
 
 test('generator - a closed connection is an error, not a silent end', async () => {
-  const result = await loadOn((request) => request.socket.destroy())
+  let asked = 0
+  // The fifth connection keeps the load going until the others have been noticed.
+  const result = await loadOn(
+    (request, response) => (++asked <= 4 ? request.socket.destroy() : response.writeHead(503).end()),
+    { clients: 5 },
+  )
+  const { 'HTTP 503': _, ...lost } = result.errors
   expect(result.done).toBe(0)
-  expect(Object.values(result.errors).reduce((sum, count) => sum + count, 0)).toBe(4)
+  expect(Object.values(lost).reduce((sum, count) => sum + count, 0)).toBe(4)
 })

@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import type { Stream } from '@libp2p/interface'
 import { expect, test } from 'vitest'
 import { DebrosError, type Logger, silentLogger } from '../../../src/base/index.ts'
@@ -390,9 +392,14 @@ test('rpc - a call that was never handed to a connection did not happen', async 
   const { peerId } = await createIdentity()
   const impostor = { peerId, address: b.address.address }
   await expect(a.rpc.call(impostor, 'echo', text(''), patience)).rejects.toMatchObject(never)
-  // An address that never answers (RFC 5737), so the time runs out while dialing.
+  // An address that never answers, so the time runs out while dialing.
+  const silent = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
+  await once(silent, 'listening')
+  cleanup.add(() => void silent.close())
   await expect(
-    a.rpc.call({ peerId, address: '192.0.2.1:1' }, 'echo', text(''), { timeoutMs: 50 }),
+    a.rpc.call({ peerId, address: `127.0.0.1:${silent.address().port}` }, 'echo', text(''), {
+      timeoutMs: 50,
+    }),
   ).rejects.toMatchObject(never)
   await expect(a.rpc.callAddress(gone.address.address, 'echo', text(''), patience)).rejects.toMatchObject(
     never,
