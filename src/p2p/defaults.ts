@@ -34,10 +34,7 @@ export const HOST_DEFAULTS = Object.freeze({
   webMessageBytesMax: 1024 * 1024,
   muxerKeepAliveMs: 15_000,
   muxerStreamsMax: 256,
-  /**
-   * The most data in flight on one stream, which is also the most that can delay a heartbeat on the same
-   * connection. 1 MiB carries 20 MB/s with a round trip of 50 ms, and far more in a data centre.
-   */
+  /** The most data in flight on one stream. Only members can get more, see `windows.ts`. */
   streamWindowBytesMax: 1024 * 1024,
   /** More than the window, so that a stream that nobody reads yet is not reset. */
   streamReadBufferBytesMax: 2 * 1024 * 1024,

@@ -12,7 +12,14 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
-import { DebrosError, errorMessage, formatHostPort, type Logger, PacedWarning } from '../base/index.ts'
+import {
+  DebrosError,
+  errorMessage,
+  formatHostPort,
+  type Logger,
+  PacedWarning,
+  toError,
+} from '../base/index.ts'
 import type { SocksProxy } from '../base/system/index.ts'
 import { encryption } from '../wire/rpc/index.ts'
 import { addressInvalid, hostPortOf, multiaddrOf, parseMultiaddr } from './address.ts'
@@ -120,6 +127,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   readonly #open = new Set<Connection>()
   /** Inbound connections of peers that are not protected. */
   readonly #strangers = new Set<Connection>()
+  readonly #preferred = new WeakSet<Connection>()
+  readonly #dedicated = new Set<Connection>()
   #strangersMax = 0
   readonly #refusals: PacedWarning
   #running: RunningHost<Services> | undefined
@@ -295,10 +304,50 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     await this.#running?.libp2p.unhandle(protocol)
   }
 
-  /** An open connection to the peer, if there is one; the newest if there are several. */
+  /** An open connection to the peer, if there is one. Of several, the preferred one, or else the newest. */
   connection(peerId: string): Connection | undefined {
     if (this.#running === undefined) return undefined
-    return this.#connections(this.#running.libp2p, peerId).at(-1)
+    const connections = this.#connections(this.#running.libp2p, peerId)
+    return connections.find((one) => this.#preferred.has(one)) ?? connections.at(-1)
+  }
+
+  /**
+   * Keeps new streams on a connection that the caller monitors, since a newer one may turn out to be dedicated. Returns a
+   * function that ends the preference.
+   */
+  prefer(connection: Connection): () => void {
+    this.#preferred.add(connection)
+    return () => this.#preferred.delete(connection)
+  }
+
+  /**
+   * Reserves a connection for one transfer. Nobody else gets it, and its end is no event, which Raft could take for a
+   * crash. It ends with the peer's last other connection at the latest.
+   */
+  dedicate(connection: Connection): void {
+    if (this.#open.has(connection)) this.#dedicated.add(connection)
+    this.#endOrphans()
+  }
+
+  /** Otherwise libp2p would respond to the next dial with the dedicated connection. */
+  #endOrphans(): void {
+    for (const connection of this.#dedicated) {
+      if (this.connection(connection.remotePeer.toString()) !== undefined) continue
+      connection.abort(new Error('the other connections to the peer have ended'))
+    }
+  }
+
+  /** Opens an additional connection, see {@link dedicate}. The caller ends it. Errors: `PEER_UNREACHABLE`. */
+  async connectDedicated(peer: PeerAddress, options: { readonly signal: AbortSignal }): Promise<Connection> {
+    const target = multiaddrOf(peer.address).encapsulate(`/p2p/${peer.peerId}`)
+    const connection = await this.#dial(target, options.signal, { force: true })
+    this.dedicate(connection)
+    try {
+      return await this.#verify(connection, peer.address, options.signal)
+    } catch (error) {
+      connection.abort(toError(error))
+      throw error
+    }
   }
 
   /** The open connection to the peer, or a new one. Errors: `PEER_UNREACHABLE` (not-applied, retryable). */
@@ -327,9 +376,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     }
   }
 
-  async #dial(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+  async #dial(address: Multiaddr, signal: AbortSignal, { force = false } = {}): Promise<Connection> {
     try {
-      return await this.#require().libp2p.dial(address, { signal })
+      return await this.#require().libp2p.dial(address, { signal, force })
     } catch (error) {
       if (isSelf(error)) {
         throw new DebrosError('PEER_IS_SELF', `${address} is this node itself`, { cause: error })
@@ -390,6 +439,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     }
     this.#running?.threads?.provideFor(strangers)
     connection.addEventListener('close', (event) => {
+      if (this.#dedicated.delete(connection)) return
+      this.#endOrphans()
       const by = this.status === 'started' && endedByThem(event) ? 'them' : 'us'
       const running = this.#running
       const remaining = running === undefined ? 0 : this.#connections(running.libp2p, peerId).length
@@ -409,7 +460,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   #connections(libp2p: Libp2p, peerId: string): Connection[] {
     return libp2p
       .getConnections(peerIdFromString(peerId))
-      .filter((connection) => connection.status === 'open')
+      .filter((connection) => connection.status === 'open' && !this.#dedicated.has(connection))
   }
 
   /** Connections to these peers do not count against `strangersMax`. Replaces the previous list. */

@@ -26,6 +26,7 @@ import {
 import type { PeerHost } from './host.ts'
 import type { PeerAddress, Rpc, RpcAccess, RpcCallOptions, RpcHandler } from './types.ts'
 import { PeerWarnings } from './warnings.ts'
+import { adaptWindow } from './windows.ts'
 
 const RPC_PROTOCOL = '/debros/rpc/1.0.0'
 
@@ -122,7 +123,7 @@ export class RpcService implements Rpc {
     }
     const caller = new RpcCaller({
       open: (init, signal) =>
-        openRpcStream(this.#components.host, { peerId, address: link.address }, init, signal),
+        openRpcStream(this.#components, { peerId, address: link.address }, init, signal),
       onIdle: () => {
         if (this.#links.get(peerId) === link) this.#links.delete(peerId)
       },
@@ -139,7 +140,7 @@ export class RpcService implements Rpc {
 
 /** Opens the stream for calls to a peer. Connects to the peer if necessary. */
 async function openRpcStream(
-  host: PeerHost,
+  { host, members }: RpcComponents,
   peer: PeerAddress,
   init: FrameStreamInit,
   signal: AbortSignal,
@@ -148,6 +149,7 @@ async function openRpcStream(
   if (!host.allows(peerId, 'outbound')) throw new Error('the link is cut')
   const connection = await host.connect(peer, { signal })
   const stream = await newStream(connection, signal)
+  if (members.has(peerId)) adaptWindow(stream, connection)
   const frames = new FrameStream({ stream, allows: (direction) => host.allows(peerId, direction) }, init)
   frames.onBlocked = 'drop'
   return frames
@@ -195,6 +197,7 @@ class RpcServer {
     const { host, members, logger } = this.#components
     const peerId = connection.remotePeer.toString()
     const remoteHost = String(connection.remoteAddr.getComponents()[0]?.value ?? '')
+    if (members.has(peerId)) adaptWindow(stream, connection)
     const session: Answerer = new Answerer(
       { stream, allows: (direction) => host.allows(peerId, direction), logger },
       {

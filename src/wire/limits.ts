@@ -27,8 +27,11 @@ export const SNAPSHOT_CHUNK_BYTES_MAX = 64 * KIB
 /** A frame of a snapshot transfer: a chunk, or the header with the snapshot's configuration. */
 export const SNAPSHOT_FRAME_BYTES_MAX = 256 * KIB
 
-/** Snapshot data that is sent but not accepted by the receiver yet: the most that can delay a heartbeat. */
+/** Snapshot data that is sent but not accepted yet: the initial window, and all that released versions allow. */
 export const SNAPSHOT_WINDOW_BYTES = 512 * KIB
+
+/** The size to which a window between members can grow: enough for 110 MB/s with a round trip of 150 ms. */
+export const MEMBER_WINDOW_BYTES_MAX = 16 * MIB
 
 /** Members in a configuration, and node ids in each of its lists. */
 export const CONFIG_MEMBERS_MAX = 256

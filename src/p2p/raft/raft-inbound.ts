@@ -11,6 +11,7 @@ import { FrameStream } from '../../wire/rpc/index.ts'
 import type { PeerHost } from '../host.ts'
 import type { MemberTable } from '../members.ts'
 import { PeerWarnings } from '../warnings.ts'
+import { adaptWindow } from '../windows.ts'
 import { decodeAppend, decodeControl, type EntryCodec, type StreamContext } from './raft-codec.ts'
 import { decodeHello, encodeWelcome, RAFT_PROTOCOLS, RAFT_STREAM_LIMITS } from './raft-stream.ts'
 import type { SnapshotReceiver } from './snapshot-receiver.ts'
@@ -109,6 +110,7 @@ export class RaftInbound {
       stream.abort(new Error('not a member'))
       return
     }
+    if (kind !== 'control') adaptWindow(stream, connection)
     const timer = setTimeout(() => frames.abort(new Error('no Hello')), this.#init.helloTimeoutMs)
     const frames: FrameStream = new FrameStream(
       { stream, allows: (direction) => host.allows(peerId, direction) },
@@ -116,7 +118,7 @@ export class RaftInbound {
         frameBytesMax: FRAME_BYTES_MAX[kind],
         onFrame: (frame) => {
           clearTimeout(timer)
-          this.#welcome(kind, frames, peerId, frame)
+          this.#welcome(kind, frames, connection, frame)
         },
         onClosed: (error) => {
           clearTimeout(timer)
@@ -130,7 +132,8 @@ export class RaftInbound {
   }
 
   /** Accepts a stream for use. If it throws, the stream is reset. */
-  #welcome(kind: Kind, frames: FrameStream, peerId: string, hello: Uint8Array): void {
+  #welcome(kind: Kind, frames: FrameStream, connection: Connection, hello: Uint8Array): void {
+    const peerId = connection.remotePeer.toString()
     const { nodeId, clusterId, group } = this.#init
     const identity = decodeHello(hello)
     // Checked again, because the members may have changed since the stream was opened.
@@ -147,6 +150,10 @@ export class RaftInbound {
     previous?.abort(new Error('replaced by a newer stream'))
     frames.send(encodeWelcome())
     if (kind !== 'snapshot') frames.onBlocked = 'drop'
+    else if (identity.dedicated === true) {
+      frames.addCloseListener(() => connection.abort(new Error('the transfer has ended')))
+      this.#components.host.dedicate(connection)
+    }
   }
 
   #reader(kind: Kind, frames: FrameStream, context: StreamContext): (frame: Uint8Array) => void {

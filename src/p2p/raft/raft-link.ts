@@ -43,6 +43,8 @@ interface LinkSession {
  */
 export class RaftLink {
   readonly member: MemberPeer
+  /** From the member's last Welcome. 0 if its version knows no dedicated connections. */
+  snapshotWindowBytes = 0
 
   readonly #components: RaftLinkComponents
   readonly #init: RaftLinkInit
@@ -194,6 +196,7 @@ export class RaftLink {
     control.onBlocked = 'drop'
     append.onBlocked = 'drop'
     this.#session = session
+    const endPreference = this.#components.host.prefer(session.connection)
     this.#queues.control.attach(control)
     this.#queues.append.attach(append)
     this.#pingsAnswered = this.#pingsSent
@@ -207,6 +210,7 @@ export class RaftLink {
     const reason = await ended
     this.#closed.signal.removeEventListener('abort', onClosed)
     clearInterval(timer)
+    endPreference()
     this.#session = undefined
     control.abort(new Error('the other stream ended'))
     append.abort(new Error('the other stream ended'))
@@ -230,6 +234,7 @@ export class RaftLink {
   }
 
   #onControlReply(reply: StreamReply): void {
+    if (reply.welcome !== undefined) this.snapshotWindowBytes = reply.welcome.snapshotWindowBytes
     if (reply.pong !== undefined) this.#pingsAnswered = Math.min(reply.pong, this.#pingsSent)
   }
 

@@ -1,6 +1,13 @@
 import type { Connection } from '@libp2p/interface'
 import { DebrosError } from '../../base/index.ts'
-import { CONTROL_FRAME_BYTES_MAX, decodeFrame, Hello, malformed, StreamReply } from '../../wire/index.ts'
+import {
+  CONTROL_FRAME_BYTES_MAX,
+  decodeFrame,
+  Hello,
+  MEMBER_WINDOW_BYTES_MAX,
+  malformed,
+  StreamReply,
+} from '../../wire/index.ts'
 import { FrameStream, type FrameStreamInit } from '../../wire/rpc/index.ts'
 import { PROTOCOL_VERSION } from '../defaults.ts'
 import type { PeerHost, ProtocolLimits } from '../host.ts'
@@ -20,13 +27,15 @@ export interface StreamIdentity {
   readonly clusterId: string
   readonly from: string
   readonly to: string
+  /** The connection is for this stream alone. @default false */
+  readonly dedicated?: boolean
 }
 
 export interface OpenRaftStreamInit {
   readonly connection: Connection
   readonly protocol: string
   readonly identity: StreamIdentity
-  /** Receives each reply after the Welcome. */
+  /** Receives each reply, starting with the Welcome. */
   readonly onReply: (reply: StreamReply) => void
   readonly onClosed: FrameStreamInit['onClosed']
   readonly signal: AbortSignal
@@ -51,8 +60,10 @@ export async function openRaftStream(host: PeerHost, init: OpenRaftStreamInit): 
     {
       frameBytesMax: CONTROL_FRAME_BYTES_MAX,
       onFrame: (frame) => {
-        if (decodeReply(frame).welcome?.version !== PROTOCOL_VERSION) throw malformed('expected a Welcome')
+        const reply = decodeReply(frame)
+        if (reply.welcome?.version !== PROTOCOL_VERSION) throw malformed('expected a Welcome')
         frames.onFrame = (next) => init.onReply(decodeReply(next))
+        init.onReply(reply)
         onClosed = init.onClosed
         welcomed.resolve()
       },
@@ -73,14 +84,16 @@ export async function openRaftStream(host: PeerHost, init: OpenRaftStreamInit): 
 
 /** Reads the first frame of an accepted stream. Throws `WIRE_MALFORMED`. */
 export function decodeHello(frame: Uint8Array): StreamIdentity {
-  const { version, clusterId, from, to } = decodeFrame('Hello', () => Hello.decode(frame))
+  const { version, clusterId, from, to, dedicated } = decodeFrame('Hello', () => Hello.decode(frame))
   if (version !== PROTOCOL_VERSION)
     throw malformed(`protocol version ${version}, expected ${PROTOCOL_VERSION}`)
-  return { clusterId, from, to }
+  return { clusterId, from, to, dedicated }
 }
 
 export function encodeWelcome(): Uint8Array {
-  return StreamReply.encode({ welcome: { version: PROTOCOL_VERSION } })
+  return StreamReply.encode({
+    welcome: { version: PROTOCOL_VERSION, snapshotWindowBytes: MEMBER_WINDOW_BYTES_MAX },
+  })
 }
 
 function decodeReply(frame: Uint8Array): StreamReply {

@@ -1,6 +1,7 @@
+import type { Connection } from '@libp2p/interface'
 import { assert, DebrosError, errorMessage, type Logger, toError } from '../../base/index.ts'
 import type { Callback, Clock, Message, Transport } from '../../raft/index.ts'
-import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../wire/index.ts'
+import { MEMBER_WINDOW_BYTES_MAX, SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_WINDOW_BYTES } from '../../wire/index.ts'
 import { LINK_TIMINGS, type LinkTimings, SNAPSHOT_BURST_MS } from '../defaults.ts'
 import type { PeerHost } from '../host.ts'
 import type { MemberPeer, MemberTable } from '../members.ts'
@@ -158,13 +159,18 @@ export class RaftTransport implements Transport {
     const abort = new AbortController()
     this.#sending.set(to, abort)
     const counts = this.#countsOf(to)
+    const dedicated = await this.#connectForSnapshot(link, abort.signal)
     try {
       const { host, snapshots: store, clock, logger } = this.#components
       await sendSnapshot(
         { host, store, clock, pacer: this.#pacer },
         {
-          connection,
-          identity: this.#identity(to),
+          connection: dedicated ?? connection,
+          identity: { ...this.#identity(to), dedicated: dedicated !== undefined },
+          windowBytesMax:
+            dedicated === undefined
+              ? SNAPSHOT_WINDOW_BYTES
+              : Math.min(link.snapshotWindowBytes, MEMBER_WINDOW_BYTES_MAX),
           group: this.#init.group,
           message,
           openTimeoutMs: this.#timings.connectTimeoutMs,
@@ -185,6 +191,27 @@ export class RaftTransport implements Transport {
     } finally {
       assert(this.#sending.get(to) === abort, 'one snapshot at a time is sent to a member')
       this.#sending.delete(to)
+      dedicated?.abort(new Error('the transfer has ended'))
+    }
+  }
+
+  /**
+   * TCP delivers in order, so on the link's connection heartbeats would wait behind a snapshot's data, and behind each of
+   * its lost packets. Undefined if the transfer has to share that connection nevertheless.
+   */
+  async #connectForSnapshot(link: RaftLink, ended: AbortSignal): Promise<Connection | undefined> {
+    if (link.snapshotWindowBytes < SNAPSHOT_WINDOW_BYTES) return undefined
+    const { host, logger } = this.#components
+    const timeout = AbortSignal.timeout(this.#timings.connectTimeoutMs)
+    try {
+      return await host.connectDedicated(link.member, { signal: AbortSignal.any([ended, timeout]) })
+    } catch (error) {
+      if (ended.aborted) return undefined
+      logger.warn(
+        { to: link.member.id, error: errorMessage(timeout.aborted ? timeout.reason : error) },
+        'cannot open a connection for a snapshot, so it may be slow; check that this node can dial the member',
+      )
+      return undefined
     }
   }
 
@@ -232,7 +259,7 @@ export class RaftTransport implements Transport {
           member,
           identity: this.#identity(member.id),
           timings: this.#timings,
-          // The transfer's connection is no longer monitored.
+          // Only the link's pings would notice that the member has vanished.
           onDown: () => this.#sending.get(member.id)?.abort(),
         },
       )

@@ -3,9 +3,9 @@ import type { KnownBlocks, Message, SnapshotTransfer } from '../../raft/index.ts
 import {
   checkInteger,
   decodeFrame,
+  MEMBER_WINDOW_BYTES_MAX,
   malformed,
   SNAPSHOT_CHUNK_BYTES_MAX,
-  SNAPSHOT_WINDOW_BYTES,
   SnapshotChunk,
   SnapshotHeader,
   StreamReply,
@@ -169,7 +169,7 @@ class Transfer {
     if (data.length > this.#leftBytes) throw malformed('more snapshot data than announced')
     this.receivedBytes += data.length
     this.#leftBytes -= data.length
-    if (this.receivedBytes - this.#takenBytes > SNAPSHOT_WINDOW_BYTES) {
+    if (this.receivedBytes - this.#takenBytes > MEMBER_WINDOW_BYTES_MAX) {
       throw malformed('more snapshot data than asked for')
     }
     this.#chunks.push(data)

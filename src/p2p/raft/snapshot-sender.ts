@@ -14,6 +14,7 @@ import type { FrameStream } from '../../wire/rpc/index.ts'
 import { SNAPSHOT_REREAD_BYTES_PER_SECOND } from '../defaults.ts'
 import type { PeerHost } from '../host.ts'
 import type { SnapshotTransferStore } from '../types.ts'
+import { AdaptiveWindow, measureRoundTrip } from '../windows.ts'
 import { snapshotMetaToWire } from './raft-codec.ts'
 import { openRaftStream, RAFT_PROTOCOLS, type StreamIdentity } from './raft-stream.ts'
 import { isLacking, listBlocks } from './snapshot-blocks.ts'
@@ -31,6 +32,8 @@ export interface SnapshotSendInit {
   readonly identity: StreamIdentity
   readonly group: number
   readonly message: Extract<Message, { type: 'snapshot' }>
+  /** The size to which the window may grow. */
+  readonly windowBytesMax: number
   readonly openTimeoutMs: number
   /** How long the receiver may accept nothing. */
   readonly stallMs: number
@@ -45,7 +48,7 @@ export interface SnapshotSendInit {
  * Streams a stored snapshot to a member, continuing an interrupted attempt if the member has kept its part.
  * Resolves once the member has all of it on disk. The data in flight is limited by the window, so that
  * heartbeats are not delayed, and by the pacer. There is no overall time limit: the transfer ends with its
- * connection, which the link's pings monitor, or when the member accepts no more data.
+ * connection or the signal, or when the member accepts no more data.
  *
  * Errors: `SNAPSHOT_INTERRUPTED` if it failed after the member had sent its offset, so that the member has
  * kept what arrived; otherwise `SNAPSHOT_NOT_SENT`. Both are retryable.
@@ -59,7 +62,7 @@ export async function sendSnapshot(
   try {
     const reader = await store.open(snapshot)
     const { sizeBytes, checksum } = reader
-    const transfer = new OutboundTransfer(components, { sizeBytes, stallMs: init.stallMs })
+    const transfer = new OutboundTransfer(components, { ...init, sizeBytes })
     const frames = await openRaftStream(host, {
       connection: init.connection,
       protocol: RAFT_PROTOCOLS.snapshot,
@@ -138,10 +141,9 @@ async function* cutToSize(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-interface OutboundTransferInit {
+interface OutboundTransferInit extends Pick<SnapshotSendInit, 'connection' | 'windowBytesMax' | 'stallMs'> {
   /** The announced size. */
   readonly sizeBytes: number
-  readonly stallMs: number
 }
 
 /**
@@ -151,6 +153,7 @@ interface OutboundTransferInit {
 class OutboundTransfer {
   readonly #clock: Clock
   readonly #init: OutboundTransferInit
+  readonly #window: AdaptiveWindow
   readonly #ended = new AbortController()
   /** Bytes that the receiver already had. Undefined until it has said so. */
   #offset: number | undefined
@@ -170,6 +173,11 @@ class OutboundTransfer {
   constructor({ clock }: Pick<SnapshotSenderComponents, 'clock'>, init: OutboundTransferInit) {
     this.#clock = clock
     this.#init = init
+    this.#window = new AdaptiveWindow({
+      bytesMin: SNAPSHOT_WINDOW_BYTES,
+      bytesMax: init.windowBytesMax,
+      roundTripMs: measureRoundTrip(init.connection),
+    })
   }
 
   /** Aborted, with the reason, when there will be no more replies. */
@@ -203,7 +211,7 @@ class OutboundTransfer {
 
   /** Resolves when this many more bytes fit in the window. */
   async roomFor(bytes: number): Promise<void> {
-    await this.#waitFor(() => this.#sentBytes + bytes - this.#consumedBytes <= SNAPSHOT_WINDOW_BYTES)
+    await this.#waitFor(() => this.#sentBytes + bytes - this.#consumedBytes <= this.#window.bytes)
   }
 
   send(frames: FrameStream, piece: Uint8Array): void {
@@ -211,7 +219,7 @@ class OutboundTransfer {
     if (piece.length > this.#leftBytes) throw new Error('the snapshot is larger than it says')
     this.#sentBytes += piece.length
     assert(
-      this.#sentBytes - this.#consumedBytes <= SNAPSHOT_WINDOW_BYTES,
+      this.#sentBytes - this.#consumedBytes <= this.#init.windowBytesMax,
       'the data in flight fits the window',
     )
     frames.send(SnapshotChunk.encode({ data: piece }))
@@ -242,6 +250,7 @@ class OutboundTransfer {
       if (consumed <= this.#consumedBytes || consumed > this.#sentBytes) {
         throw malformed(`${consumed} snapshot bytes consumed, of ${this.#sentBytes} sent`)
       }
+      this.#window.delivered(consumed - this.#consumedBytes, this.#clock.now())
       this.#consumedBytes = consumed
     }
     if (reply.snapshotStored !== undefined) {

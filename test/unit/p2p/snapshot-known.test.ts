@@ -129,7 +129,7 @@ test('known blocks - an interrupted transfer continues where it was', async () =
   await using cleanup = new Cleanup()
   const store = createMemorySnapshots({ disk: new MemorySnapshotDisk() })
   const to = knowing(store, changed(PAYLOAD, [7, 6 * 1024 * 1024]), (lists) => {
-    if (lists === 2) b.host.connection(a.host.peerId)?.abort(new Error('reset'))
+    if (lists === 2) b.host.disconnect(a.host.peerId)
   })
   const { a, b } = await pairOf(cleanup, await sendingStore(), to)
   expect(await send(a, b)).toMatchObject({ code: 'SNAPSHOT_INTERRUPTED' })

@@ -124,7 +124,7 @@ async function sendAndBreak(
   bytes: number,
 ): Promise<number> {
   to.onChunk = (received) => {
-    if (received >= bytes) b.host.connection(a.host.peerId)?.abort(new Error('reset'))
+    if (received >= bytes) b.host.disconnect(a.host.peerId)
   }
   expect(await send(a, b)).toMatchObject({ code: 'SNAPSHOT_INTERRUPTED', retryable: true })
   to.onChunk = () => {}

@@ -245,8 +245,8 @@ test('snapshot transfer - ends on both sides when the connection, the link or th
   from.opened = { sizeBytes: 5_000_000, chunks: () => fill(5_000_000, 64 * 1024) }
   to.gate = () => new Promise((resolve) => setTimeout(resolve, 1))
   const ends = [
-    () => b.host.connection(a.host.peerId)?.abort(new Error('reset')),
-    () => a.host.connection(b.host.peerId)?.abort(new Error('reset')),
+    () => b.host.disconnect(a.host.peerId),
+    () => a.host.disconnect(b.host.peerId),
     () => a.transport.setMembers([a.member]),
     () => b.transport.setMembers([b.member]),
   ]

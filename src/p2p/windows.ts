@@ -1,0 +1,105 @@
+/**
+ * Flow-control windows that follow the delay. A stream carries at most one window per round trip, but whatever the window
+ * has beyond the bandwidth-delay product waits in a queue, ahead of heartbeats. So a window is the amount that arrived
+ * in a round trip plus some slack: it grows while it is the limit, and then queues data for that slack, at any speed.
+ *
+ * Yamux's own tuning is no substitute: it takes every busy stream to the maximum, even on a slow link, and never back.
+ */
+import type { Connection, Stream } from '@libp2p/interface'
+import { MEMBER_WINDOW_BYTES_MAX } from '../wire/index.ts'
+import { HOST_DEFAULTS } from './defaults.ts'
+
+const PINGS = 8
+
+/** With a shorter round trip, the smallest windows carry more than 50 MB/s. */
+const ROUND_TRIP_MS_MIN = 10
+/** A longer one was probably measured during a stall. */
+const ROUND_TRIP_MS_MAX = 400
+
+/** Enough for busy nodes, which grant credit late, and far below the default election timeout. */
+const SLACK = Object.freeze({ roundTrips: 3, msMax: 200 })
+
+export interface AdaptiveWindowInit {
+  readonly bytesMin: number
+  readonly bytesMax: number
+  /** Without queues. 0 if unknown. */
+  readonly roundTripMs: () => number
+}
+
+export class AdaptiveWindow {
+  readonly #init: AdaptiveWindowInit
+  #periodEndsMs = Number.NEGATIVE_INFINITY
+  #periodBytes = 0
+  #previousBytes = 0
+
+  constructor(init: AdaptiveWindowInit) {
+    this.#init = init
+  }
+
+  get bytes(): number {
+    const { bytesMin, bytesMax } = this.#init
+    return Math.max(bytesMin, Math.min(bytesMax, Math.max(this.#periodBytes, this.#previousBytes)))
+  }
+
+  delivered(bytes: number, nowMs: number): void {
+    if (nowMs >= this.#periodEndsMs) {
+      const roundTripMs = Math.min(this.#init.roundTripMs(), ROUND_TRIP_MS_MAX)
+      const periodMs = roundTripMs + Math.min(SLACK.roundTrips * roundTripMs, SLACK.msMax)
+      this.#periodEndsMs = roundTripMs < ROUND_TRIP_MS_MIN ? nowMs : nowMs + periodMs
+      this.#previousBytes = this.#periodBytes
+      this.#periodBytes = 0
+    }
+    this.#periodBytes += bytes
+  }
+}
+
+/** Private parts of yamux's streams. If a later version has others, windows keep their smallest size. */
+interface Inside {
+  maxStreamWindowSize?: number
+  handleData?(frame: { readonly header: { readonly length: number } }): void
+}
+
+interface InsideMuxer {
+  ping(): Promise<number>
+  /** From the last ping, including those that keep the connection alive. */
+  getRTT(): number
+}
+
+/**
+ * Starts to measure a connection. The function returns the shortest round trip so far, since the others include queues,
+ * or 0 until there are enough samples to tell a distant peer from a busy one.
+ */
+export function measureRoundTrip(connection: Connection): () => number {
+  const { muxer } = connection as unknown as { readonly muxer: InsideMuxer }
+  let shortestMs = Number.POSITIVE_INFINITY
+  let pings = 0
+  const probe = async (): Promise<void> => {
+    for (; pings < PINGS; pings++) shortestMs = Math.min(shortestMs, await muxer.ping())
+  }
+  probe().catch(() => {}) // the connection has ended, or has no such muxer
+  return () => {
+    if (pings < PINGS) return 0
+    shortestMs = Math.min(shortestMs, muxer.getRTT())
+    return shortestMs
+  }
+}
+
+/**
+ * Lets the stream's receive window grow. Only for members, because a peer can feign any delay, and only for streams that
+ * are never paused, because the read buffer does not grow. Senders of all versions use the credit that they get.
+ */
+export function adaptWindow(stream: Stream, connection: Connection): void {
+  const inside = stream as Inside
+  const handleData = inside.handleData?.bind(inside)
+  if (handleData === undefined) return
+  const window = new AdaptiveWindow({
+    bytesMin: HOST_DEFAULTS.streamWindowBytesMax,
+    bytesMax: MEMBER_WINDOW_BYTES_MAX,
+    roundTripMs: measureRoundTrip(connection),
+  })
+  inside.handleData = (frame) => {
+    window.delivered(frame.header.length, performance.now())
+    inside.maxStreamWindowSize = window.bytes
+    handleData(frame)
+  }
+}
