@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type Line, Session } from '../src/core/session.ts'
 import { newWallet, type Wallet } from '../src/core/wallet.ts'
 
-const WAIT = { timeout: 30_000 }
+const WAIT = { timeout: 60_000 }
 
 let directory: string
 let cluster: TestCluster

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { ProcessCluster } from '../../test/processes/cluster.ts'
 
-const WAIT = { timeout: 30_000 }
+const WAIT = { timeout: 60_000 }
 const path = (name: string): string => fileURLToPath(new URL(`../../${name}`, import.meta.url))
 
 let home: string

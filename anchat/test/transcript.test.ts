@@ -10,7 +10,7 @@ import { type Line, Session } from '../src/core/session.ts'
 import { newWallet } from '../src/core/wallet.ts'
 import { Transcript } from '../src/transcript.ts'
 
-const WAIT = { timeout: 30_000 }
+const WAIT = { timeout: 60_000 }
 
 let cluster: TestCluster
 

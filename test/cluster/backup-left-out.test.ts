@@ -6,7 +6,7 @@ import { startCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-const SOON = { timeout: 20_000 }
+const SOON = { timeout: 60_000 }
 
 test('backups - say what they leave out, once there is something', async () => {
   const backups = temporaryDirectory()

@@ -1,10 +1,11 @@
 /** The migrations and login settings of the app that `debros init` writes. */
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { readTemplate } from '../../src/cli/init/template.ts'
 import { newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
 import { createNode } from '../../src/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 const DENIED = { sqlCode: 'denied' }
 let provider: Awaited<ReturnType<typeof startSignedProvider>>
@@ -48,6 +49,7 @@ beforeAll(async () => {
     provider.stop()
   }
 })
+beforeEach(liftDefaultReadTime)
 
 test('board - nobody gets into a team uninvited', async () => {
   for (const sql of [

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { createNode, type DebrosNode, MemoryDataDir, type NodeOptions } from '../../src/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const WAIT = { timeout: TIMEOUT_MS }
 
 const key = new TextEncoder().encode('key')

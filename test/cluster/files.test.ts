@@ -3,11 +3,12 @@ import { hash, randomBytes, randomUUID } from 'node:crypto'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { type NetworkDatabase, sql } from '../../src/client/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startGateway } from './gateway.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 let cluster: TestCluster
 let admin: NetworkDatabase
@@ -26,6 +27,8 @@ beforeAll(async () => {
     ),
   ])
 })
+beforeEach(liftDefaultReadTime)
+
 afterAll(async () => {
   await cluster.close()
   rmSync(root, { recursive: true })

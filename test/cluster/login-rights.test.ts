@@ -1,6 +1,6 @@
 /** Anybody can make a wallet, so a login alone must never bypass rules or a login provider. */
 import { Readable } from 'node:stream'
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { EndUsers } from '../../src/auth/oidc/end-users.ts'
 import { RuledNamespaces } from '../../src/auth/ruled-namespaces.ts'
 import { diagnose } from '../../src/server/console/diagnose.ts'
@@ -8,6 +8,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { type Gateway, startGateway } from './gateway.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 let cluster: TestCluster
 let provider: Awaited<ReturnType<typeof startSignedProvider>>
@@ -22,6 +23,7 @@ beforeAll(async () => {
     provider.stop()
   }
 })
+beforeEach(liftDefaultReadTime)
 
 const TABLE = ['CREATE TABLE notes (owner TEXT)', "INSERT INTO notes VALUES ('at-people:anna'), ('ben')"]
 const RULE = "INSERT INTO debros_rules (on_table, action, allow) VALUES ('notes', 'read', 'owner = caller()')"

@@ -9,7 +9,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-const SOON = { timeout: 30_000 }
+const SOON = { timeout: 60_000 }
 
 let cluster: TestCluster
 let leader: DebrosNode

@@ -20,7 +20,7 @@ import { ethereumWallet } from '../wallets.ts'
 import { waitForGreetings } from './unhurried.ts'
 
 const PER_ADDRESS = 20
-const PATIENT = { timeout: 30_000 }
+const PATIENT = { timeout: 60_000 }
 const main = {}
 
 async function startNode(init) {

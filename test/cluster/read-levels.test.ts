@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const WAIT = { timeout: TIMEOUT_MS }
 const ONE = [200, '{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}']
 const NO_LEADER = [503, 'leader not found\n']

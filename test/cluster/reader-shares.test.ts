@@ -1,7 +1,8 @@
 /** What one caller holds of a node's reader threads, streams, live queries and connections, others do not lack. */
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { LIVE_QUERY_LIMITS } from '../../src/feeds/limits.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT'
 let cluster: TestCluster
@@ -16,6 +17,7 @@ beforeAll(async () => {
   await node().namespaces.limit('app', { callerReadTimeMs: null, callerRequestsPerSecond: null })
   return () => cluster.close()
 })
+beforeEach(liftDefaultReadTime)
 
 /** Its requests end with the test. */
 async function callerIn(namespace: string, right: 'rows' | 'read' = 'rows') {
@@ -46,7 +48,7 @@ test.for(['rows', 'read'] as const)('reader shares - 8 endless reads with the ri
   expect(ended).not.toHaveBeenCalled()
 })
 
-test('reader shares - unread results', { timeout: 60_000 }, async () => {
+test('reader shares - unread results', async () => {
   const begin = (options) =>
     node().database.parts(`${ENDLESS} x FROM r`, [], options)[Symbol.asyncIterator]().next()
   const hostile = await callerIn('app')
@@ -59,7 +61,7 @@ test('reader shares - unread results', { timeout: 60_000 }, async () => {
   expect((await usage()).readTimeMs).toBeGreaterThan(before.readTimeMs)
 })
 
-test('reader shares - live queries', { timeout: 60_000 }, async () => {
+test('reader shares - live queries', async () => {
   const { queriesMax } = LIVE_QUERY_LIMITS
   const live = (i, options) => node().database.live(`SELECT v, ${i} FROM t`, options)
   const hostile = await callerIn('app')

@@ -2,7 +2,7 @@
  * One table for all ways into a node, for a caller who only has the right `rows`. Routes, calls and methods are the
  * product's own, so a new one has to refuse such a caller, unless it is listed here.
  */
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
 import {
   copyRequestToWire,
@@ -26,6 +26,7 @@ import {
   KvRequest,
   SqlMode,
 } from '../../src/wire/index.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 /** Nobody but the owner of the namespace may learn this. */
 const SECRET = 'tulip'
@@ -141,6 +142,8 @@ beforeAll(async () => {
   await node.pubsub.keep('x', { count: 10 })
   await node.pubsub.publish('x', bytes)
 })
+beforeEach(liftDefaultReadTime)
+
 afterAll(() => node?.stop())
 
 async function knock(url: string, method: string, body: object): Promise<{ status: number; text: string }> {

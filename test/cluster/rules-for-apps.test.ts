@@ -1,5 +1,5 @@
 /** What apps and operators get from rules besides rows: expiry, codes of errors, and findings. */
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { sqlCodeOf } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
@@ -8,6 +8,7 @@ import { checkRules, diagnose } from '../../src/server/console/index.ts'
 import { compileSqlite, RULED_QUESTIONS, tablesRead } from '../../src/sql/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
 import { TestEngine } from '../unit/sql/support.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 let node: DebrosNode
 let apiKey: string
@@ -16,6 +17,8 @@ beforeAll(async () => {
   node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
   apiKey = (await node.identity.issue({ rights: ['rows'] })).text
 })
+beforeEach(liftDefaultReadTime)
+
 afterAll(() => node?.stop())
 
 const principal = () => node.identity.authenticate({ kind: 'key', text: apiKey }, '127.0.0.1')

@@ -141,7 +141,7 @@ test('reads in an I/O worker apply row-level security, also to a query that othe
   )
   for (let i = 0; i < 20; i++) expect(await read(restricted)).toEqual([])
   await expect(read(ANONYMOUS)).rejects.toMatchObject(DENIED)
-}, 30_000)
+})
 
 test('an I/O worker runs a read-only batch as the main thread does, with row-level security', async () => {
   const counters = new Counters()
@@ -164,7 +164,7 @@ test('an I/O worker runs a read-only batch as the main thread does, with row-lev
   expect(await compare({ wantsRows: false })).toMatchObject({ values: [] })
   expect(await compare({ condition: { type: 'or', conds: [] } })).toEqual({ kind: 'skipped' })
   await expect(compare({}, ANONYMOUS)).rejects.toMatchObject(DENIED)
-}, 30_000)
+})
 
 test('streamed rows are restricted, too', async () => {
   const parts = await Array.fromAsync(

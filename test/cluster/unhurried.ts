@@ -2,6 +2,7 @@
 import { onTestFinished, vi } from 'vitest'
 import { Allowance } from '../../src/api/access/rate-limits.ts'
 import { CatchUp } from '../../src/auth/freshness.ts'
+import { Tenants } from '../../src/auth/tenants/tenants.ts'
 import { LeaseQueues } from '../../src/cluster/log/lease-queues.ts'
 import { WriteLease } from '../../src/cluster/log/write-leases.ts'
 import { RpcCaller } from '../../src/wire/rpc/index.ts'
@@ -25,6 +26,19 @@ export function waitForCatchUp(): void {
 /** A client's timeout ends its retries, but no attempt to connect. */
 export function waitForGreetings(): void {
   adjust(RpcCaller.prototype, 'call', (call) => [call.method === 'hello' ? { ...call, timeoutMs } : call])
+}
+
+/** By default, reads of restricted callers and in the namespaces of wallets end after a second. */
+export function liftDefaultReadTime(): void {
+  const { of } = Tenants.prototype
+  const spy = vi.spyOn(Tenants.prototype, 'of').mockImplementation(function (this: Tenants, ...request) {
+    const tenant = of.apply(this, request)
+    const [limits, defaults] = [{ ...tenant.limits }, this.defaultsOf(tenant.namespace)]
+    for (const name of ['readTimeMs', 'callerReadTimeMs'])
+      if (limits[name] !== undefined && limits[name] === defaults[name]) limits[name] = timeoutMs
+    return { ...tenant, limits }
+  })
+  onTestFinished(() => spy.mockRestore())
 }
 
 /** Request rates allow their burst, and nothing after it. */

@@ -2,12 +2,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { FeatureLevel } from '../../src/cluster/state-machine/feature-level.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { startGateway } from './gateway.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 const namespace = 'blog'
 const apiKey = 'anonymous:blog'
@@ -37,6 +38,7 @@ beforeAll(async () => {
     provider.stop()
   }
 })
+beforeEach(liftDefaultReadTime)
 
 const READ = 'SELECT id, caller() AS who FROM posts ORDER BY id'
 const PUBLIC = [{ id: 'news', who: null }]

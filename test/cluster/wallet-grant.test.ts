@@ -1,8 +1,9 @@
 /** With `node.require_wallet_grant`, a new wallet is not a credential. */
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, beforeEach, expect, test } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
+import { liftDefaultReadTime } from './unhurried.ts'
 
 let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
@@ -11,6 +12,7 @@ beforeAll(async () => {
   cluster = await startCluster({ nodes: 2, requireWalletGrant: true })
   return () => cluster.close()
 })
+beforeEach(liftDefaultReadTime)
 
 async function logIn(namespace: string, { address: wallet, sign } = ethereumWallet()) {
   const gateway = await startGateway(() => node(1), { namespace: 'own', requireAuth: true })

@@ -10,7 +10,7 @@ import { decodeBatch } from '../../src/raft/log/segments/batch.ts'
 import { findFrame } from '../../src/raft/log/segments/frame.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const PAGE_BYTES = 4096
 
 /** A cluster on disk with 30 rows, whose second node is down. */

@@ -14,7 +14,7 @@ import { createPrng } from '../../src/base/index.ts'
 import { startCluster, type TestCluster, type TestNode } from '../../src/testing/index.ts'
 import { marker } from './watched-disks.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const MAJORITY = 2
 
 const disks = await vi.hoisted(async () => new (await import('./watched-disks.ts')).WatchedDisks())

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { startCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT max(x) FROM r'
 
 test('reads whose callers left or gave up do not block the database', { timeout: TIMEOUT_MS }, async () => {

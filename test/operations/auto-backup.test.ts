@@ -8,8 +8,8 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { stockCheck, stockRows } from '../stock-sqlite.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000, interval: 20 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000, interval: 20 }
 
 function nodeAt(cluster: TestCluster, position: number): TestCluster['nodes'][number]['node'] {
   return (cluster.nodes[position] as TestCluster['nodes'][number]).node

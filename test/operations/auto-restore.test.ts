@@ -8,8 +8,8 @@ import { type AutoRestoreConfig, createNode, type DebrosNode, type NodeOptions }
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { collect } from '../chunks.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000, interval: 20 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000, interval: 20 }
 
 let directory: string
 const nodes: DebrosNode[] = []

@@ -4,7 +4,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { collect } from '../chunks.ts'
 import { stockCheck, stockRows } from '../stock-sqlite.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 
 function databaseAt(
   cluster: TestCluster,

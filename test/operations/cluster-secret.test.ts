@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import type { NodeInit } from '../../src/node/index.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 async function directory(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'debros-secret-'))

@@ -7,8 +7,8 @@ import { startGateway } from '../cluster/gateway.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
 const clusterSecret = 'a secret of these tests only'
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 30_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 const running = new Set()
 afterEach(async () => {

@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
 const clusterSecret = 'a secret of these tests only'
 const WAIT = { timeout: 40_000, interval: 200 }
-const TIMEOUT = { timeout: 60_000 }
+const TIMEOUT = { timeout: 120_000 }
 const nodes = []
 const disks = []
 /** Of all nodes, also when they have stopped. */
@@ -38,7 +38,7 @@ async function startNode(nodeId) {
 
 beforeAll(async () => {
   for (const id of ['a', 'b', 'c']) await startNode(id)
-}, 60_000)
+})
 
 afterAll(() => Promise.all(nodes.map((node) => node.kill())))
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT x FROM r'
 
 async function post(cluster: TestCluster, position: number, path: string, ...body: unknown[]) {

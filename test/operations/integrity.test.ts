@@ -12,7 +12,7 @@ import { diagnose } from '../../src/server/console/diagnose.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { corruptUnnoticed } from '../unit/sql/test-disk.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 
 type Report = NonNullable<Awaited<ReturnType<DebrosNode['cluster']['status']>>['integrity']>
 

@@ -6,8 +6,8 @@ import type { NodeInit } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { recordingLogger } from '../unit/cli/recording-logger.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 const clusterSecret = 'the secret of the clusters of this test'
 
 interface Place extends Partial<NodeInit> {

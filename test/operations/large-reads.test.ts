@@ -5,7 +5,7 @@ import { debrosWith } from '../unit/cli/fake-io.ts'
 
 const MANY = `WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT 250001) SELECT x, 'v' FROM r`
 
-test('a follower answers large reads itself, and says so when it cannot', { timeout: 60_000 }, async () => {
+test('a follower answers large reads itself, and says so when it cannot', async () => {
   await using cluster = await startCluster()
   const follower = ((await cluster.leader()) + 1) % 3
   const { database } = cluster.nodes[follower]!.node

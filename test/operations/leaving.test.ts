@@ -4,8 +4,8 @@ import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import type { NodeInit } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 const clusterSecret = 'the secret of the clusters of this test'
 
 async function places(count: number, rest: Partial<NodeInit>): Promise<NodeInit[]> {

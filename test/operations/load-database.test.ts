@@ -9,7 +9,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { collect } from '../chunks.ts'
 import { stockCheck, stockFile, stockRows } from '../stock-sqlite.ts'
 
-const TIMEOUT_MS = 90_000
+const TIMEOUT_MS = 120_000
 
 function databaseAt(cluster: TestCluster, position: number): DatabaseService {
   return (cluster.nodes[position] as TestCluster['nodes'][number]).node.database

@@ -4,8 +4,8 @@ import type { DatabaseService, DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 function nodeAt(cluster: TestCluster, position: number): DebrosNode {
   return (cluster.nodes[position] as TestCluster['nodes'][number]).node

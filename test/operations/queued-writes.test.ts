@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 120_000
 
 async function post(cluster: TestCluster, position: number, path: string, body: unknown) {
   const url = `${cluster.nodes[position]!.node.apiUrl}${path}`

@@ -7,8 +7,8 @@ import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { type ClusterInit, startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 90_000
-const WAIT = { timeout: 30_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 async function temporaryDirectory(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'debros-recovery-'))

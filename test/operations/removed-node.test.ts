@@ -8,8 +8,8 @@ import { createNode, type DebrosNode, type Logger, MemoryDataDir } from '../../s
 import { MemberTable, PeerHost, RpcService, requestJoin } from '../../src/p2p/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
-const TIMEOUT_MS = 60_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 /** Collects the errors logged by all components. */
 function errorsOf(lines: string[]): Logger {

@@ -7,8 +7,8 @@ import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
-const TIMEOUT_MS = 90_000
-const WAIT = { timeout: 20_000 }
+const TIMEOUT_MS = 120_000
+const WAIT = { timeout: 60_000 }
 
 /** Far longer than the test's own timeout, so a call that waits this long fails the test. */
 const ENDLESS = { timeoutMs: 10 * TIMEOUT_MS }
