@@ -35,6 +35,7 @@ import { SHARES } from './shares.ts'
 import { SNAPSHOTS } from './snapshots.ts'
 import { STORAGE } from './storage.ts'
 import { VOTES } from './votes.ts'
+import { WINDOW_BUGS } from './windows.ts'
 import { WALLET_GRANTS } from './wallet-grants.ts'
 
 /** B1 to B48. */
@@ -73,6 +74,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...OFFLINE_SYNC,
   ...ORM_BUGS,
   ...PAGES,
+  ...WINDOW_BUGS,
   ...QUOTAS,
   ...REGIONS,
   ...COPIES,
