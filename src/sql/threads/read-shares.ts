@@ -2,6 +2,9 @@
  * Fair shares of the reader threads. The cost of a read is unknown until it has run, so shares are kept apart: a thread
  * takes the reads of a second share only while it keeps up, and never mixes those of an untrusted caller with any others.
  *
+ * Once slow reads occupy all threads of a share, one more thread runs its other reads as trials, with a small budget. So short
+ * reads and health checks still pass. A read that exceeds the budget waits for one of the other threads, and starts again.
+ *
  * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get an
  * eighth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
  */
@@ -50,11 +53,24 @@ export class ReadShares {
     const isBehind = thread.behindMs(nowMs) >= LONG_MS
     const slow = this.#slowOwners(nowMs)
     return (read, first) => {
-      if (slow.filter((other) => isSameGroup(other, read)).length >= this.#readersMax) return false
+      if (countInGroup(slow, read) >= this.#threadsMax(read)) return false
       const ahead = owner ?? first
       if (ahead === undefined || isSameGroup(ahead, read)) return true
       return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)
     }
+  }
+
+  /** Call this before a thread gets the reads. */
+  markTrials(reads: readonly Read[], nowMs: number): void {
+    const slow = this.#slowOwners(nowMs)
+    for (const read of reads) {
+      const isTrial = mayTry(read) && countInGroup(slow, read) >= this.#readersMax
+      if (isTrial || read.request.isTrial === true) read.request = { ...read.request, isTrial }
+    }
+  }
+
+  #threadsMax(read: Read): number {
+    return this.#readersMax + (mayTry(read) ? 1 : 0)
   }
 
   /** Whether reads wait in the thread behind those of another share. */
@@ -71,7 +87,7 @@ export class ReadShares {
       // The node's own reads always get one.
       if (read.holder !== undefined && working.length > 3 * this.#readersMax) return false
       const own = working.filter(({ owner }) => owner !== undefined && isSameGroup(owner, read))
-      return own.length < this.#readersMax && own.every((thread) => thread.ranForMs(nowMs) >= LONG_MS)
+      return own.length < this.#threadsMax(read) && own.every((thread) => thread.ranForMs(nowMs) >= LONG_MS)
     })
   }
 
@@ -91,6 +107,15 @@ export class ReadShares {
       !thread.isStreaming && thread.ranForMs(nowMs) >= LONG_MS ? (thread.owner ?? []) : [],
     )
   }
+}
+
+/** A stream cannot start again, because its consumer may already have rows. */
+function mayTry({ isSlow, take }: Read): boolean {
+  return isSlow !== true && take === undefined
+}
+
+function countInGroup(reads: readonly Read[], read: Read): number {
+  return reads.filter((other) => isSameGroup(other, read)).length
 }
 
 /** All trusted callers of a share are one group, and so are the node's own reads. */

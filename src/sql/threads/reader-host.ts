@@ -249,6 +249,8 @@ const WAIT_MS = 50
 /** How long a throttled read runs between pauses, and its longest pause. */
 const SLICE_MS = 10
 const REST_MS_MAX = 500
+/** The budget of a trial, in calls from SQLite's meter: about 10 ms of work, however busy the machine is. */
+const TRIAL_CHECKS = 200
 
 export type ReaderHostInit = Pick<ReaderWorkerInit, 'readFlags' | 'control'>
 
@@ -262,6 +264,7 @@ export class ReaderHost {
   /** How long the current read has paused, and since when it has run while it is throttled. */
   #pausedMs = 0
   #sliceBeganMs: number | undefined
+  #checksLeft = 0
 
   constructor(
     engine: ReadEngine,
@@ -284,7 +287,9 @@ export class ReaderHost {
       Atomics.store(this.#control, CONTROL.position, place)
       // Checked after publishing the position, because another thread takes over the reads after it.
       if (isThrough(place, Atomics.load(this.#control, CONTROL.skipThrough))) continue
-      responses.push(this.#respond(id, request))
+      this.#checksLeft = request.isTrial === true ? TRIAL_CHECKS : Number.POSITIVE_INFINITY
+      const response = this.#respond(id, request)
+      if (this.#checksLeft >= 0) responses.push(response)
       const isLast = at === reads.length - 1
       if (isLast || performance.now() - since < RESPONSE_DELAY_MS) continue
       this.#post({ responses, through: place }, transferable(responses))
@@ -326,7 +331,7 @@ export class ReaderHost {
     if (kind === 'classify' || kind === 'parse') return this.#engine[kind](namespace, statements)
     const isAbandoned = (): boolean => {
       this.#restIfThrottled() // nothing else is called while a statement runs
-      return flag !== undefined && this.#isRaised(flag)
+      return --this.#checksLeft < 0 || (flag !== undefined && this.#isRaised(flag))
     }
     if (kind === 'copy') {
       const emit = (copied: CopyPiece) => {

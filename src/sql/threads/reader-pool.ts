@@ -46,7 +46,7 @@ interface ReaderPoolComponents extends Pick<SqlMachine, 'holderOf'> {
 }
 
 interface ReaderPoolInit {
-  /** The most threads for one share. */
+  /** The most threads for the slow reads of one share. */
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
@@ -379,6 +379,7 @@ export class ReaderPool implements SqlActivity {
         (reads.length < room && admits(read, reads[0]) ? reads : left).push(read)
       this.#queue = left
       if (reads.length === 0) continue
+      this.shares.markTrials(reads, now)
       thread.give(reads, this.#state, () => this.#state.whole())
       this.#checking ??= setTimeout(() => this.#checkBusy(), CHECK_MS)
     }

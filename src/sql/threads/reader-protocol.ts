@@ -44,6 +44,8 @@ export type ReadRequest = {
   readonly statements: readonly SqlStatement[]
   /** An index in `ReaderWorkerInit.readFlags`. Raised when the caller has left. */
   readonly flag?: number | undefined
+  /** The thread skips it, without a response, once it exceeds a small budget. */
+  readonly isTrial?: boolean
 } & (
   | { readonly kind: 'query'; readonly options: Omit<SqlQueryOptions, 'signal'> }
   /** Like `query`, but its rows are taken as they are read, so there can be any number. */

@@ -25,6 +25,8 @@ export interface Read {
   /** `index`: that of the last log entry that it saw. */
   readonly settle: (response: ReadResponse | Error, index?: number) => void
   isSettled: boolean
+  /** It has exceeded the budget of a trial. */
+  isSlow?: boolean
   /** Takes the rows of a stream. Call `next` for another piece. @default they are collected for the response */
   readonly take?: ((piece: ResultPiece, next: () => void) => void) | undefined
 }
@@ -249,7 +251,10 @@ export class ReaderThread {
       if (response?.id === read.id) {
         at++
         read.settle(withRows(response, rows), index)
-      } else if (!isWithdrawn) left.push(read)
+      } else if (!isWithdrawn) {
+        read.isSlow ||= read.request.isTrial === true
+        left.push(read)
+      }
     }
     this.#given.splice(0, done)
     this.#skipDone(through)

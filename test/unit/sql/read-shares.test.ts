@@ -71,7 +71,7 @@ test('read shares - no read is queued behind that of an untrusted caller', async
 test('read shares - a trusted application has all threads, and others get more, up to a bound', async () => {
   const { ask, running } = open()
   for (let i = 0; i < 8; i++) ask('app')
-  expect(await running()).toEqual(Array(4).fill('app'))
+  expect(await running()).toEqual(Array(5).fill('app')) // one is a trial
   for (let i = 0; i < 20; i++) ask(`other${i}`)
   expect(await running()).toHaveLength(13)
   ask('_system')

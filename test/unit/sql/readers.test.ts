@@ -264,6 +264,20 @@ describe('reader threads', () => {
     for (const end of await ends) expect(end).toMatchObject({ reason: { code: 'CALL_ABORTED' } })
   })
 
+  it('short reads pass while slow ones occupy all threads, and longer ones wait for a thread', async () => {
+    const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 0 } })
+    const abort = new AbortController()
+    const ends = Promise.allSettled([1, 2, 3].map(() => read(machine, ENDLESS, abort.signal)))
+    const longer = machine.query(NAMESPACE, [
+      stmt('WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT 200000) SELECT x FROM r'),
+    ])
+    for (let i = 0; i < 3; i++) expect(await count(machine)).toMatchObject({ values: [[0]] })
+    expect(await Promise.race([longer.then(() => 'done'), count(machine)])).not.toBe('done')
+    abort.abort()
+    for (const end of await ends) expect(end).toMatchObject({ reason: { code: 'CALL_ABORTED' } })
+    expect(await longer).toHaveProperty('0.values.length', 200_000)
+  })
+
   it('a read that follows a write sees it', async () => {
     const machine = await started({ reads: { readersMax: 1 } })
     expect(await count(machine)).toMatchObject({ values: [[0]] })

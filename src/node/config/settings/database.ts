@@ -76,7 +76,7 @@ export const DATABASE_SETTINGS = {
     fallback: 4,
     fills: 'node.reads.readersMax',
     group: 'Database',
-    help: 'Maximum reader threads per namespace, about 27 MB each. All but one are reserved for slow reads',
+    help: 'Maximum threads for slow reads per namespace, about 27 MB each. If all are busy, one more serves short reads',
     value: 'threads',
     flag: 'readers',
     env: ['DEBROS_READERS'],
