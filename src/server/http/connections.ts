@@ -15,6 +15,8 @@ export abstract class Served extends Linked {
   abstract get isAnswered(): boolean
   /** The label under which the metrics count it. */
   abstract readonly route: string
+  /** Set if it waits for the earlier requests of its connection. Called when they have ended. */
+  onTurn: (() => void) | undefined
   /** Called once: when the request was answered, or its caller has left. */
   abstract end(): void
 }
@@ -70,6 +72,7 @@ export class HttpConnection {
   finish(request: Served): void {
     if (!this.#requests.delete(request)) return
     request.end()
+    this.#requests.first?.onTurn?.()
     this.#idleSinceMs = performance.now()
   }
 

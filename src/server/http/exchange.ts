@@ -41,6 +41,9 @@ interface Shared extends ExchangeInit {
   readonly deadlines: BodyDeadlines
 }
 
+/** Only these may run in parallel when they are pipelined (RFC 9112, 9.3.2). */
+const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
+
 export function createRequestListener(init: ExchangeInit): RequestListener {
   const shared = {
     ...init,
@@ -64,6 +67,8 @@ class Exchange extends Served implements HttpRequest {
   readonly receivedAt = performance.now()
   route = 'none'
   #answerBytes = 0
+  /** It has a safe method, like all unfinished requests before it on its connection. */
+  #isParallel = false
   /** The part of the response that is not sent yet. */
   #sending: Readable | undefined
 
@@ -79,6 +84,8 @@ class Exchange extends Served implements HttpRequest {
   run(): void {
     this.#shared.inFlight.add(1)
     this.#connection.begin(this)
+    const { before } = this
+    this.#isParallel = SAFE_METHODS.has(this.method) && (!(before instanceof Exchange) || before.#isParallel)
     awaitAnswer(this.#response)
     this.#response.on('close', () => this.#close())
     void this.#serve()
@@ -142,7 +149,13 @@ class Exchange extends Served implements HttpRequest {
     if (inFlight.total > limits.requestsInFlightMax)
       throw new HttpError(503, 'too many requests are being served, try again later')
     this.#countHead()
-    return application.answer(this)
+    return this.before === undefined || this.#isParallel ? application.answer(this) : this.#answerInTurn()
+  }
+
+  async #answerInTurn(): Promise<HttpReply> {
+    await new Promise<void>((resolve) => (this.onTurn = resolve))
+    if (this.#isOver || !this.#request.socket.writable) throw new HttpError(503, 'the connection is closing')
+    return await this.#shared.application.answer(this)
   }
 
   /** A large head takes memory for as long as a body, and again when it is decoded. */

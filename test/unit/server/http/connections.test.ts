@@ -44,6 +44,22 @@ describe('pipelining', () => {
     expect(answer.match(/q\d+q/g)).toEqual(Array.from({ length: 501 }, (_, i) => `q${i}q`))
   })
 
+  test('a write - runs after the requests before it, and before those after it', async () => {
+    const { port, node } = await serve()
+    const events: string[] = []
+    node.answer = async ({ statements }) => {
+      events.push(`<${statements[0]!.sql}`)
+      await exchange(port, 'GET / HTTP/1.0\r\n\r\n') // gives the others a chance to overtake it
+      events.push('>')
+      return node.response([])
+    }
+    const read = (sql: string, more = '') => `GET /db/query?q=${sql} HTTP/1.1\r\nHost: x\r\n${more}\r\n`
+    const write = (sql: string) =>
+      `POST /db/execute HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n["${sql}"]`
+    await exchange(port, read('a') + write('b') + write('c') + read('d') + read('e', 'Connection: close\r\n'))
+    expect(events.join('')).toBe('<a><b><c><d><e>')
+  })
+
   test('more than can be served at a time - are refused, on one connection or many', async () => {
     const { port, node } = await serve({ limits: { requestsInFlightMax: 10 } })
     const { promise, resolve } = Promise.withResolvers<void>()
