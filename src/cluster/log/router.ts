@@ -4,7 +4,7 @@
  * once (requests.ts). If no attempt brings a response in time and one may have been applied, the outcome is unknown.
  */
 import type { LeaderAddress } from '../../api/index.ts'
-import { DebrosError, Linked, LinkedList } from '../../base/index.ts'
+import { DebrosError, hasErrorCode, Linked, LinkedList } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { type CallLimits, callAborted, callTimeout } from '../consensus.ts'
 
@@ -197,6 +197,7 @@ export class Router {
     attempts.failingSince ??= this.#leaderlessSince ?? now
     const leftMs = Math.min(this.#leaderWaitMs - (now - attempts.failingSince), timeoutMs - (now - startedMs))
     if (delayMs >= leftMs || !isRetryable(error, kind, mayHaveHappened)) {
+      if (this.#leaderlessSince === undefined && isOverload(error, attempts)) throw leaderBusy(error)
       throw conclude(error, kind, mayHaveHappened, timeoutMs)
     }
     if (kind === 'write' && error.outcome === 'unknown') attempts.mayHaveHappened = true
@@ -269,6 +270,17 @@ function isRetryable({ code }: DebrosError, kind: RoutedKind, mayHaveHappened: b
   if (kind !== 'once' && ASK_AGAIN.has(code)) return true
   // It was rejected because this node was so far behind that it could not rule out a duplicate.
   return kind === 'write' && code === 'REQUEST_FORGOTTEN' && !mayHaveHappened
+}
+
+/** Whether the leader or the stream to it had no room for a request, which certainly changed nothing. */
+function isOverload({ code, outcome, cause }: DebrosError, { kind, mayHaveHappened }: Attempts): boolean {
+  if (kind !== 'read' && (mayHaveHappened || outcome !== 'not-applied')) return false
+  return code === 'RPC_BUSY' || (code === 'PEER_UNREACHABLE' && hasErrorCode(cause, 'CALL_TIMEOUT'))
+}
+
+function leaderBusy(cause: DebrosError): DebrosError {
+  const message = 'the leader or the connection to it is overloaded; try again shortly'
+  return new DebrosError('RAFT_BUSY', message, { retryable: true, cause })
 }
 
 /** Turns the last failure into an error of the services, with the outcome that follows from all attempts. */

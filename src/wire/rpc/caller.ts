@@ -2,7 +2,14 @@
  * The calls to one peer. Their stream is opened with the first call, and kept. A response is a message, or a stream of
  * bytes that the caller reads at its own pace.
  */
-import { DebrosError, errorMessage, TIMER_MS_MAX, TransitMap, toError } from '../../base/index.ts'
+import {
+  callTimeout,
+  DebrosError,
+  errorMessage,
+  TIMER_MS_MAX,
+  TransitMap,
+  toError,
+} from '../../base/index.ts'
 import { errorFromWire } from '../errors.ts'
 import { RpcFrame } from '../generated/rpc.ts'
 import { RPC_FRAME_BYTES_MAX, RPC_RESPONSE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../limits.ts'
@@ -112,7 +119,7 @@ export class RpcCaller {
       }
       const onAbort = (): void => giveUp(signal?.reason)
       const timeoutMs = Math.min(init.timeoutMs, TIMER_MS_MAX)
-      const timer = setTimeout(() => giveUp(timedOut(method, call, timeoutMs)), timeoutMs)
+      const timer = setTimeout(() => giveUp(timedOut(method, call, timeoutMs, !!this.#session)), timeoutMs)
       signal?.addEventListener('abort', onAbort)
       this.#calls.set(call.id, call)
       if (this.#closed) this.#end(call, unreachable('the connection was closed'))
@@ -342,8 +349,10 @@ function lost(call: Call, why: string): DebrosError {
   return new DebrosError('PEER_CALL_LOST', `the answer was lost: ${why}`, { outcome: 'unknown' })
 }
 
-function timedOut(method: string, call: Call, timeoutMs: number): DebrosError {
-  if (!call.sent) return unreachable(`not within ${timeoutMs} ms`)
+function timedOut(method: string, call: Call, timeoutMs: number, isOpen: boolean): DebrosError {
+  // On an open stream, it waited behind other calls. The cause tells that from a peer that is down.
+  const cause = isOpen ? callTimeout(timeoutMs, 'not-applied') : undefined
+  if (!call.sent) return unreachable(`not within ${timeoutMs} ms`, cause)
   const message = `${method} was not answered within ${timeoutMs} ms`
   return new DebrosError('PEER_CALL_TIMEOUT', message, { outcome: 'unknown' })
 }

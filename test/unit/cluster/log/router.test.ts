@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { DebrosError, type Outcome } from '../../../../src/base/index.ts'
 import { type Attempt, type Routed, type RoutedKind, Router } from '../../../../src/cluster/log/router.ts'
+import { RpcCaller } from '../../../../src/wire/rpc/index.ts'
 
 const LEADER = { id: 'b', peerId: 'pb', address: 'b:1' }
 const LIMITS = { timeoutMs: 10_000 }
@@ -41,6 +42,7 @@ const LAST_FAILURES = [
   ['RAFT_NO_LEADER', 'not-applied'],
   ['PEER_CALL_LOST', 'unknown'],
   ['RAFT_BUSY', 'not-applied'],
+  ['RPC_BUSY', 'not-applied'],
   ['REQUEST_FORGOTTEN', 'not-applied'],
 ] as const
 
@@ -132,6 +134,29 @@ describe('router', () => {
       outcome: 'unknown',
     })
     await expect(routerTo([lost]).route('read')).rejects.toMatchObject({ outcome: 'not-applied' })
+  })
+
+  test.each(['read', 'write', 'once'] as const)(
+    'overload - a busy leader is not a lost one (%s)',
+    async (kind) => {
+      const { route } = routerTo([failure('RPC_BUSY', 'not-applied')], 25)
+      await expect(route(kind)).rejects.toMatchObject({ code: 'RAFT_BUSY', outcome: 'not-applied' })
+    },
+  )
+
+  test('overload - a write whose response found no room stays unknown', async () => {
+    const { route } = routerTo([failure('RPC_BUSY', 'unknown')])
+    await expect(route('write', { timeoutMs: 1 })).rejects.toMatchObject({ outcome: 'unknown' })
+  })
+
+  test.each([
+    ['is full', 'RAFT_BUSY', async () => ({ queuedBytes: Infinity })],
+    ['never opens', 'RAFT_NO_LEADER', () => new Promise(() => {})],
+  ])('overload - a write times out because the stream %s: %s', async (_, code, open) => {
+    const caller = new RpcCaller({ open: open as never })
+    const run = (attempt: Attempt) => caller.call({ method: 'm', request: new Uint8Array(1), ...attempt })
+    const routed = routerTo([]).router.attempt(run, LIMITS, 'write')
+    await expect(routed).rejects.toMatchObject({ code, outcome: 'not-applied' })
   })
 
   test('errors - caused by the request itself are passed on at once', async () => {
