@@ -26,7 +26,7 @@ Examples:
   $ debros dev
   $ debros dev --public ./dist
   $ debros dev --nodes 5 --data ./data/five \\
-      --http-port 6001 --raft-port 8001 --p2p-port 9001
+      --http-port 5101 --raft-port 8001 --p2p-port 9001
 `
 
 export function addDevCommand({ program, io, finish }: CommandContext): void {

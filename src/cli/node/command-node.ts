@@ -24,7 +24,8 @@ Examples:
         --p2p-port 4002 --rqlite-http-port 5002 --rqlite-raft-port 7002 \\
         --rqlite-join-address 127.0.0.1:7001
   Accept connections from other machines:
-    $ debros node --data /var/lib/debros --adv-addr 10.0.0.1 --http-host 0.0.0.0
+    $ debros node --data /var/lib/debros --adv-addr 10.0.0.1 \\
+        --http-host 0.0.0.0 --auth-file /etc/debros/auth.json
   Use a configuration file:
     $ debros node --config configs/node.yaml
   Run one node per terminal, configured automatically:
