@@ -264,7 +264,7 @@ describe('reader threads', () => {
     for (const end of await ends) expect(end).toMatchObject({ reason: { code: 'CALL_ABORTED' } })
   })
 
-  it('short reads pass while slow ones occupy all threads, and longer ones wait for a thread', async () => {
+  it('short reads pass while slow ones occupy all threads, and longer ones start again', async () => {
     const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 0 } })
     const abort = new AbortController()
     const ends = Promise.allSettled([1, 2, 3].map(() => read(machine, ENDLESS, abort.signal)))
@@ -272,7 +272,6 @@ describe('reader threads', () => {
       stmt('WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT 200000) SELECT x FROM r'),
     ])
     for (let i = 0; i < 3; i++) expect(await count(machine)).toMatchObject({ values: [[0]] })
-    expect(await Promise.race([longer.then(() => 'done'), count(machine)])).not.toBe('done')
     abort.abort()
     for (const end of await ends) expect(end).toMatchObject({ reason: { code: 'CALL_ABORTED' } })
     expect(await longer).toHaveProperty('0.values.length', 200_000)
