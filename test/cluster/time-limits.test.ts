@@ -20,7 +20,7 @@ let follower: DebrosNode
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 2 })
   const leader = await cluster.leader()
-  follower = cluster.nodes.find((each) => each !== leader).node
+  follower = cluster.nodes.find((_, i) => i !== leader).node
   const rules = "INSERT INTO debros_rules VALUES ('t', 'read', 'true'), ('t', 'insert', 'true')"
   await follower.database.execute(['CREATE TABLE t (v)', rules], ADMIN)
   for (const namespace of ['small', 'hurried'])

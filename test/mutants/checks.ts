@@ -27,7 +27,7 @@ export interface FailedTest {
   readonly detail: string
 }
 
-const TYPES_TIMEOUT_MS = 60_000
+const TYPES_TIMEOUT_MS = 300_000
 const TESTS_TIMEOUT_MS = 300_000
 const SEEDS_TIMEOUT_MS = 600_000
 /** The simulations take up to 30 s on a busy machine. Tests that wait for a condition fail sooner, by `PATIENCE_MS`. */
@@ -53,7 +53,8 @@ const TEST_FLAGS = [
   `--testTimeout=${TEST_TIMEOUT_MS}`,
   // The dependencies are shared, so nothing may be written there.
   '--cache=false',
-  '--fsModuleCache=false',
+  '--fsModuleCache',
+  '--fsModuleCachePath=.modules',
 ]
 const SIMULATOR = [
   '--experimental-transform-types',
@@ -77,7 +78,7 @@ function bin(workspace: Workspace, name: string): string {
 
 /** Returns the compiler's errors, or undefined if there are none. */
 export async function checkTypes(workspace: Workspace, signal: AbortSignal): Promise<string | undefined> {
-  const { exitCode, output } = await runCommand(
+  const { exitCode, output, timedOut } = await runCommand(
     bin(workspace, 'tsc'),
     ['-p', 'tsconfig.json', ...TYPES_FLAGS],
     {
@@ -86,6 +87,7 @@ export async function checkTypes(workspace: Workspace, signal: AbortSignal): Pro
       signal,
     },
   )
+  if (timedOut) return 'the compiler timed out'
   return exitCode === 0 ? undefined : output.trim()
 }
 

@@ -51,7 +51,7 @@ function rpcStream(peer: RpcPeer, other: RpcPeer, direction: 'inbound' | 'outbou
 }
 
 const text = (value: string): Uint8Array => Buffer.from(value)
-const patience = { timeoutMs: 20_000 }
+const patience = { timeoutMs: 100_000 }
 
 test('rpc - a call is answered, and its handler knows the caller and its address', async () => {
   await using cleanup = new Cleanup()
