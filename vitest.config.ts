@@ -63,7 +63,13 @@ export default defineConfig({
     hookTimeout: 120_000,
     expect: { poll: { timeout: Number(process.env.PATIENCE_MS) } },
     reporters: ['minimal', summary],
-    setupFiles: ['test/equal-bytes.ts', 'test/fresh-worker.ts', 'test/patience.ts', 'test/property-seed.ts'],
+    setupFiles: [
+      'test/compiled-sqlite.ts',
+      'test/equal-bytes.ts',
+      'test/fresh-worker.ts',
+      'test/patience.ts',
+      'test/property-seed.ts',
+    ],
     // Built code needs no transformation.
     server: { deps: { external: [/\/dist\/build-/] } },
     projects: [
