@@ -129,6 +129,16 @@ assert.equal(
   await statusOf('gateway', '/v2/pipeline', post({ requests: [{ type: 'execute', stmt: SELECT }] })),
   401,
 )
+for (const port of ['http', 'gateway']) {
+  const query = (headers = {}) =>
+    statusOf(
+      port,
+      '/console/api/sql',
+      post({ statements: [SELECT] }, { 'x-namespace': 'default', ...headers }),
+    )
+  assert.match(String(await query()), /40[13]/)
+  assert.equal(await query(as('admin')), 200)
+}
 for (const namespace of ['default', 'unused']) {
   const { address: wallet, sign } = ethereumWallet()
   const { text } = await pod(0).fetch('gateway', '/v1/auth/challenge', post({ wallet, namespace }))
@@ -175,7 +185,7 @@ assert.deepEqual(hosts(), before)
 
 step('a rolling update adds backups and a preferred leader')
 await upgrade({
-  leaderPriorities: [0, 1],
+  leaderPriorities: [1], // pod 0 restarts last, so it would not lead otherwise
   backup: { type: 'file', interval: '30s', sub: { dir: '/backups', name: 'db.sqlite.gz' } },
   extraVolumes: [{ name: 'backups', emptyDir: {} }],
   extraVolumeMounts: [{ name: 'backups', mountPath: '/backups' }],
@@ -183,8 +193,8 @@ await upgrade({
 await kubectl('rollout status statefulset/debros --timeout=10m')
 await settled(3)
 assert.ok(hosts().every((host) => !before.includes(host)))
-await eventually(async () => assert.ok((await ask(pod(0), '/nodes'))['debros-1'].leader))
-await eventually(() => pod(1).exec('test', '-s', '/backups/db.sqlite.gz'))
+await eventually(async () => assert.ok((await ask(pod(0), '/nodes'))['debros-0'].leader))
+await eventually(() => pod(0).exec('test', '-s', '/backups/db.sqlite.gz'))
 await pod(0).exec('debros', 'cluster', 'finalize')
 
 step('the Secret survives upgrades and "helm template"')
