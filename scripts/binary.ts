@@ -25,6 +25,7 @@ import { readTemplate, TEMPLATE_ASSET } from '../src/cli/init/template.ts'
 import { writeBuildInfo } from './build-info.ts'
 import { bundleForBinary } from './bundle.ts'
 import { commitTime } from './commit-time.ts'
+import { generateCodecs } from './generate-proto.ts'
 import { writeLicenses } from './licenses.ts'
 import { withoutSymbols } from './symbols.ts'
 
@@ -38,6 +39,7 @@ type Arch = keyof typeof NATIVE_CODE
 
 async function makeBinary(parts: string, arch: Arch): Promise<string> {
   const assets = join(parts, 'assets')
+  await generateCodecs()
   await bundleForBinary(root, parts, assets)
   writeBuildInfo(root, assets)
   writeLicenses(root, assets, { withNode: true })
