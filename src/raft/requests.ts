@@ -162,7 +162,7 @@ export function transferFailed(reason: string): DebrosError {
 }
 
 interface LeadershipTransfer {
-  /** @default the member with the most complete log */
+  /** @default the member with the most complete log, and then the others, since it may just have frozen */
   readonly to: NodeId | undefined
   readonly clock: Clock
   readonly settings: Pick<RaftSettings, 'electionTimeoutMs' | 'tickMs'>
@@ -177,12 +177,24 @@ export function runLeadershipTransfer(core: RaftCore, init: LeadershipTransfer, 
     fail('no other voter can take over')
     return
   }
-  const deadline = clock.now() + 2 * settings.electionTimeoutMs
+  const tried: NodeId[] = []
+  let deadline = 0
+  const noteAttempt = (): void => {
+    tried.push(core.status().transferTarget as NodeId)
+    deadline = clock.now() + 2 * settings.electionTimeoutMs
+  }
+  const tryAnother = (): boolean => {
+    const { transferTarget } = core.status()
+    const isSuperseded = transferTarget !== undefined && transferTarget !== tried.at(-1)
+    return init.to === undefined && !isStopped() && !isSuperseded && core.transferLeadership(undefined, tried)
+  }
+  noteAttempt()
   const poll = clock.every(settings.tickMs, () => {
     if (core.role !== 'leader') {
       poll.cancel()
       done(undefined, undefined)
     } else if (isStopped() || clock.now() > deadline || core.status().transferTarget === undefined) {
+      if (tryAnother()) return noteAttempt()
       poll.cancel()
       fail('the chosen node did not take over in time')
     }

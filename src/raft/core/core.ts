@@ -340,13 +340,13 @@ export class RaftCore {
   }
 
   /**
-   * Leader: hands over to `to`, or to the most up-to-date voter. Refuses proposals until that node has taken over or an
-   * election timeout has passed (thesis §3.10). Returns whether there is a node that can take over.
+   * Leader: hands over to `to`, or to the most up-to-date voter that was not `tried`. Refuses proposals until that node has
+   * taken over or an election timeout has passed (thesis §3.10). Returns whether there is a node that can take over.
    */
-  transferLeadership(to?: NodeId): boolean {
+  transferLeadership(to?: NodeId, tried: readonly NodeId[] = []): boolean {
     const state = this.#state
     if (state.role !== 'leader') return false
-    const target = to ?? this.#bestSuccessor()
+    const target = to ?? this.#bestSuccessor(tried)
     const progress = target === undefined ? undefined : state.progress.get(target)
     if (target === undefined || progress === undefined || !isVoter(state.config, target)) return false
     state.transferTarget = target
@@ -361,9 +361,11 @@ export class RaftCore {
     if (state.role !== 'follower') state.becomeFollower(state.term, undefined)
   }
 
-  #bestSuccessor(): NodeId | undefined {
+  #bestSuccessor(tried: readonly NodeId[]): NodeId | undefined {
     const state = this.#state
-    const voters = [...state.progress].filter(([id]) => state.config.voters.includes(id))
+    const voters = [...state.progress].filter(
+      ([id]) => state.config.voters.includes(id) && !tried.includes(id),
+    )
     const heard = voters.filter(([, progress]) => progress.recentActive)
     const candidates = heard.length > 0 ? heard : voters.filter(([, progress]) => progress.heardLately)
     return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0]
