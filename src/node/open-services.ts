@@ -289,6 +289,7 @@ function createCluster(
     {
       ...core,
       isReady: () => cluster.ready && consensus.resumed,
+      isDiverged: () => stateMachine.integrity?.diverged.includes(selfId) ?? false,
       isConnected: (peerId) => network.host.connection(peerId) !== undefined,
       logger,
     },

@@ -34,6 +34,8 @@ export interface LeaderPriorityComponents {
   readonly rpc: Pick<Rpc, 'handle' | 'call'>
   /** Whether this node serves requests. */
   readonly isReady: () => boolean
+  /** Whether the last consistency check found this node's data to be wrong. */
+  readonly isDiverged: () => boolean
   readonly isConnected: (peerId: string) => boolean
   readonly logger: Logger
 }
@@ -94,10 +96,12 @@ export class LeaderPriority extends BackgroundJob {
 
   /** Makes one offer, if this node is fit to lead. */
   async offer(): Promise<void> {
-    const { consensus, isReady, isConnected } = this.#components
+    const { consensus, isReady, isDiverged, isConnected } = this.#components
     const { selfId, priority } = this.#init
     const { voters, members } = consensus.config
     if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
+    // As the leader, it would serve that data, and send it to others in snapshots.
+    if (isDiverged()) return
     // Without a majority, its campaign would only depose the leader.
     const reached = members.filter(
       ({ id, peerId }) => voters.includes(id) && (id === selfId || isConnected(peerId)),

@@ -16,7 +16,7 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
   const handlers = new Map<string, Handler>()
   const elect = (leader: string) => Object.assign(state, { leader, term: state.term + 1 })
   const nodeOf = (id: keyof typeof priorities) => {
-    const health = { ready: true, connected: true, lag: 5 }
+    const health = { ready: true, diverged: false, connected: true, lag: 5 }
     const consensus = {
       config,
       configCommitted: true,
@@ -43,6 +43,7 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
       consensus,
       rpc,
       isReady: () => health.ready,
+      isDiverged: () => health.diverged,
       isConnected: () => health.connected,
       logger: silentLogger,
     }
@@ -120,4 +121,12 @@ test('leader priority - a leader of an older version stays', async () => {
   const { handlers, pass } = clusterOf({ a: 0, b: 0, c: 1 })
   handlers.clear()
   expect(await pass(20)).toEqual([])
+})
+
+test('leader priority - a node whose data has diverged waits until it agrees again', async () => {
+  const { c, pass } = clusterOf({ a: 1, b: 1, c: 3 })
+  c.diverged = true
+  expect(await pass(100)).toEqual([])
+  c.diverged = false
+  expect(await pass(100)).toEqual(['c at 106'])
 })
