@@ -4,6 +4,7 @@
  *
  * Once slow reads occupy all threads of a share, one more thread runs its other reads as trials, with a small budget. So short
  * reads and health checks still pass. A read that exceeds the budget waits for one of the other threads, and starts again.
+ * Reads that have waited for a thread to start are trials, too. Otherwise, a short one would wait for a start per slow one.
  *
  * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get an
  * eighth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
@@ -54,19 +55,34 @@ export class ReadShares {
     const slow = this.#slowOwners(nowMs)
     return (read, first) => {
       if (countInGroup(slow, read) >= this.#threadsMax(read)) return false
+      if (!mayTry(read) && this.#isSpare(thread, read, nowMs)) return false
       const ahead = owner ?? first
       if (ahead === undefined || isSameGroup(ahead, read)) return true
       return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)
     }
   }
 
-  /** Call this before a thread gets the reads. */
-  markTrials(reads: readonly Read[], nowMs: number): void {
-    const slow = this.#slowOwners(nowMs)
+  /** Call this before the thread gets the reads. Moves trials to the front. */
+  markTrials(thread: ReaderThread, reads: Read[], nowMs: number): void {
+    let hasTrials = false
     for (const read of reads) {
-      const isTrial = mayTry(read) && countInGroup(slow, read) >= this.#readersMax
+      const isTrial = mayTry(read) && (read.isDelayed === true || this.#isSpare(thread, read, nowMs))
       if (isTrial || read.request.isTrial === true) read.request = { ...read.request, isTrial }
+      hasTrials ||= isTrial
     }
+    if (hasTrials) reads.sort((a, b) => Number(!a.request.isTrial) - Number(!b.request.isTrial))
+  }
+
+  /** Whether the read's group has all its threads without this one. Any read but a trial may turn out to be slow. */
+  #isSpare(thread: ReaderThread, read: Read, nowMs: number): boolean {
+    if (this.#threads.size <= this.#readersMax) return false
+    const occupied = [...this.#threads].filter((other) => {
+      const { owner } = other
+      if (other === thread || owner === undefined || other.isStreaming) return false
+      if (isSameGroup(owner, read) && other.ranForMs(nowMs) >= LONG_MS) return true
+      return other.has((given) => given.request.isTrial !== true && isSameGroup(given, read))
+    })
+    return occupied.length >= this.#readersMax
   }
 
   #threadsMax(read: Read): number {

@@ -265,6 +265,10 @@ export class ReaderHost {
   #pausedMs = 0
   #sliceBeganMs: number | undefined
   #checksLeft = 0
+  /** Responses that wait to share a message, and the place of the last read that has ended. */
+  #held: ReadResponse[] = []
+  #heldThrough = 0
+  #reportedMs = 0
 
   constructor(
     engine: ReadEngine,
@@ -280,8 +284,7 @@ export class ReaderHost {
 
   handle({ first, publications, reads }: ReadBatch): void {
     this.#engine.follow(publications)
-    let responses: ReadResponse[] = []
-    let since = performance.now()
+    this.#reportedMs = performance.now()
     for (const [at, { id, request }] of reads.entries()) {
       const place = (first + at) | 0
       Atomics.store(this.#control, CONTROL.position, place)
@@ -289,14 +292,22 @@ export class ReaderHost {
       if (isThrough(place, Atomics.load(this.#control, CONTROL.skipThrough))) continue
       this.#checksLeft = request.isTrial === true ? TRIAL_CHECKS : Number.POSITIVE_INFINITY
       const response = this.#respond(id, request)
-      if (this.#checksLeft >= 0) responses.push(response)
-      const isLast = at === reads.length - 1
-      if (isLast || performance.now() - since < RESPONSE_DELAY_MS) continue
-      this.#post({ responses, through: place }, transferable(responses))
-      responses = []
-      since = performance.now()
+      if (this.#checksLeft >= 0) this.#held.push(response)
+      this.#heldThrough = place
+      if (at < reads.length - 1) this.#reportIfDue()
     }
-    this.#post({ responses, through: (first + reads.length - 1) | 0 }, transferable(responses))
+    this.#report((first + reads.length - 1) | 0)
+  }
+
+  #reportIfDue(): void {
+    if (performance.now() - this.#reportedMs >= RESPONSE_DELAY_MS) this.#report(this.#heldThrough)
+  }
+
+  #report(through: number): void {
+    const responses = this.#held
+    this.#post({ responses, through }, transferable(responses))
+    this.#held = []
+    this.#reportedMs = performance.now()
   }
 
   #respond(id: number, request: ReadRequest): ReadResponse {
@@ -330,6 +341,7 @@ export class ReaderHost {
     const { kind, namespace, statements, flag } = request
     if (kind === 'classify' || kind === 'parse') return this.#engine[kind](namespace, statements)
     const isAbandoned = (): boolean => {
+      if (this.#held.length > 0) this.#reportIfDue() // this read may never end
       this.#restIfThrottled() // nothing else is called while a statement runs
       return --this.#checksLeft < 0 || (flag !== undefined && this.#isRaised(flag))
     }

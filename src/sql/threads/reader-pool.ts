@@ -379,7 +379,7 @@ export class ReaderPool implements SqlActivity {
         (reads.length < room && admits(read, reads[0]) ? reads : left).push(read)
       this.#queue = left
       if (reads.length === 0) continue
-      this.shares.markTrials(reads, now)
+      this.shares.markTrials(thread, reads, now)
       thread.give(reads, this.#state, () => this.#state.whole())
       this.#checking ??= setTimeout(() => this.#checkBusy(), CHECK_MS)
     }
@@ -389,8 +389,15 @@ export class ReaderPool implements SqlActivity {
   #add(): void {
     const control = new SharedArrayBuffer(CONTROL.words * Int32Array.BYTES_PER_ELEMENT)
     const worker = this.#spawnWorker({ readFlags: this.#flags.memory, control })
+    let isStarting = true
     const thread: ReaderThread = new ReaderThread(worker, control, {
-      onReady: (left) => this.#ready(thread, left),
+      onReady: (left) => {
+        if (isStarting && this.#threads.size > 1 && this.#queue.length > 1) {
+          for (const read of this.#queue) read.isDelayed = true
+        }
+        isStarting = false
+        this.#ready(thread, left)
+      },
       onEnd: (error) => this.#lost(thread, error),
     })
     this.#threads.add(thread)
@@ -399,6 +406,8 @@ export class ReaderPool implements SqlActivity {
   #ready(thread: ReaderThread, left: readonly Read[]): void {
     this.#overdue.delete(thread)
     this.#queue.unshift(...left)
+    // Otherwise, each failed trial would overtake the slow reads that already wait.
+    if (left.length > 0) this.#queue.sort((a, b) => a.id - b.id)
     if (!this.#wasReady) for (const read of this.#queue) postpone(read)
     this.#wasReady = true
     if (this.#threads.size > 1) this.#trimming ??= setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()

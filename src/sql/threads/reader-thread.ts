@@ -27,6 +27,8 @@ export interface Read {
   isSettled: boolean
   /** It has exceeded the budget of a trial. */
   isSlow?: boolean
+  /** It has waited with others for an additional thread to start. */
+  isDelayed?: boolean
   /** Takes the rows of a stream. Call `next` for another piece. @default they are collected for the response */
   readonly take?: ((piece: ResultPiece, next: () => void) => void) | undefined
 }
