@@ -35,8 +35,8 @@ import { SHARES } from './shares.ts'
 import { SNAPSHOTS } from './snapshots.ts'
 import { STORAGE } from './storage.ts'
 import { VOTES } from './votes.ts'
-import { WINDOW_BUGS } from './windows.ts'
 import { WALLET_GRANTS } from './wallet-grants.ts'
+import { WINDOW_BUGS } from './windows.ts'
 
 /** B1 to B48. */
 export const BUGS_COUNT = 48
