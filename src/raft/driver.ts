@@ -12,6 +12,8 @@ import { CatchUpLog } from './catch-up-log.ts'
 import { ChangeReports } from './change-reports.ts'
 import { type ConfigChange, EMPTY_CONFIG } from './core/config.ts'
 import { RaftCore } from './core/core.ts'
+import { entryBytes } from './core/log.ts'
+import { RESENT_BYTES_MAX } from './core/progress.ts'
 import type {
   ClusterConfig,
   Entry,
@@ -59,6 +61,7 @@ export class RaftDriver {
   #core: RaftCore | undefined
   #ticker: Timer | undefined
   #passDue = false
+  #droppedLarge = false
   #stopped = false
   #lastContact: number | undefined
   #stopDone: (() => void) | undefined
@@ -274,13 +277,19 @@ export class RaftDriver {
     return this.#membership.retired !== undefined
   }
 
-  /** A follower that applies entries too slowly drops new ones. The leader sends them again later. */
+  /**
+   * A follower that applies entries too slowly drops new ones. The leader sends them again later. After a large batch, it
+   * also drops empty appends, because any response would make the leader send that batch again immediately.
+   */
   #mustWait(message: Message): boolean {
-    return (
-      message.type === 'append' &&
-      message.entries.length > 0 &&
-      this.#state.applier.backlogBytes > this.#init.settings.unappliedBytesMax
-    )
+    if (message.type !== 'append') return false
+    if (this.#state.applier.backlogBytes <= this.#init.settings.unappliedBytesMax) {
+      this.#droppedLarge = false
+      return false
+    }
+    const bytes = message.entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
+    this.#droppedLarge ||= bytes > RESENT_BYTES_MAX
+    return message.entries.length > 0 || this.#droppedLarge
   }
 
   /**

@@ -21,6 +21,7 @@ import {
   receiveVoteResponse,
 } from './election.ts'
 import { entryBytes } from './log.ts'
+import { RESENT_BYTES_MAX } from './progress.ts'
 import {
   broadcastHeartbeat,
   confirmReads,
@@ -258,7 +259,9 @@ export class RaftCore {
       progress.ackedRound = message.round
       confirmReads(state)
     }
-    if (progress.state === 'probe') {
+    // Heartbeats overtake entries, so this response does not mean that a probe was lost.
+    if (progress.probeBytes > RESENT_BYTES_MAX) probeInflight(state, message.from, progress)
+    else if (progress.state === 'probe') {
       progress.probeSent = false
       if (progress.match < state.log.lastIndex) sendAppend(state, message.from, progress)
     } else if (progress.state === 'replicate' && progress.stalled && progress.match < state.log.lastIndex) {

@@ -6,6 +6,9 @@
 import { assert } from '../../base/index.ts'
 import type { SnapshotMeta } from './types.ts'
 
+/** An unanswered probe up to this size is simply sent again, which saves a round trip if it was lost. */
+export const RESENT_BYTES_MAX = 16 * 1024
+
 export interface InflightLimits {
   readonly messagesMax: number
   readonly bytesMax: number
@@ -19,6 +22,8 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** In `probe`: a message has been sent and not answered yet. */
   probeSent = false
+  /** In `probe`: bytes of the entries from `next` on that may still be on their way. */
+  probeBytes = 0
   /** The entry `next` has to be read from disk. */
   awaitsSpilled = false
   /** In `snapshot`: the snapshot that is being sent. */
@@ -88,6 +93,7 @@ export class Progress {
       this.#inflightBytes += bytes
     } else {
       this.probeSent = true
+      this.probeBytes = bytes
     }
   }
 
@@ -125,6 +131,7 @@ export class Progress {
     if (this.next - 1 !== rejected) return false
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1)
     this.probeSent = false
+    this.probeBytes = 0
     return true
   }
 
@@ -150,6 +157,7 @@ export class Progress {
     this.state = state
     this.awaitsSpilled = false
     this.probeSent = false
+    this.probeBytes = 0
     this.sending = undefined
     this.#inflight = []
     this.#inflightBytes = 0
