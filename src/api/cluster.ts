@@ -86,8 +86,10 @@ export interface BranchOptions extends CallOptions {
 }
 
 export interface ClusterService {
-  /** The leader, as far as this node knows. */
+  /** The leader, as far as this node knows. Undefined until this node is ready. */
   leader(): LeaderAddress | undefined
+  /** Whether this node has a leader, but has not caught up with it since it started. */
+  readonly catchingUp?: boolean
   /** Full URL of the leader's HTTP API. Asks the leader if necessary. */
   leaderApiAddress(options?: CallOptions): Promise<string | undefined>
   /** Every member, learners included, sorted by id. Asks all of them in parallel. */

@@ -115,6 +115,10 @@ export class Cluster implements ClusterService {
     return this.#ready && this.detached === undefined
   }
 
+  get catchingUp(): boolean {
+    return !this.#ready && this.#components.consensus.leaderId !== undefined
+  }
+
   get detached(): Detached | undefined {
     return this.#components.consensus.retired ? this.#detached : undefined
   }

@@ -63,6 +63,11 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   const options = { signal, ...parameters.givenTimeout }
   // The node will never become ready, so callers must not wait for that.
   if (cluster.detached !== undefined) return `not a member: ${cluster.detached.message}`
+  // Its heartbeats show that the leader runs. A call would wait behind the entries.
+  if (cluster.catchingUp) {
+    lines.push('[+]leader ok')
+    return 'store not ready'
+  }
   const leader = cluster.leader()
   if (leader === undefined) return 'leader does not exist'
   if (leader.id !== node.id) {

@@ -251,6 +251,13 @@ describe('/readyz', () => {
       ['node ok', 'leader ok', 'store ok', 'db ok'],
     ],
     [
+      'catching up, so the leader is not published yet',
+      '',
+      ({ node }) => Object.assign(node, { ready: false, leader: undefined, catchingUp: true }),
+      503,
+      ['node ok', 'leader ok', 'store not ready'],
+    ],
+    [
       'starting',
       '',
       ({ node }) => Object.assign(node, { ready: false }),

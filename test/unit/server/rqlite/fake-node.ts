@@ -44,6 +44,7 @@ export class FakeNode {
   leaderApi: () => Promise<string | undefined> = async () => 'http://10.0.0.2:5001'
   members: NodeDescription[] = [member('node1', { leader: true })]
   ready = true
+  catchingUp = false
   integrity: NodeStatus['integrity']
   outbound: NodeStatus['outbound'] = {
     autoBackup: undefined,
@@ -155,6 +156,7 @@ export class FakeNode {
       leaderApiAddress: () => this.leaderApi(),
       nodes: async () => this.members,
       ready: this.ready,
+      catchingUp: this.catchingUp,
       detached: this.detached,
       transferLeadership: async (options = {}) => {
         this.asked.push({ transferTo: options.to, timeoutMs: options.timeoutMs })
