@@ -13,7 +13,7 @@ const COLUMNS: readonly Column[] = [
   ['NODE', ({ id }) => id],
   [
     'ROLE',
-    ({ leader, voter }, io) => (leader ? paint(io, 'green', 'leader') : voter ? 'follower' : 'read replica'),
+    ({ leader, voter }, io) => (leader ? paint(io, 'green', 'leader') : voter ? 'follower' : 'non-voter'),
   ],
   ['ANSWERS', ({ reachable, time }, io) => (reachable ? responseTime(time) : paint(io, 'red', 'no'))],
   ['HTTP API', ({ apiUrl }) => apiUrl],

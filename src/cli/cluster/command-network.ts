@@ -76,7 +76,7 @@ function formatHealth({ status, checks, lastUpdated, responseTimeMs }: HealthSta
 }
 
 function roleOf({ leader, voter, leaderPriority }: PeerInfo): string {
-  const role = leader ? 'leader' : voter ? 'follower' : 'read replica'
+  const role = leader ? 'leader' : voter ? 'follower' : 'non-voter'
   return voter && leaderPriority ? `${role} (priority ${leaderPriority})` : role
 }
 

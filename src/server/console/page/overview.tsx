@@ -75,7 +75,7 @@ function Members(): JSX.Element {
 
 function MemberRow(member: MemberHealth): JSX.Element {
   const { id, address, leader, voter, version, error, behind = 0, diskMs = 0, answerMs = 0 } = member
-  const role = leader ? 'leader' : voter ? 'follower' : 'read replica'
+  const role = leader ? 'leader' : voter ? 'follower' : 'non-voter'
   return (
     <tr data-silent={version === undefined}>
       <th scope="row">{id}</th>

@@ -49,7 +49,7 @@ describe('cluster nodes', () => {
       ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE', 'VERSION'],
       ['node1', 'leader', 'in 2.0 ms', api, 'node1:7001', '0.1.0'],
       ['node2', 'follower', 'in 2.0 ms', 'node2:7001', '0.1.0'],
-      ['node3', 'read replica', 'in 2.0 ms', 'node3:7001', '0.1.0'],
+      ['node3', 'non-voter', 'in 2.0 ms', 'node3:7001', '0.1.0'],
       ['node4', 'follower', 'no', 'node4:7001'],
       [''],
       ['node4 does not answer: refused'],

@@ -42,7 +42,7 @@ describe('status', () => {
       ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE', 'VERSION'],
       ['node1', 'leader', 'in 2.0 ms', 'http://node1:5001', 'node1:7001', '0.1.0'],
       ['node2', 'follower', 'no', 'node2:7001', '0.1.0'],
-      ['node3', 'read replica', 'in 2.0 ms', 'http://node3:5001', 'node3:7001', '0.1.0'],
+      ['node3', 'non-voter', 'in 2.0 ms', 'http://node3:5001', 'node3:7001', '0.1.0'],
       [''],
       ['node2 does not answer: timeout'],
       [''],
