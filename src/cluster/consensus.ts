@@ -172,6 +172,11 @@ export class Consensus {
     return withinLimits(limits, 'unknown', (resolve) => this.#driver.takeSnapshot(trailingEntries, resolve))
   }
 
+  /** See {@link RaftDriver.servesCatchUp}. */
+  get servesCatchUp(): boolean {
+    return this.#driver.servesCatchUp
+  }
+
   get snapshotsInUse(): readonly SnapshotMeta[] {
     return this.#driver.snapshotsInUse
   }

@@ -433,6 +433,16 @@ export class RaftDriver {
     return this.#core?.snapshotsInUse ?? []
   }
 
+  /** Whether a member needs a snapshot, or entries that only the leader retains. With another, it would start over. */
+  get servesCatchUp(): boolean {
+    const core = this.#core
+    const snapshot = core?.status().snapshot
+    if (core === undefined || snapshot === undefined) return false
+    const { trailingEntries, trailingBytes, catchUpMs, electionTimeoutMs } = this.#init.settings
+    const keptByAll = core.trailingStart(snapshot.index, trailingEntries, trailingBytes)
+    return core.hasFollowerBefore(keptByAll, Math.ceil(catchUpMs / electionTimeoutMs))
+  }
+
   /** Whether the files of the catch-up log may contain an entry up to `index`. */
   hasSpilled(index: number): boolean {
     return this.#catchUp?.holds(index) ?? false

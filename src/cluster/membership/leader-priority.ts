@@ -29,7 +29,7 @@ const MANUAL_MS = 300_000
 export interface LeaderPriorityComponents {
   readonly consensus: Pick<
     Consensus,
-    'status' | 'config' | 'leader' | 'configCommitted' | 'transferLeadership'
+    'status' | 'config' | 'leader' | 'configCommitted' | 'servesCatchUp' | 'transferLeadership'
   >
   readonly rpc: Pick<Rpc, 'handle' | 'call'>
   /** Whether this node serves requests. */
@@ -43,7 +43,7 @@ export interface LeaderPriorityComponents {
 export interface LeaderPriorityInit {
   readonly selfId: string
   readonly priority: number
-  readonly settings: Pick<RaftSettings, 'electionTimeoutMs' | 'trailingEntries'>
+  readonly settings: Pick<RaftSettings, 'electionTimeoutMs'>
   /** Monotonic milliseconds. @default performance.now */
   readonly now?: () => number
 }
@@ -159,15 +159,11 @@ export class LeaderPriority extends BackgroundJob {
 
   #mayStepDown(nowMs: number): boolean {
     const { consensus, isReady } = this.#components
-    const { term, transferTarget, progress, snapshot } = consensus.status
+    const { term, transferTarget } = consensus.status
     if (this.signal.aborted || !isReady() || !consensus.configCommitted) return false
     if (this.#transferring || transferTarget !== undefined) return false
     if (term === this.#kept.term && nowMs < this.#kept.untilMs) return false
-    // Only the leader keeps older entries. With another one, a member that needs them would start over.
-    const keptByAll = (snapshot?.index ?? 0) - this.#init.settings.trailingEntries
-    return ![...progress.values()].some(
-      (one) => one.heardLately && (one.state === 'snapshot' || one.match < keptByAll),
-    )
+    return !consensus.servesCatchUp
   }
 
   async #transfer(to: string): Promise<void> {

@@ -255,6 +255,7 @@ export class RaftCore {
     const progress = state.progress.get(message.from)
     if (progress === undefined) return
     progress.recentActive = true
+    progress.responded = true
     if (message.round > progress.ackedRound) {
       progress.ackedRound = message.round
       confirmReads(state)
@@ -432,6 +433,13 @@ export class RaftCore {
   /** Like {@link neededAfter}, without the followers whose next entries are gone already. */
   continuedAfter(silentPeriodsMax: number): number {
     return continuedAfter(this.#state, silentPeriodsMax)
+  }
+
+  /** Leader: whether a follower receives a snapshot or lacks `index`. Silence counts as in {@link neededAfter}. */
+  hasFollowerBefore(index: number, silentPeriodsMax: number): boolean {
+    return [...this.#state.progress.values()]
+      .filter((one) => one.heardLately || (one.responded && one.silentPeriods <= silentPeriodsMax))
+      .some((one) => one.state === 'snapshot' || one.match < index)
   }
 
   /** Returns entries after `index` that are about to be compacted. The caller keeps them until {@link dropSpilled}. */

@@ -33,6 +33,8 @@ export class Progress {
   /** Heard from since the last check-quorum, and in the period before that one. */
   recentActive = false
   #wasActive = false
+  /** Has answered a heartbeat of this leader. `recentActive` is true at first even if it is down. */
+  responded = false
   /** Number of periods without a message from it, up to the last check-quorum. */
   silentPeriods = 0
   /** Highest ReadIndex round it has answered. */

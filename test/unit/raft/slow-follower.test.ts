@@ -52,3 +52,23 @@ test('slow follower - asks for a dropped batch only once its backlog has room', 
   append(4)
   expect(bench.sent).toMatchObject([{ type: 'append-response', reject: true, hintIndex: 3 }])
 })
+
+test.each([
+  ['beyond the trailing entries', { trailingEntries: 1 }, ['b'], true],
+  ['beyond the trailing bytes', { trailingBytes: 150_000 }, ['b'], true],
+  ['within both', {}, ['b'], false],
+  ['down since the election', { trailingEntries: 1 }, [], false],
+])('slow follower - whether one that is %s depends on this leader', (_, settings, responding, expected) => {
+  const bench = leaderOfThree(settings)
+  write(bench)
+  heartbeats(bench, 1, 'c', ...responding)
+  bench.takeSnapshot()
+  bench.finishStateSnapshot()
+  bench.finishSave()
+  bench.finishCompaction()
+  // On a full link, heartbeats are seconds late.
+  heartbeats(bench, 50, 'c')
+  expect(bench.driver.servesCatchUp).toBe(expected)
+  heartbeats(bench, 600, 'c')
+  expect([bench.driver.role, bench.driver.servesCatchUp]).toEqual(['leader', false])
+})

@@ -11,7 +11,7 @@ type Handler = (bytes: Uint8Array, context: object) => Promise<Uint8Array>
 function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
   const members = Object.keys(priorities).map((id) => ({ id, peerId: id }))
   const config = { members, voters: ['a', 'b', 'c'] }
-  const state = { leader: 'a', term: 1, seconds: 0, failing: '', progress: new Map<string, object>() }
+  const state = { leader: 'a', term: 1, seconds: 0, failing: '', catchUp: false }
   const transfers: string[] = []
   const handlers = new Map<string, Handler>()
   const elect = (leader: string) => Object.assign(state, { leader, term: state.term + 1 })
@@ -20,13 +20,16 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
     const consensus = {
       config,
       configCommitted: true,
+      get servesCatchUp() {
+        return state.catchUp
+      },
       get leader() {
         return { id: state.leader }
       },
       get status() {
         const commit = 1_000 + 10 * state.seconds
         const role = state.leader === id ? 'leader' : 'follower'
-        return { ...state, role, config, commit, applied: commit - health.lag, snapshot: { index: 900 } }
+        return { ...state, role, config, commit, applied: commit - health.lag }
       },
       transferLeadership: async (to: string) => {
         transfers.push(`${to} at ${state.seconds}`)
@@ -50,7 +53,7 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
     const job = new LeaderPriority(components as unknown as LeaderPriorityComponents, {
       selfId: id,
       priority: priorities[id],
-      settings: { electionTimeoutMs: 1_000, trailingEntries: 100 },
+      settings: { electionTimeoutMs: 1_000 },
       now: () => state.seconds * 1_000,
     })
     return Object.assign(health, { job })
@@ -109,11 +112,11 @@ test.each([
   expect(await pass(400)).toEqual(expected)
 })
 
-test('leader priority - waits for a member that catches up, but not for a dead one', async () => {
+test('leader priority - waits for a member that catches up', async () => {
   const { state, pass } = clusterOf({ a: 0, b: 0, c: 1 })
-  state.progress.set('b', { heardLately: true, match: 10 })
+  state.catchUp = true
   expect(await pass(20)).toEqual([])
-  state.progress.set('b', { heardLately: false, match: 10 })
+  state.catchUp = false
   expect(await pass(20)).toEqual(['c at 21'])
 })
 
