@@ -385,7 +385,9 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const consensus = this.#fatal === undefined ? this.#raft?.consensus : undefined
     if (!this.#init.stepdownOnShutdown || consensus?.isLeader !== true) return true
     try {
-      await consensus.transferLeadership(undefined, { timeoutMs: HANDOVER_TIMEOUT_MS })
+      await this.#services?.leaderPriority.handOver()
+      if (consensus.isLeader)
+        await consensus.transferLeadership(undefined, { timeoutMs: HANDOVER_TIMEOUT_MS })
       await consensus.untilTermApplied(SUCCESSOR_WAIT_MS)
       return true
     } catch (error) {

@@ -2,8 +2,8 @@
  * Moves leadership to the voter with the highest priority. Elections ignore priorities, so they cost no availability.
  *
  * A healthy voter with a priority offers to lead, once per election timeout. The leader transfers leadership only in
- * response to an offer, so never to a node that has begun to stop. A cluster without priorities sends nothing. Older
- * versions make no offers, and reject them.
+ * response to an offer, so never to a node that has begun to stop. A stopping leader cannot wait, and goes by recent offers.
+ * A cluster without priorities sends nothing. Older versions make no offers, and reject them.
  */
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, pause } from '../../base/system/index.ts'
@@ -116,6 +116,22 @@ export class LeaderPriority extends BackgroundJob {
     else await this.#tellLeader(KEEP, EMPTY)
   }
 
+  /** For a leader that stops: tries the healthy voter with the highest priority, if there is one. Never rejects. */
+  async handOver(): Promise<void> {
+    const { consensus, isConnected, logger } = this.#components
+    this.#expire(consensus.status.term, this.#now())
+    const connected = consensus.config.members.filter(({ peerId }) => isConnected(peerId)).map(({ id }) => id)
+    const to = [...this.#offers]
+      .filter(([id, { steady }]) => steady > 0 && connected.includes(id))
+      .sort(([, a], [, b]) => b.priority - a.priority)[0]?.[0]
+    if (to === undefined) return
+    try {
+      await consensus.transferLeadership(to, { timeoutMs: this.#offerMs })
+    } catch (error) {
+      logger.debug({ to, error: errorMessage(error) }, 'the preferred successor did not take over')
+    }
+  }
+
   async #tellLeader(method: string, request: Uint8Array): Promise<void> {
     const { consensus, rpc, logger } = this.#components
     const { leader } = consensus
@@ -134,7 +150,7 @@ export class LeaderPriority extends BackgroundJob {
   /** Records an offer, and returns whether to transfer leadership now. */
   #accepts(id: string, { priority, appliedIndex }: LeadOffer): boolean {
     const { role, term, commit, config } = this.#components.consensus.status
-    if (role !== 'leader' || priority <= this.#init.priority || !config.voters.includes(id)) return false
+    if (role !== 'leader' || !config.voters.includes(id)) return false
     const atMs = this.#now()
     this.#expire(term, atMs)
     const attempt = this.#attempts.get(id)
@@ -142,7 +158,7 @@ export class LeaderPriority extends BackgroundJob {
     const last = this.#offers.get(id)
     const steady = last !== undefined && appliedIndex >= last.commit ? last.steady + 1 : 0
     this.#offers.set(id, { priority, atMs, term, commit, steady })
-    if (steady < STEADY_OFFERS) return false
+    if (priority <= this.#init.priority || steady < STEADY_OFFERS) return false
     if ([...this.#offers.values()].some((other) => other.priority > priority && other.steady > 0))
       return false
     return this.#mayStepDown(atMs)

@@ -133,3 +133,17 @@ test('leader priority - a node whose data has diverged waits until it agrees aga
   c.diverged = false
   expect(await pass(100)).toEqual(['c at 106'])
 })
+
+test.each([
+  ['healthy', 'c'],
+  ['lagging', 'b'],
+  ['stopping', 'b'],
+  ['frozen', 'a'],
+])('leader priority - a leader stops while the next in rank is %s', async (how, leader) => {
+  const cluster = clusterOf({ a: 3, b: 1, c: 2 })
+  if (how === 'frozen') cluster.state.failing = 'c'
+  await cluster.pass(10, () => UNFIT[how]?.(cluster))
+  await cluster.a.job.stop()
+  await cluster.a.job.handOver()
+  expect(cluster.state.leader).toBe(leader)
+})
