@@ -42,7 +42,15 @@ test.each(['one', 'every'])(
     )
     expect((await gateway.ask('POST', '/v1/storage/put?key=a', { headers, body: 'b' })).status).toBe(403)
 
+    const renew = async () => {
+      const body = { refresh_token: response.json.refresh_token, namespace }
+      const refreshed = await gateway.ask('POST', '/v1/auth/refresh', { body })
+      return [refreshed.status, (await gateway.ask('POST', '/v1/auth/token', { headers })).status]
+    }
+    expect(await renew()).toEqual([200, 200])
+
     await node().login.grant(grantee, [], { namespace })
+    expect(await renew()).toEqual([403, 403])
     expect((await logIn(namespace, wallet)).response.status).toBe(403)
   },
 )

@@ -200,6 +200,8 @@ export class WalletLogin implements NodeLogin {
     if (row === undefined || isOther || Number(expires) <= Date.now()) {
       throw new DebrosError('REFRESH_TOKEN_INVALID', 'invalid or expired refresh token')
     }
+    if (this.#init.requireWalletGrant)
+      await this.#checkGranted(parseWallet(String(subject)).address, String(namespace), options)
     return await issueToken(secrets, { namespace: String(namespace), subject: String(subject) }, Date.now())
   }
 
@@ -217,6 +219,8 @@ export class WalletLogin implements NodeLogin {
   async issueToken(options: CallOptions = {}): Promise<AccessToken> {
     const principal = principalIn(options)
     const { secrets } = this.#components
+    if (this.#init.requireWalletGrant && principal.kind === 'wallet')
+      await this.#checkGranted(principal.wallet, principal.namespace, options)
     return await issueToken(secrets, subjectOf(principal), Date.now())
   }
 
