@@ -135,7 +135,8 @@ export class JoinResponder {
     }
     throw new DebrosError(
       'JOIN_CLUSTER_MISMATCH',
-      `node ${nodeId} belongs to cluster ${clusterId}; this is cluster ${ours}. To join it, empty the node's data directory`,
+      `node ${nodeId} belongs to cluster ${clusterId}; this is cluster ${ours}. To join it, empty the node's data directory, ` +
+        'but copy it first: it may be the last copy of its cluster',
     )
   }
 
