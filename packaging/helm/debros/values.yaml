@@ -10,6 +10,8 @@ imagePullSecrets: []
 
 # Voters: 3 tolerate one failure, 5 tolerate two. Change it with "helm upgrade", not "kubectl scale".
 replicas: 3
+# Whether voters that all have empty volumes start a new cluster. Set it to false once the cluster runs.
+bootstrap: true
 # By pod ordinal; higher is preferred, and the default is 0. [2, 1] prefers pod 0 as the leader, then pod 1.
 leaderPriorities: []
 
@@ -31,11 +33,10 @@ persistence:
   # Default: the cluster's default class.
   storageClass: ''
 
-# A quarter of the memory limit becomes the database cache.
+# A quarter of the memory limit becomes the database cache. The memory request defaults to the limit.
 resources:
   requests:
     cpu: 500m
-    memory: 2Gi
   limits:
     memory: 2Gi
 

@@ -1,5 +1,7 @@
 /** The chart's objects, without a cluster. */
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { parse, parseAllDocuments, stringify } from 'yaml'
@@ -10,11 +12,16 @@ const EVERYTHING = {
   image: { repository: 'mine/debros', tag: '1' },
   imagePullSecrets: [{ name: 'pull' }],
   replicas: 5,
+  bootstrap: false,
+  resources: { limits: { memory: '1Gi', cpu: 0.5 } },
   leaderPriorities: [2, 1],
   readReplicas: { replicas: 2, nodeSelector: { pool: 'read' } },
   existingSecret: 'mine',
   persistence: { storageClass: 'fast' },
-  config: { database: { change_capture: 'stdout' }, raft: { snapshot_threshold: 10_000_000 } },
+  config: {
+    database: { change_capture: 'stdout' },
+    raft: { snapshot_threshold: 10_000_000, catch_up_disk: '1GiB', integrity_interval: 0, heartbeat: '0.1s' },
+  },
   ingress: {
     enabled: true,
     host: '*.example.org',
@@ -23,7 +30,10 @@ const EVERYTHING = {
     annotations: { a: '1' },
   },
   backup: { type: 's3', interval: '1h', sub: { bucket: 'b', path: 'db.sqlite.gz' } },
-  serviceMonitor: { enabled: true, labels: { release: 'prometheus' } },
+  serviceMonitor: {
+    enabled: true,
+    labels: { release: 'prometheus', 'app.kubernetes.io/instance': 'prometheus' },
+  },
   spread: { zones: 'DoNotSchedule' },
   nodeSelector: { pool: 'db' },
   tolerations: [{ operator: 'Exists' }],
@@ -31,7 +41,7 @@ const EVERYTHING = {
     nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1, preference: {} }] },
   },
   priorityClassName: 'high',
-  podAnnotations: { a: 'true' },
+  podAnnotations: { a: 'true', 'checksum/config': 'mine' },
   podLabels: { team: '7' },
   serviceAccount: { annotations: { role: 'backups' } },
   extraEnv: [{ name: 'A', value: '1' }],
@@ -44,12 +54,21 @@ const helm = (args: string[], values: object) =>
   run('helm', [...args, CHART, '-f', '-'], { input: JSON.stringify(values) })
 
 async function render(values: object) {
-  return parseAllDocuments(await helm(['template', 'debros'], values)).map((one) => one.toJS())
+  const documents = parseAllDocuments(await helm(['template', 'debros'], values))
+  expect(documents.flatMap(({ errors }) => errors)).toEqual([]) // such as duplicate keys
+  return documents.map((one) => one.toJS())
 }
 
 test.each([
   ['the defaults', {}],
-  ['one node', { replicas: 1, gateway: { enabled: false } }],
+  [
+    'one node',
+    {
+      replicas: 1,
+      gateway: { enabled: false },
+      backup: { type: 'file', interval: '30s', timestamp: true, keep: 3, sub: { dir: '/b', name: 'db' } },
+    },
+  ],
   ['every option', EVERYTHING],
 ])("chart - passes helm lint and Kubernetes' schemas with %s", async (_, values) => {
   await helm(['lint', '--strict'], values)
@@ -69,6 +88,9 @@ test('chart - has the version of the package', () => {
   const read = (path: string) => parse(readFileSync(join(CHART, path), 'utf8'))
   const { version } = read('../../../package.json')
   expect(read('Chart.yaml')).toMatchObject({ version, appVersion: version })
+  expect(readFileSync(join(CHART, '../../../docs/operating/kubernetes.md'), 'utf8')).toContain(
+    `/debros:${version}"`,
+  )
 })
 
 test('chart - renders the same every time with an existing Secret', async () => {
@@ -103,7 +125,87 @@ test('chart - settings reach the nodes unchanged, and Services add none', async 
   expect(pods.map((pod) => pod.enableServiceLinks)).toEqual([false, false, false])
 })
 
+test("chart - knows the nodes' settings", async () => {
+  await run(process.execPath, [join(CHART, '../../../scripts/chart-schema.ts'), '--check'])
+})
+
+test('chart - every value that is not required can be null', async () => {
+  const schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
+  const nulls = (values: object, { required = [], properties }) =>
+    Object.fromEntries(
+      Object.entries(values).map(([key, value]) => {
+        if (!required.includes(key)) return [key, null]
+        return [key, typeof value === 'object' ? nulls(value, properties[key]) : value]
+      }),
+    )
+  const values = nulls(parse(readFileSync(join(CHART, 'values.yaml'), 'utf8')), schema)
+  values.readReplicas.replicas = 1
+  values.serviceMonitor.enabled = true
+  expect(JSON.stringify(await render(values))).not.toMatch(/<nil>|<no value>/)
+})
+
+test('chart - generates no Secret for existing volumes', async () => {
+  const resources = ['Secret', 'PersistentVolumeClaim', 'ConfigMap', 'Service', 'ServiceAccount']
+  const groups = { v1: resources, 'apps/v1': ['StatefulSet'], 'policy/v1': ['PodDisruptionBudget'] }
+  const objects = {
+    '/version': { major: '1', minor: '34', gitVersion: 'v1.34.0' },
+    '/api': { versions: ['v1'] },
+    '/apis': {
+      groups: ['apps', 'policy'].map((name) => ({
+        name,
+        versions: [{ groupVersion: `${name}/v1`, version: 'v1' }],
+      })),
+    },
+  }
+  for (const [groupVersion, kinds] of Object.entries(groups)) {
+    const resources = kinds.map((kind) => ({ kind, name: `${kind.toLowerCase()}s`, namespaced: true }))
+    objects[`/${groupVersion === 'v1' ? 'api' : 'apis'}/${groupVersion}`] = { groupVersion, resources }
+  }
+  await using server = createServer((request, response) => {
+    const found = objects[request.url.split('?')[0]]
+    response.writeHead(found ? 200 : 404, { 'content-type': 'application/json' }).end(JSON.stringify(found))
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const flags = ['--dry-run=server', '--disable-openapi-validation', '--take-ownership', '--namespace=db']
+  const install = (values = {}) =>
+    helm(
+      ['template', 'debros', ...flags, `--kube-apiserver=http://127.0.0.1:${server.address().port}`],
+      values,
+    )
+  const add = (kind: string, name: string, data?: object) => {
+    objects[`/api/v1/namespaces/db/${kind.toLowerCase()}s/${name}`] = {
+      apiVersion: 'v1',
+      kind,
+      metadata: { name },
+      data,
+    }
+  }
+
+  await install()
+  add('PersistentVolumeClaim', 'data-debros-1')
+  await expect(install()).rejects.toThrow(/data-debros-1 exists, but the Secret/)
+  await install({ existingSecret: 'mine' })
+  add('Secret', 'debros', { 'cluster-secret': 'a2VwdA==' })
+  expect(await install()).toContain('cluster-secret: a2VwdA==')
+})
+
 test.each([
+  [{ config: { raft: { snapshot_treshold: 5 } } }, /snapshot_treshold/],
+  [{ config: { raft: { catch_up_disk: '1Gi' } } }, /catch_up_disk/],
+  [{ config: { raft: { heartbeat: 100 } } }, /heartbeat/],
+  [{ config: { logging: { level: 'loud' } } }, /level/],
+  [{ config: { node: null } }, /schema.*node/s],
+  [{ config: { gateway: { require_auth: null } } }, /require_auth/],
+  [{ config: { gateway: { api_keys: 'key' } } }, /not secret/],
+  [{ backup: { ...EVERYTHING.backup, kep: 3 } }, /kep/],
+  [{ backup: { ...EVERYTHING.backup, keep: 3 } }, /keep needs/],
+  [{ backup: { ...EVERYTHING.backup, sub: { bucket: 'b', path: 'p', endpont: 'e' } } }, /endpont/],
+  [{ gateway: null }, /schema.*gateway/s],
+  [{ leaderPriorities: [0, 0, 0, 5] }, /than the 3 voters/],
+  [{ resources: { requests: { memory: '2049Mi' } } }, /exceeds/],
+  [{ resources: { limits: { cpu: 0.25 } } }, /exceeds/],
+  [{ readReplicas: { resources: { limits: { memory: '1GB' } } } }, /not a quantity/],
+  [{ extraEnv: [{ name: 'VOTERS', value: '1' }] }, /the chart sets it/],
   [{ replicas: 0 }, /replicas/],
   [{ replicas: 2 }, /replicas/],
   [{ replicaCount: 5 }, /replicaCount/],

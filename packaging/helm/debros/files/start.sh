@@ -1,10 +1,17 @@
-# Starts a pod's node; the arguments go to "debros node". VOTERS comes from the ConfigMap when the container starts, so
-# scaling restarts no running pod.
+# Starts a pod's node; the arguments go to "debros node". VOTERS and BOOTSTRAP come from the ConfigMap when the container
+# starts, so changing them restarts no running pod.
 set -eu
 
 # fsGroup makes mounted Secrets readable by the group. These copies are private, and in memory.
 install -m 600 /etc/debros/secret/auth.json /etc/debros/secret/cluster-secret /run/debros/
 unset ADMIN_PASSWORD DEBROS_USER # they are for "kubectl exec"
+
+expect=$VOTERS
+if [ "$BOOTSTRAP" != true ]; then
+  # More than there can be, so an empty node only waits to join. Without the flag, it rejects its own join address.
+  expect=99
+  echo 'the value "bootstrap" is false: with an empty volume, this pod waits for an existing cluster' >&2
+fi
 
 join=
 for i in $(seq 0 $((VOTERS - 1))); do
@@ -12,7 +19,7 @@ for i in $(seq 0 $((VOTERS - 1))); do
   # Bootstrapping takes ALL voters, each with an empty volume. So while one voter has data, even if it is down, pods
   # that lost theirs can only wait and join. Read replicas, and pods added by "kubectl scale", never bootstrap.
   if [ "$POD_NAME" = "$STATEFUL_SET-$i" ]; then
-    set -- "$@" --bootstrap-expect "$VOTERS" --bootstrap-expect-timeout 1h
+    set -- "$@" --bootstrap-expect "$expect" --bootstrap-expect-timeout 1h
   fi
 done
 

@@ -61,3 +61,11 @@ env:
   - name: DEBROS_USER
     value: admin:$(ADMIN_PASSWORD)
 {{- end }}
+
+{{/* A quantity such as 500m or 2Gi, as a number. */}}
+{{- define "debros.quantity" -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
+{{- if not (hasKey $units $unit) }}{{ fail (printf "resources: %v is not a quantity such as 500m or 2Gi" .) }}{{ end }}
+{{- mulf (trimSuffix $unit (toString .)) (get $units $unit) }}
+{{- end }}

@@ -5,6 +5,8 @@ metadata:
   {{- include "debros.metadata" . | nindent 2 }}
 data:
   voters: {{ quote .Values.replicas }}
+  read-replicas: {{ quote .Values.readReplicas.replicas }}
+  bootstrap: {{ quote .Values.bootstrap }}
   start.sh: |
     {{- .Files.Get "files/start.sh" | trim | nindent 4 }}
   voter.yaml: |

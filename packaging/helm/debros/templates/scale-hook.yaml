@@ -16,19 +16,21 @@ spec:
     metadata:
       # Another name keeps this pod out of the Services.
       {{- $labels := set (include "debros.selector" . | fromYaml) "app.kubernetes.io/name" "debros-scale" }}
-      labels: {{- merge $labels .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge $labels (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       {{- include "debros.pod" . | nindent 6 }}
       restartPolicy: Never
+      # As PID 1, the shell ignores SIGTERM, and would keep removing members after the deadline.
+      terminationGracePeriodSeconds: 1
       {{- range $key := list "nodeSelector" "tolerations" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- end }}
-      {{- with .Values.affinity.nodeAffinity }}
+      {{- with (.Values.affinity).nodeAffinity }}
       affinity:
         nodeAffinity: {{- toYaml . | nindent 10 }}
       {{- end }}
@@ -47,6 +49,9 @@ spec:
             - name: CURRENT_VOTERS
               valueFrom:
                 configMapKeyRef: {name: {{ include "debros.name" . }}, key: voters, optional: true}
+            - name: CURRENT_READ_REPLICAS
+              valueFrom:
+                configMapKeyRef: {name: {{ include "debros.name" . }}, key: read-replicas, optional: true}
           resources:
             requests: {cpu: 100m, memory: 128Mi}
             limits: {cpu: '1', memory: 512Mi}

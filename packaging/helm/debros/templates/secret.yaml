@@ -16,6 +16,12 @@ data:
   {{- with (lookup "v1" "Secret" .Release.Namespace $name).data }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
+  {{- range $i := until (int .Values.replicas) }}
+    {{- $claim := printf "data-%s-%d" $name $i }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+      {{- fail (printf "the claim %s exists, but the Secret %s does not. A new one would replace the passwords and the key of the backups. Restore it, or set existingSecret" $claim $name) }}
+    {{- end }}
+  {{- end }}
   {{- $admin := dict "username" "admin" "password" (randAlphaNum 32) "perms" (list "all") }}
   {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list "status") }}
   {{- $probes := dict "username" "*" "perms" (list "ready") }}

@@ -3,7 +3,7 @@ kind: ServiceAccount
 metadata:
   name: {{ include "debros.name" . }}
   {{- include "debros.metadata" . | nindent 2 }}
-  {{- with .Values.serviceAccount.annotations }}
+  {{- with (.Values.serviceAccount).annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 automountServiceAccountToken: false

@@ -3,10 +3,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "debros.name" . }}
-  {{- include "debros.metadata" . | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- $own := dict "labels" (.Values.serviceMonitor.labels | default dict) }}
+  {{- mergeOverwrite (include "debros.metadata" . | fromYaml) $own | toYaml | nindent 2 }}
 spec:
   # The headless Service lists every pod once, ready or not.
   selector:

@@ -17,15 +17,16 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+  # Many versions of Kubernetes ignore this during a Parallel update, so nothing may rely on it.
   minReadySeconds: 10
   selector:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (dict) $selector .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (dict) $selector (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         checksum/config: {{ list .Values.config .Values.backup (.Files.Get "files/start.sh") | toJson | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
+        {{- with omit (.Values.podAnnotations | default dict) "checksum/config" }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
@@ -82,6 +83,9 @@ spec:
             - name: VOTERS
               valueFrom:
                 configMapKeyRef: {name: {{ $name }}, key: voters}
+            - name: BOOTSTRAP
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}, key: bootstrap}
             - name: LEADER_PRIORITIES
               value: {{ join " " .Values.leaderPriorities | quote }}
             {{- with .Values.extraEnv }}

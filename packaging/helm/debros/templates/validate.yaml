@@ -7,15 +7,45 @@
 {{- if and .Values.ingress.enabled (not (and .Values.gateway.enabled .Values.ingress.host)) }}
   {{- fail "ingress.enabled needs ingress.host and gateway.enabled" }}
 {{- end }}
+{{- if gt (len (.Values.leaderPriorities | default list)) (int .Values.replicas) }}
+  {{- fail (printf "leaderPriorities has more entries than the %v voters" .Values.replicas) }}
+{{- end }}
+{{- with .Values.backup }}
+  {{- if and .keep (not (and .timestamp (eq .type "file"))) }}
+    {{- fail "backup.keep needs type: file and timestamp: true" }}
+  {{- end }}
+  {{- if ($.Values.config.database).auto_backup_file }}
+    {{- fail "set either backup or config.database.auto_backup_file" }}
+  {{- end }}
+{{- end }}
+{{- range $resources := compact (list .Values.resources .Values.readReplicas.resources) }}
+  {{- range $key, $limit := $resources.limits }}
+    {{- $request := get ($resources.requests | default dict) $key | default 0 }}
+    {{- if and $limit (gt (include "debros.quantity" $request | float64) (include "debros.quantity" $limit | float64)) }}
+      {{- fail (printf "resources.requests.%s (%v) exceeds its limit (%v); set both" $key $request $limit) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- range $key, $taken := dict
+  "extraEnv" (list "STATEFUL_SET" "PEER_DOMAIN" "ADMIN_PASSWORD" "DEBROS_USER" "POD_NAME" "VOTERS" "BOOTSTRAP" "LEADER_PRIORITIES")
+  "extraVolumes" (list "data" "config" "secret" "run" "tmp")
+}}
+  {{- range get $.Values $key | default list }}
+    {{- if has .name $taken }}{{ fail (printf "%s cannot contain %s: the chart sets it" $key .name) }}{{ end }}
+  {{- end }}
+{{- end }}
 
 {{- $rejected := dict
   "the chart sets it" (list
     "node.id" "node.type" "node.data_dir" "node.key_file" "node.listen_addresses" "http.host" "http.auth_file"
     "discovery.http_adv_address" "discovery.raft_adv_address" "gateway.listen_addr" "raft.host" "raft.non_voter"
-    "database.rqlite_port" "database.rqlite_raft_port" "database.rqlite_join_address"
+    "database.data_dir" "database.rqlite_port" "database.rqlite_raft_port" "database.rqlite_join_address"
     "cluster.join_as" "cluster.bootstrap_expect" "cluster.bootstrap_expect_timeout")
   "use existingSecret" (list "cluster.secret" "cluster.secret_file")
-  "the probes and the hook use plain HTTP" (list "http.tls_cert_file")
+  "the probes and the hook use plain HTTP" (list
+    "http.tls_cert_file" "http.tls_key_file" "http.tls_ca_file" "http.tls_verify_client" "http.tls_verify_common_name")
+  "use leaderPriorities" (list "raft.leader_priority")
+  "a ConfigMap is not secret; use extraEnvFrom" (list "gateway.api_keys")
   "every restart would shrink the cluster" (list "cluster.remove_on_shutdown")
   "run \"debros restore\" after the install" (list "database.auto_restore_file")
 }}
