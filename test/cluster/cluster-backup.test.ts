@@ -226,3 +226,22 @@ test('cluster backup - has everything as of one log entry, while clients write',
   isOver = true
   await writing
 })
+
+test('cluster backup - two can overlap, such as a scheduled and a requested one, each with its own state', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  const { node } = cluster.nodes[0]!
+  await node.database.execute(['CREATE TABLE t (v)'])
+  const [unread, older] = await Promise.all([node.cluster.backup(), node.cluster.backup()])
+  await expect(node.cluster.backup()).rejects.toMatchObject({ code: 'BACKUP_BUSY', retryable: true })
+  await unread.chunks[Symbol.asyncIterator]().return?.()
+  await node.database.execute(['INSERT INTO t VALUES (1)'])
+  await node.storage.put(bytes('a'), bytes('1'))
+  const newer = await backupOf(node)
+
+  for (const [count, file] of [await bytesOf(older.chunks), newer].entries()) {
+    expect(await node.cluster.restore(once(file), { replace: true })).toMatchObject({ keys: count })
+    expect((await node.database.query(['SELECT count(*) FROM t'])).results).toMatchObject([
+      { values: [[count]] },
+    ])
+  }
+})

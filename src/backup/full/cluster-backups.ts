@@ -34,6 +34,9 @@ import { Restoration, type RestorationComponents } from './restoration.ts'
 /** The rest of the time is left for writes and the network. */
 const PACE = { parts: 4, usingIsWork: false }
 
+/** Each pins a state. There is room for two, so that a scheduled backup never makes an operator's fail. */
+const BACKUPS_MAX = 2
+
 /** The most namespaces that an error message lists. */
 const NAMES_MAX = 5
 
@@ -58,7 +61,7 @@ export interface ClusterBackupsInit {
 export class ClusterBackups {
   readonly #components: ClusterBackupsComponents
   readonly #init: ClusterBackupsInit
-  #isTaking = false
+  #taking = 0
   #isRestoring = false
 
   constructor(components: ClusterBackupsComponents, init: ClusterBackupsInit) {
@@ -69,8 +72,8 @@ export class ClusterBackups {
   /** See {@link ClusterService.backup}. */
   async backup(options: CallOptions = {}): Promise<ClusterBackup> {
     const namespace = options.namespace === undefined ? undefined : checkNamespace(options.namespace)
-    if (this.#isTaking) throw busy('a backup of the cluster is being taken')
-    this.#isTaking = true
+    if (this.#taking >= BACKUPS_MAX) throw busy('too many backups of the cluster are being taken')
+    this.#taking++
     try {
       await this.#catchUp(options)
       if (namespace !== undefined) await checkKnown(this.#components, namespace)
@@ -86,7 +89,7 @@ export class ClusterBackups {
       }
       const chunks = new LentChunks(paced(writeBackup(about, files), PACE), {
         release: () => {
-          this.#isTaking = false
+          this.#taking--
           release()
         },
         idleMs: BACKUP_IDLE_MS,
@@ -94,7 +97,7 @@ export class ClusterBackups {
       })
       return { servedBy: this.#init.servedBy(), index, chunks }
     } catch (error) {
-      this.#isTaking = false
+      this.#taking--
       throw error
     }
   }
