@@ -190,8 +190,14 @@ export class ReaderThread {
     return Math.min(this.ranForMs(nowMs), nowMs - this.#takenAtMs)
   }
 
-  /** Takes back the reads that it has not started. */
+  /**
+   * Takes back the reads that wait behind one that it has started. Until then, it may only be receiving large parameters.
+   * Every thread would take as long for that, so the reads would be passed around forever.
+   */
   withdraw(): readonly Read[] {
+    this.#look(performance.now())
+    const [oldest] = this.#given
+    if (oldest === undefined || !isThrough(oldest.place, this.#position)) return []
     Atomics.store(this.#control, CONTROL.skipThrough, this.#lastPlace)
     this.#look(performance.now())
     const left = this.#given.filter(
