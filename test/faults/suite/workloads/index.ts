@@ -10,6 +10,7 @@ import { listAppend } from './list-append.ts'
 import { pages } from './pages.ts'
 import { queued } from './queued.ts'
 import { registers } from './registers.ts'
+import { offlineSync, tenant } from './restricted.ts'
 import { revokedKeys } from './revoked-keys.ts'
 import { rows } from './rows.ts'
 import { schema } from './schema.ts'
@@ -19,6 +20,6 @@ import type { WorkloadKind } from './workload.ts'
 export const WORKLOADS: readonly WorkloadKind[] = [
   ...[listAppend, registers, bank, counter, schema, queued, levels],
   ...[gatewaySet, keysAndValues, leases, feeds, rows, revokedKeys, pages],
-  ...[interactiveLists, interactiveBank],
+  ...[interactiveLists, interactiveBank, tenant, offlineSync],
 ]
 export { type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
