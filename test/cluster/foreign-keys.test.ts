@@ -58,7 +58,7 @@ async function restoredChildren(node: DebrosNode): Promise<unknown> {
   const { raftIndex } = await node.database.execute(['CREATE TABLE mark (x)'])
   const args = `restore --before ${raftIndex} --namespace default --as past --api ${node.apiUrl}`
   expect(await debros(args.split(' '))).toMatchObject({ code: 0, error: '' })
-  return await children(node, { namespace: 'past' })
+  return await children(node, { namespace: 'past', level: 'linearizable' })
 }
 
 test.each([
