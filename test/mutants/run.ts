@@ -29,12 +29,13 @@ export async function runMutants(init: RunInit): Promise<RunResult> {
     for (let i = 0; i < jobs; i++) workspaces.push(await Workspace.create())
     const baseline = init.discover ? [] : await checkBaseline(workspaces, mutants, signal)
     if (baseline.length > 0) return { baseline, results: [] }
+    const compiled = await compileTogether(workspaces, mutants, signal)
     const results: MutantResult[] = new Array(mutants.length)
     let next = 0
     let done = 0
     await shared(workspaces, async (workspace) => {
       for (let at = next++; at < mutants.length; at = next++) {
-        const result = await runMutant(workspace, mutants[at] as NamedMutant, init)
+        const result = await runMutant(workspace, mutants[at] as NamedMutant, init, compiled)
         results[at] = result
         init.onProgress(++done, result)
       }
@@ -90,11 +91,44 @@ function groupsOf(catchers: readonly Catcher[]): Catcher[][] {
   return [...groups.values()].sort((a, b) => Number(a[0]?.kind === 'test') - Number(b[0]?.kind === 'test'))
 }
 
-async function runMutant(workspace: Workspace, mutant: NamedMutant, init: RunInit): Promise<MutantResult> {
+/** The compiler takes longer than most catchers, so mutants of different files share a run. Returns those that passed. */
+async function compileTogether(
+  workspaces: readonly Workspace[],
+  mutants: readonly NamedMutant[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<NamedMutant>> {
+  const editsOf = (group: readonly NamedMutant[]) => group.flatMap(({ edits }) => edits)
+  const groups: NamedMutant[][] = []
+  for (const mutant of mutants) {
+    const files = new Set(mutant.edits.map(({ file }) => file))
+    const free = groups.find((group) => !editsOf(group).some(({ file }) => files.has(file)))
+    if (free === undefined) groups.push([mutant])
+    else free.push(mutant)
+  }
+  const compiled = new Set<NamedMutant>()
+  await shared(workspaces, async (workspace) => {
+    for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
+      const errors = await workspace.mutated(editsOf(group), () => checkTypes(workspace, signal))
+      if (errors === undefined) for (const mutant of group) compiled.add(mutant)
+      else {
+        const others = group.filter(({ edits }) => !edits.some(({ file }) => errors.includes(file)))
+        if (others.length > 0 && others.length < group.length) groups.push(others)
+      }
+    }
+  })
+  return compiled
+}
+
+async function runMutant(
+  workspace: Workspace,
+  mutant: NamedMutant,
+  init: RunInit,
+  compiled: ReadonlySet<NamedMutant>,
+): Promise<MutantResult> {
   const { simulate, discover, signal } = init
   const started = performance.now()
   return await workspace.mutated(mutant.edits, async () => {
-    const typeErrors = await checkTypes(workspace, signal)
+    const typeErrors = compiled.has(mutant) ? undefined : await checkTypes(workspace, signal)
     const isProgram = typeErrors === undefined
     const checks = isProgram && !discover ? await runChecks(workspace, mutant.caughtBy, signal) : []
     const failing =
