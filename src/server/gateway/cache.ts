@@ -21,7 +21,11 @@ const MAP = z.object({ dmap: NAME })
 const KEY = MAP.extend({ key: NAME })
 const KEYS = MAP.extend({ keys: z.array(NAME).min(1).max(keysMax) })
 const ENTRY = KEY.extend({ value: z.unknown() })
-const PUT = ENTRY.extend({ ttl: z.string().nullish().describe('Such as 10m; no expiry by default') })
+const TTL = z.string().meta({ pattern: '^(\\+?(0|(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)([nuµμm]?s|m|h))+))?$' })
+const PUT = KEY.extend({
+  value: z.unknown().meta({ not: { type: 'null' } }),
+  ttl: TTL.nullish().describe('Such as 10m; no expiry by default'),
+})
 const SCAN = MAP.extend({ match: z.string().max(patternCharsMax).nullish() })
 const KEY_BODY = { schema: KEY, refusal: 'dmap and key are required' }
 const DONE = { 200: OK.extend(KEY.shape) }

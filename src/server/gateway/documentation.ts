@@ -28,7 +28,11 @@ export function describeRoutes(
     servers: [{ url: '/', description: 'The gateway that serves this document' }],
     paths: Object.fromEntries(paths),
     components: {
-      schemas: { Error: schemaOf(ERROR, 'output'), ...Object.fromEntries(routes.flatMap(eventOf)) },
+      schemas: {
+        Error: schemaOf(ERROR, 'output'),
+        ...Object.fromEntries(routes.flatMap(eventOf)),
+        ...Object.fromEntries(routes.flatMap(({ body }) => Object.entries(body?.components ?? {}))),
+      },
       securitySchemes: {
         key: { type: 'apiKey', in: 'header', name: 'X-API-Key' },
         bearer: { type: 'http', scheme: 'bearer', description: 'An access token or an API key' },

@@ -55,6 +55,8 @@ export interface JsonBody<Body = unknown> {
   readonly refusal: string
   /** Fields that the schema treats as optional, because the handler has its own error for missing ones. */
   readonly needs?: readonly string[]
+  /** Named JSON Schemas that the schema's metadata refers to. */
+  readonly components?: Readonly<Record<string, object>>
 }
 
 export interface Route<Body = unknown> {

@@ -65,7 +65,20 @@ test('generated clients - openapi-python-client', { timeout: 600_000 }, async ()
   await run('python3', ['-m', 'venv', 'python'])
   const python = join(directory, 'python/bin/python')
   await run(python, ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...PYTHON])
-  const from = ['--path', 'openapi.json', '--meta', 'none', '--output-path', 'gateway_client']
+  await writeFile(
+    join(directory, 'python.yml'),
+    'content_type_overrides: { application/x-ndjson: text/plain }',
+  )
+  const from = [
+    '--config',
+    'python.yml',
+    '--path',
+    'openapi.json',
+    '--meta',
+    'none',
+    '--output-path',
+    'gateway_client',
+  ]
   await run(join(directory, 'python/bin/openapi-python-client'), ['generate', '--fail-on-warning', ...from], {
     PATH: `${join(directory, 'python/bin')}:${process.env.PATH}`,
   })

@@ -5,6 +5,8 @@ import type { RowValue, StepCondition } from '../../../sql/portable/index.ts'
 import { int64Of } from '../../sql-values.ts'
 import { HRANA_CONDITION_DEPTH } from '../limits.ts'
 
+/** Node's decoder skips invalid characters. This pattern needs no stack, unlike one that counts them. */
+const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 const ID = z.int32()
 const TEXT = z.string().transform((text) => text.toWellFormed())
 
@@ -21,11 +23,40 @@ function fromJson({ type, value, base64 }: z.output<typeof JSON_VALUE>): RowValu
     case 'text':
       return typeof value === 'string' ? value.toWellFormed() : undefined
     case 'blob':
-      // Node's decoder skips invalid characters. This pattern needs no stack, unlike one that counts them.
-      return base64 != null && /^[A-Za-z0-9+/]*={0,2}$/.test(base64)
-        ? Buffer.from(base64, 'base64')
-        : undefined
+      return base64 != null && BASE64.test(base64) ? Buffer.from(base64, 'base64') : undefined
   }
+}
+
+const named = (name: string): { $ref: string } => ({ $ref: `#/components/schemas/Hrana${name}` })
+
+function variant(types: readonly string[], fields: object = {}): object {
+  const properties = { type: { type: 'string', enum: types }, ...fields }
+  return { type: 'object', properties, required: Object.keys(properties) }
+}
+
+/** What `fromJson` and `isCondition` accept, for the OpenAPI document. */
+export const components = {
+  HranaValue: {
+    anyOf: [
+      variant(['null']),
+      variant(['integer'], { value: { type: 'string', pattern: '^-?[0-9]{1,19}$' } }),
+      variant(['float'], { value: { type: 'number', format: 'double' } }),
+      variant(['text'], { value: { type: 'string' } }),
+      variant(['blob'], { base64: { type: 'string', pattern: BASE64.source } }),
+    ],
+  },
+  HranaCondition: {
+    anyOf: [
+      variant(['is_autocommit']),
+      variant(['ok', 'error'], {
+        step: { type: 'integer', format: 'int64', minimum: 0, maximum: 2 ** 32 - 1 },
+      }),
+      named('Negation'),
+      named('Junction'),
+    ],
+  },
+  HranaNegation: variant(['not'], { cond: named('Condition') }),
+  HranaJunction: variant(['and', 'or'], { conds: { type: 'array', items: named('Condition') } }),
 }
 
 const JSON_VALUE = z.object({
@@ -34,11 +65,15 @@ const JSON_VALUE = z.object({
   base64: z.string().nullish(),
 })
 
-const VALUE = JSON_VALUE.transform((json, { issues }) => {
-  const value = fromJson(json)
-  if (value === undefined) issues.push({ code: 'custom', input: json })
-  return value ?? null
-})
+const VALUE = z
+  .unknown()
+  .meta(named('Value'))
+  .pipe(JSON_VALUE)
+  .transform((json, { issues }) => {
+    const value = fromJson(json)
+    if (value === undefined) issues.push({ code: 'custom', input: json })
+    return value ?? null
+  })
 
 /** Not a recursive schema, which would overflow the stack on deep input. */
 function isCondition(given: unknown, depth = 1): boolean {
@@ -58,7 +93,7 @@ const STATEMENT = SQL.extend({
   want_rows: z.boolean().nullish(),
 })
 
-const CONDITION = z.custom<StepCondition>((given) => isCondition(given))
+const CONDITION = z.custom<StepCondition>((given) => isCondition(given)).meta(named('Condition'))
 const BATCH = z.object({ steps: z.array(z.object({ stmt: STATEMENT, condition: CONDITION.nullish() })) })
 
 /** HTTP needs no `stream_id`, because the baton stands for the stream. */

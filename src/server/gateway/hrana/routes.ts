@@ -10,7 +10,7 @@ import { invalidRequest } from '../errors.ts'
 import { HRANA_RESPONSE_CHARS } from '../limits.ts'
 import { type Call, get, json, OK, post, type Route } from '../route.ts'
 import { fromBaton, toBaton } from './baton.ts'
-import { CURSOR, PIPELINE } from './requests.ts'
+import { CURSOR, components, PIPELINE } from './requests.ts'
 import { hranaErrorOf } from './responses.ts'
 
 export const HRANA_ROUTES: readonly Route[] = [
@@ -24,14 +24,18 @@ export const HRANA_ROUTES: readonly Route[] = [
     post(`${version}/pipeline`, {
       summary: 'Run Hrana requests on a stream',
       note: 'Open a WebSocket at / with the subprotocol hrana1, hrana2 or hrana3',
-      body: { schema: PIPELINE, refusal: 'invalid body: {baton?, requests: [Hrana request]}' },
+      body: { schema: PIPELINE, components, refusal: 'invalid body: {baton?, requests: [Hrana request]}' },
       replies: { 200: z.object({ baton: z.string().nullable(), results: z.array(z.looseObject({})) }) },
       handle: runPipeline,
     }),
   ]),
   post('/v3/cursor', {
     summary: 'Run a Hrana batch, and get its results as lines of JSON',
-    body: { schema: CURSOR, refusal: 'invalid body: {baton?, batch: {steps: [{stmt, condition?}]}}' },
+    body: {
+      schema: CURSOR,
+      components,
+      refusal: 'invalid body: {baton?, batch: {steps: [{stmt, condition?}]}}',
+    },
     replies: { 200: 'application/x-ndjson' },
     handle: runCursor,
   }),
