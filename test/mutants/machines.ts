@@ -115,8 +115,8 @@ export const MACHINES: readonly Bug[] = [
       },
     ],
     reason:
-      'For SQL it cannot: the databases are in memory, and every start builds them anew from snapshot and log ' +
-      '(src/sql/threads/sql-machine.ts: a machine that is started is empty), so there is no stored index to disagree.',
+      'SQL has no stored index of its own: every start opens the checkpoint that the snapshot names, and replays the log ' +
+      'after it (src/cluster/state-machine/state-machine.ts). R33 has the mutants of checkpoints.',
   },
   {
     id: 'B42',

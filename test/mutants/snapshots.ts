@@ -220,8 +220,7 @@ export const SNAPSHOTS: readonly Bug[] = [
     title: 'an incremental snapshot is lost, and the next one assumes it',
     mutants: [],
     reason:
-      'There are no incremental snapshots: every snapshot is the whole of both databases ' +
-      '(src/cluster/state-machine/state-machine.ts, "snapshot"), and a snapshot stands alone in its file ' +
-      '(src/raft/log/snapshot-files.ts).',
+      'No snapshot depends on an earlier one (src/cluster/state-machine/state-machine.ts). Only the page store is ' +
+      'incremental: R33 has the mutants of checkpoints, and R31 those of transfers.',
   },
 ]
