@@ -24,7 +24,6 @@
  *            itself, and schema changes rewrite rules. It also charges work to a budget. Namespaces have limits, and can
  *            be deleted. Offline writes are checked against what they did on the device. Batches with conditions,
  *            interactive transactions, and ALTER COLUMN.
- *            Not frozen, see `REVISION`.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -33,8 +32,10 @@ export const FIRST_LEVEL = 0
 export const NEWEST_LEVEL = 5
 
 /**
- * The revision of the newest feature level. Until that level is frozen, increase this with every change to what its
- * entries do. A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
+ * The revision of the newest feature level. Level 5 is frozen. While a later one is unreleased, increase this with every
+ * change to what its entries do.
+ *
+ * A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
 export const REVISION = 5

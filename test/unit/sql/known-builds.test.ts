@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +15,18 @@ it.each(['rules-0', 'rules-4', 'rules-5'] as const)('the build %s - behaves as r
   const examined: SqliteBinary = { instantiate }
   const sessions = new SessionFactory(examined, false)
   expect(facts).toMatchObject({ areDrawsAlike: areDrawsAlike(examined, sessions) })
+})
+
+it.each([
+  ['rules-0', '73d823ac3bdf271c91d69517f3f32e0346a4d923b29874197fe4caeda1674e34'],
+  ['rules-4', '50f145cc257272f1ce43c9d8bcd8a58deb930681b4326db6de0ce2436597c1ac'],
+  ['rules-5', '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba'],
+] as const)('the build %s - is frozen, so a change needs a new feature level', (name, sha256) => {
+  expect(
+    createHash('sha256')
+      .update(readFileSync(`src/sql/builds/${name}.wasm`))
+      .digest('hex'),
+  ).toBe(sha256)
 })
 
 it('a changed build - is refused, and the error says where it is and what to do', () => {
