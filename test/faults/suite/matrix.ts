@@ -12,7 +12,7 @@ export function* matrix(options: RunOptions): Generator<RunOptions> {
   const { nemeses } = options
   for (const { workloads, nemeses: faults, nodes, seconds, seed } of FOUND) {
     if (faults.every((name) => nemeses.includes(name)))
-      yield { workloads, nemeses: faults, nodes, seconds, seed }
+      yield { workloads, nemeses: faults, nodes: Math.max(nodes, options.nodes), seconds, seed }
   }
   const prng = createPrng(options.seed)
   const next = (names: readonly string[]): RunOptions => ({

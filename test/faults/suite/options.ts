@@ -145,7 +145,10 @@ function wholeNumber(option: string, text: string, min: number, max: number): nu
 export function commandOf({ workloads, nemeses, nodes, seconds, seed }: RunOptions): string {
   const listed = (some: readonly string[], known: readonly unknown[]): string =>
     some.length === known.length ? 'all' : some.join(',') || 'none'
+  // The nodes inherit this variable.
+  const threads = process.env.DEBROS_HTTP_THREADS
   return [
+    ...(threads ? [`DEBROS_HTTP_THREADS=${threads}`] : []),
     'npm run faults --',
     `--workload ${listed(workloads, WORKLOADS)}`,
     `--nemesis ${listed(nemeses, NEMESES)}`,

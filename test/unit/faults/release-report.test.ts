@@ -6,7 +6,9 @@ import { releaseReportOf } from '../../faults/suite/report/release.ts'
 
 const COMMIT = 'ab'.repeat(20)
 const about = { version: '1.2.3', commit: COMMIT, isChanged: false, machine: '2 x a | b', node: 'v24.0.0' }
-const session = { startedAt: '2026-01-01', minutes: 60.4, command: 'npm run faults -- --x', seed: 7, about }
+const session = { startedAt: '2026-01-01', minutes: 60.4, command: 'npm run faults -- --x', seed: 7, about }import { matrix } from '../../faults/suite/matrix.ts'
+import { parseOptions } from '../../faults/suite/options.ts'
+
 const options = { workloads: ['registers'], nemeses: ['kill'], nodes: 5, seconds: 60, seed: 8 }
 const windows = [{ name: 'kill', what: 'node1 killed', from: 0, until: 9, impaired: [1] }]
 const verdicts = [{ check: 'registers', name: 'kv', basis: 'x', result: { verdict: 'ok' } }] as const
@@ -57,4 +59,9 @@ test.each([
   ],
 ])('release report - a release is refused with %s', (_, change, problem) => {
   expect(reportProblem({ ...state, ...change })).toContain(problem)
+})
+
+test('the matrix - has the nodes that a release needs in every run', () => {
+  const runs = matrix(parseOptions(['--matrix', '--nodes', '5']))
+  for (let i = 0; i < 10; i++) expect(runs.next().value.nodes).toBe(5)
 })
