@@ -17,18 +17,19 @@ export interface RunInit {
 }
 
 export interface RunResult {
-  /** The problems of the unchanged sources. If there are any, nothing else was run. */
+  /** The problems of the unchanged sources. Mutants whose catchers they affect were not run. */
   readonly baseline: readonly string[]
   readonly results: readonly MutantResult[]
 }
 
 export async function runMutants(init: RunInit): Promise<RunResult> {
-  const { mutants, jobs, signal } = init
+  const { jobs, signal } = init
   const workspaces: Workspace[] = []
   try {
     for (let i = 0; i < jobs; i++) workspaces.push(await Workspace.create())
-    const baseline = init.discover ? [] : await checkBaseline(workspaces, mutants, signal)
-    if (baseline.length > 0) return { baseline, results: [] }
+    const { baseline, mutants } = init.discover
+      ? { baseline: [], mutants: init.mutants }
+      : await checkBaseline(workspaces, init.mutants, signal)
     const compiled = await compileTogether(workspaces, mutants, signal)
     const results: MutantResult[] = new Array(mutants.length)
     let next = 0
@@ -60,25 +61,28 @@ async function checkBaseline(
   workspaces: readonly Workspace[],
   mutants: readonly NamedMutant[],
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<{ baseline: string[]; mutants: readonly NamedMutant[] }> {
   const problems: string[] = []
+  const passed = new Set<string>()
   const tasks = [...groupsOf(distinct(mutants.flatMap(({ caughtBy }) => caughtBy)))]
   const untyped = new Set(workspaces)
   await shared(workspaces, async (workspace) => {
     // Each workspace has its own compiler cache, so that only the changes of a mutant are checked.
     if (untyped.delete(workspace)) {
       const errors = await checkTypes(workspace, signal)
-      if (errors !== undefined) problems.push(`the sources do not compile:\n${errors}`)
+      if (errors !== undefined) return void problems.push(`the sources do not compile:\n${errors}`)
     }
     for (let group = tasks.shift(); group !== undefined; group = tasks.shift()) {
       for (const { catcher, verdict, detail } of await runChecks(workspace, group, signal)) {
         const what =
           catcher.kind === 'test' ? `${catcher.file}: ${catcher.title}` : `seeds from ${catcher.first}`
-        if (verdict !== 'passed') problems.push(`without any mutant, ${what}: ${detail}`)
+        if (verdict === 'passed') passed.add(JSON.stringify(catcher))
+        else problems.push(`without any mutant, ${what}: ${detail}`)
       }
     }
   })
-  return problems
+  const hasPassed = (catcher: Catcher): boolean => passed.has(JSON.stringify(catcher))
+  return { baseline: problems, mutants: mutants.filter(({ caughtBy }) => caughtBy.every(hasPassed)) }
 }
 
 function distinct(catchers: readonly Catcher[]): Catcher[] {
