@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { reportPath, reportProblem, UNRELEASED } from '../../../scripts/release-faults.ts'
 import { CHECKS } from '../../faults/suite/checks.ts'
+import { matrix } from '../../faults/suite/matrix.ts'
+import { parseOptions } from '../../faults/suite/options.ts'
 import { releaseReportOf } from '../../faults/suite/report/release.ts'
 
 const COMMIT = 'ab'.repeat(20)
 const about = { version: '1.2.3', commit: COMMIT, isChanged: false, machine: '2 x a | b', node: 'v24.0.0' }
-const session = { startedAt: '2026-01-01', minutes: 60.4, command: 'npm run faults -- --x', seed: 7, about }import { matrix } from '../../faults/suite/matrix.ts'
-import { parseOptions } from '../../faults/suite/options.ts'
-
+const session = { startedAt: '2026-01-01', minutes: 60.4, command: 'npm run faults -- --x', seed: 7, about }
 const options = { workloads: ['registers'], nemeses: ['kill'], nodes: 5, seconds: 60, seed: 8 }
 const windows = [{ name: 'kill', what: 'node1 killed', from: 0, until: 9, impaired: [1] }]
 const verdicts = [{ check: 'registers', name: 'kv', basis: 'x', result: { verdict: 'ok' } }] as const
