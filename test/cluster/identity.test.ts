@@ -1,8 +1,9 @@
 /** API keys and owners on whole clusters: which nodes know them, and when they end. */
-import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
 import { type ApiKey, type IdentityService, makeApiKey } from '../../src/api/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { waitForCatchUp } from './unhurried.ts'
 
 const FAR = '192.0.2.7'
 
@@ -22,6 +23,7 @@ beforeAll(async () => {
   three = await startCluster()
   return () => three.close()
 })
+beforeEach(waitForCatchUp)
 
 async function oneNode(): Promise<TestCluster> {
   const started = await startCluster({ nodes: 1 })

@@ -8,6 +8,7 @@ import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { waitForCatchUp } from './unhurried.ts'
 
 const SOON = { timeout: 60_000 }
 
@@ -176,6 +177,7 @@ test('namespace erase - needs confirmation, and says that restore points are gon
 })
 
 test('namespace erase - works after the last key of a namespace was deleted', async () => {
+  waitForCatchUp()
   await debros('storage put --namespace emptied key value')
   await debros('storage delete --namespace emptied key')
   expect(await debros('namespace erase emptied --yes')).toMatchObject({

@@ -136,7 +136,7 @@ test('a client - asks the program for a token, once for all calls', async () => 
 })
 
 test('a gateway without a node - lets people in as its nodes do', async () => {
-  await node().login.grant('acme:dora', ['read', 'subscribe'], { namespace: 'shop' })
+  await node(1).login.grant('acme:dora', ['read', 'subscribe'], { namespace: 'shop' })
   const services = new CallerServices({ appName: 'gateway', bootstrapPeers: node(1).multiaddrs })
   onTestFinished(() => services.close())
   const { ask, url } = await startGateway(node, { requireAuth: true }, services)
@@ -177,10 +177,15 @@ test('the provider - replaces its keys, and may be down for a while', async () =
 
 test('a token that ends - closes WebSockets, and ends feeds of clients', async () => {
   const { url } = await startGateway(node)
+  // The token cannot expire until both have connected.
+  const nowMs = Date.now()
+  using clock = vi.spyOn(Date, 'now').mockReturnValue(nowMs)
   const accessToken = await tokenFor(3_000)
   const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/pubsub/ws?topic=news&token=${accessToken}`)
+  await once(socket, 'open')
   const feed = await cluster.client({ accessToken, namespace: 'shop' }).database().live('SELECT v FROM t')
   const ended = Array.fromAsync(feed).catch((error: unknown) => error)
+  clock.mockRestore()
   const [code] = await once(socket, 'close')
   expect(code).toBe(4401)
   expect(await ended).toMatchObject({ code: 'AUTH_INVALID', message: 'the access token has expired' })

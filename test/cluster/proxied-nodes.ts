@@ -63,6 +63,7 @@ await until(
 )
 const create = { sql: 'CREATE TABLE t (a)', positional: [], named: {} }
 await second.database.execute([create])
+await second.cluster.sync()
 const before = (await second.cluster.status()).proxy
 
 // HTTP uses the proxy too, which also resolves the name.

@@ -49,6 +49,7 @@ test('levels - a follower that is cut off answers from its own data, and catches
   const position = ((await cluster.leader()) + 1) % 3
   const follower = nodeAt(cluster, position)
   await post(follower, '/db/execute', 'CREATE TABLE t (v)')
+  await follower.cluster.sync()
   cluster.isolate(position)
   await expect.poll(() => follower.cluster.leader(), WAIT).toBeUndefined()
   await answersAlone(follower, NO_LEADER)
@@ -86,11 +87,13 @@ test('levels - reads in progress when the quorum is lost end with an HTTP error'
   const position = await cluster.leader()
   const leader = nodeAt(cluster, position)
   await post(leader, '/db/execute', 'CREATE TABLE t (v)')
-  await cluster.kill(1 - position)
+  // The requests must arrive before the leader steps down, and killing a node can take longer than that.
+  cluster.isolate(1 - position)
   const [linearizable, strong, write] = await Promise.all([
     post(leader, '/db/query?level=linearizable', 'SELECT 1'),
     post(leader, '/db/query?level=strong', 'SELECT 1'),
     post(leader, '/db/execute', 'INSERT INTO t VALUES (1)'),
+    cluster.kill(1 - position),
   ])
   expect([linearizable, strong]).toEqual([NO_LEADER, NO_LEADER])
   // It may still be committed, so it must not be repeated blindly.

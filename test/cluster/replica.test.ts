@@ -67,9 +67,9 @@ test('replicas - of two devices that take the same seat, one learns that it was 
   const [ann, bob] = await Promise.all([open('ann'), open('bob')])
   const take = (replica: LocalReplica, name: string) =>
     replica.write({ sql: "INSERT INTO seats VALUES ('1A', ?)", positional: [name] })
-  const outcomes = await Promise.all(
-    [await take(ann, 'ann'), await take(bob, 'bob')].map(({ outcome }) => outcome),
-  )
+  // Together, because a device that already has the other's row rejects the write itself.
+  const writes = await Promise.all([take(ann, 'ann'), take(bob, 'bob')])
+  const outcomes = await Promise.all(writes.map(({ outcome }) => outcome))
   expect(outcomes.map(({ kind }) => kind).sort()).toEqual(['done', 'refused'])
   await until(ann, ({ waiting }) => waiting === 0)
   await until(bob, ({ waiting }) => waiting === 0)

@@ -325,7 +325,12 @@ test('row callers - a row that changes hands leaves one feed of changes, and ent
   expect([hers.items, his.items]).toEqual([[{ table: 'jobs', rowId: 1, values }], []])
   const live = await node.database.live('SELECT text FROM jobs', { principal: anna.principal })
   await live.read()
-  const nextOf = async ({ feed }) => (await feed.read())[0].changes
+  // On a slow machine, a live query also reports that it pauses.
+  const nextOf = async ({ feed }) => {
+    const changes = (await feed.read())[0].changes
+    if (changes.at(-1)?.kind !== 'throttled') return changes
+    return changes.length > 1 ? changes.slice(0, -1) : await nextOf({ feed })
+  }
 
   await node.database.query('UPDATE jobs SET owner = ? WHERE id = 1', [bert.id])
   const row = { table: 'jobs', rowId: 1 }

@@ -237,7 +237,13 @@ test('rules for apps - views with rules can be followed, and are checked', async
     { table: 'votes', rows: 3, sees: 0, may: [], problems: [] },
   ])
   await node.database.query("INSERT INTO votes (choice) VALUES ('a')")
-  expect(await live.read()).toMatchObject([{ changes: [{ kind: 'add', row: { choice: 'a', n: 2 } }] }])
+  // On a slow machine, the query also reports that it pauses.
+  const changes = []
+  while (changes.length === 0) {
+    const [event] = await live.read()
+    changes.push(...event.changes.filter(({ kind }) => kind !== 'throttled'))
+  }
+  expect(changes).toMatchObject([{ kind: 'add', row: { choice: 'a', n: 2 } }])
   await node.database.query('DROP TABLE votes')
   const broken = (await checkRules(node.database, { id: 'anna' })).find(({ table }) => table === 'tally')
   expect(broken).toMatchObject({ may: [], problems: [expect.stringContaining('votes')] })

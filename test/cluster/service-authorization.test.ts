@@ -50,6 +50,7 @@ async function keyWith(init: KeyInit): Promise<Principal> {
 beforeAll(async () => {
   leader = await start([])
   follower = await start([leader.node.raftAddress])
+  await vi.waitUntil(() => follower.node.cluster.ready)
   restricted = await keyWith({ rights: ['rows'] })
   await leader.node.database.transaction([
     'CREATE TABLE notes (id INTEGER PRIMARY KEY, owner, text)',

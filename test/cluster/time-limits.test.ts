@@ -1,5 +1,6 @@
 /** Limits for time and values on every route, through a follower. */
-import { beforeAll, expect, test } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
+import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
 import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
@@ -16,6 +17,12 @@ const exceeding = (name: string) => ({
 
 let cluster: TestCluster
 let follower: DebrosNode
+
+// Saving adds a log entry up to a second after a restricted write, and one test counts entries.
+beforeAll(() => {
+  const save = vi.spyOn(DailyBytes.prototype, 'save').mockResolvedValue()
+  return () => save.mockRestore()
+})
 
 beforeAll(async () => {
   cluster = await startCluster({ nodes: 2 })

@@ -212,6 +212,8 @@ test('waiting for a version counts against both time limits of a read', async ()
 
 test('a former leader has no permit for weak reads', async () => {
   const { read, write } = await inWorker('deposed')
+  await vi.waitUntil(async () => (await first.node.cluster.status()).members.every(({ voter }) => voter))
+  await second.node.cluster.sync()
   await read()
   const expire = vi.spyOn(first.services.lookups, 'expire')
   await first.node.cluster.transferLeadership()
