@@ -117,6 +117,8 @@ async function add(page: Page, text: string, friend = ''): Promise<void> {
   await page.getByLabel('Share with').fill(friend)
   await page.getByRole('button', { name: 'Add' }).click()
   await expect.poll(() => notesOf(page), SOON).toContain(text)
+  // The page resets the form once the write is stored, which would erase the next note.
+  await expect.poll(() => page.getByLabel('Note').inputValue(), SOON).toBe('')
 }
 
 test('people - see their own notes and those shared with them, as they change, also when a node dies', async () => {

@@ -129,7 +129,7 @@ test('console - shows the state of the cluster, what happened, and what to do', 
   const timeline = page.getByRole('list', { name: 'Timeline' })
   await expect.poll(() => timeline.textContent(), SOON).toMatch(/node[23] is leader in term \d+/)
   await expect.poll(() => timeline.textContent(), SOON).toMatch(/node[23] disconnected from node1/)
-  expect(await page.getByRole('img', { name: /^Latency, now node\d/ }).count()).toBe(1)
+  await expect.poll(() => page.getByRole('img', { name: /^Latency, now node\d/ }).count(), SOON).toBe(1)
 })
 
 test('console - a page from one gateway continues at another', async () => {

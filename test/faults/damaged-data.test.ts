@@ -73,8 +73,9 @@ async function comesBackEmpty(cluster: TestCluster): Promise<void> {
   await cluster.converged()
   const { results } = await nodeAt(cluster, 1).database.query(['SELECT count(*) FROM t'], { level: 'none' })
   expect(results[0]).toMatchObject({ values: [[31]] })
-  const members = (await nodeAt(cluster, 0).cluster.nodes()).map(({ id, reachable }) => [id, reachable])
-  expect(members).toEqual([
+  const members = async () =>
+    (await nodeAt(cluster, 0).cluster.nodes()).map(({ id, reachable }) => [id, reachable])
+  await expect.poll(members).toEqual([
     ['node1', true],
     ['node2', true],
     ['node3', true],
@@ -207,6 +208,7 @@ async function clusterWithValues() {
   const { cluster } = parts
   await cluster.restart(1)
   for (const key of ['a', 'b', 'c']) await nodeAt(cluster, 0).storage.put(bytes(key), bytes(`${key} 1`))
+  await cluster.converged() // or the snapshot may lack the values
   await nodeAt(cluster, 1).cluster.snapshot({})
   await nodeAt(cluster, 0).storage.put(bytes('b'), bytes('b 2'))
   await cluster.converged()

@@ -83,6 +83,7 @@ test('gateway - 100 sockets reconnect when their gateway is killed, and know wha
   await publish(1)
   const last = btoa(`${published - 1}`)
   await all(({ frames }) => frames.at(-1)?.data === last)
+  await expect.poll(() => witness.frames.at(-1)?.data).toBe(last)
 
   expect(witness.frames.map(({ data }) => Number(atob(data ?? '')))).toEqual([...Array(published).keys()])
   for (const { frames } of listeners) {

@@ -1,8 +1,10 @@
+import { once } from 'node:events'
 import { mkdir, writeFile } from 'node:fs/promises'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
-import { type Rqlited, RqlitedNodes } from '../processes/rqlited.ts'
+import { leaderOf, type Rqlited, RqlitedNodes } from '../processes/rqlited.ts'
 
 const ROW = { columns: ['v'], types: ['integer'], values: [[1]] }
 
@@ -59,6 +61,10 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
   test('an unreachable address to join - the node serves meanwhile, and finally gives up', async () => {
     await using nodes = await RqlitedNodes.create()
     const [nobody] = await freePorts(1)
+    // Holds the first attempt, so that the node does not give up before it was asked.
+    const held: Socket[] = []
+    const silent = createServer((socket) => held.push(socket.on('error', () => {}))).unref()
+    await once(silent.listen(nobody, '127.0.0.1'), 'listening')
     const node = (await nodes.add()).start([
       ...['-join', `127.0.0.1:${nobody}`, '-join-attempts', '2', '-join-interval', '1s'],
     ])
@@ -66,6 +72,8 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
     expect([response.status, await response.text()]).toEqual([503, '[+]node ok\n[+]leader does not exist'])
     expect((await node.fetch('/readyz?noleader')).status).toBe(200)
     expect((await node.fetch('/readyz?sync')).status).toBe(503)
+    silent.close()
+    for (const socket of held) socket.destroy()
     expect(await node.exit()).toBe(1)
     expect(node.output).toContain('could not join')
   })
@@ -131,14 +139,14 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
     const addresses = cluster.map(({ raftAddress }) => raftAddress).join(',')
     const flags = ['-bootstrap-expect', '3', '-join', addresses, '-raft-cluster-remove-shutdown=true']
     for (const node of cluster) node.start(flags)
-    const leaders = await Promise.all(cluster.map((node) => node.waitForLeader()))
-    expect(new Set(leaders.map((leader) => leader.node_id)).size).toBe(1)
+    await Promise.all(cluster.map((node) => node.waitForLeader()))
+    await leaderOf(cluster)
     const [first] = cluster as [Rqlited]
     await first.waitForVoters(3)
     await first.execute('CREATE TABLE t (v INTEGER)', 'INSERT INTO t VALUES (1)')
 
     // Stopping removes a node, and the same command line adds it again.
-    const leaver = cluster.find(({ id }) => id === leaders[0]?.node_id) as Rqlited
+    const leaver = await leaderOf(cluster)
     const stayer = cluster.find((node) => node !== leaver) as Rqlited
     expect(await leaver.stop()).toBe(0)
     expect(Object.keys(await stayer.members())).not.toContain(leaver.id)
@@ -152,7 +160,7 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
     expect(await first.query('SELECT v FROM t')).toEqual({ results: [ROW] })
     const fourth = (await nodes.add()).start(flags)
     await fourth.waitForLeader()
-    expect(Object.keys(await first.members())).toEqual(['0', '1', '2', '3'])
+    await expect.poll(async () => Object.keys(await first.members())).toEqual(['0', '1', '2', '3'])
   })
 
   test('three that find each other by name', async () => {
@@ -160,8 +168,8 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
     const cluster = [await nodes.add(), await nodes.add(), await nodes.add()]
     const hosts = { RQLITE_DISCO_DNS_HOSTS: cluster.map(({ raftAddress }) => raftAddress).join(',') }
     for (const node of cluster) node.start(['-bootstrap-expect', '3', '-disco-mode', 'dns'], hosts)
-    const leaders = await Promise.all(cluster.map((node) => node.waitForLeader()))
-    expect(new Set(leaders.map((leader) => leader.node_id)).size).toBe(1)
+    await Promise.all(cluster.map((node) => node.waitForLeader()))
+    await leaderOf(cluster)
     const replica = (await nodes.add()).start(['-disco-mode', 'dns', '-raft-non-voter=true'], hosts)
     await replica.waitForLeader()
     expect((await replica.status()).store.raft.voter).toBe(false)

@@ -119,10 +119,13 @@ test('automatic backup - that of the whole cluster is made for keys alone, and o
     expect(await debros(['backup', 'verify', file])).toMatchObject({
       ...{ code: 1, error: expect.stringContaining('--key-file names a file') },
     })
-    const doctor = await debros(['doctor', '--peers', node.multiaddrs[0]!])
-    expect(doctor.out).toMatch(
-      /^Nothing is wrong\.\nThe last good backup of the whole cluster was made \d+ seconds? ago: dir:[^\n]+\.$/m,
-    )
+    const doctor = async () => (await debros(['doctor', '--peers', node.multiaddrs[0]!])).out
+    // After a stall, the doctor rightly reports slow responses.
+    await expect
+      .poll(doctor, WAIT)
+      .toMatch(
+        /^Nothing is wrong\.\nThe last good backup of the whole cluster was made \d+ seconds? ago: dir:[^\n]+\.$/m,
+      )
     // An app learns how old they are, but not where.
     const app = cluster.client({ apiKey: (await node.identity.issue()).text })
     const [checkup] = await app.network().getCheckups()

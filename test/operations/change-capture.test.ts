@@ -110,10 +110,11 @@ describe('change capture', () => {
     expect(valuesOf(sink.deliveries)).toEqual(wanted)
     expect(new Set(sink.deliveries.map(({ serviceId }) => serviceId))).toEqual(new Set(['shop']))
     expect(new Set(sink.deliveries.map(({ nodeId }) => nodeId)).size).toBeGreaterThan(1)
-    const { outbound } = await (
-      cluster.nodes[await cluster.leader()] as TestCluster['nodes'][number]
-    ).node.cluster.status()
-    expect(outbound.changeCapture).toMatchObject({ capturing: true, serviceId: 'shop', failure: undefined })
+    const { node } = cluster.nodes[await cluster.leader()] as TestCluster['nodes'][number]
+    // While the SQL thread is slow, the status has earlier figures.
+    await expect
+      .poll(async () => (await node.cluster.status()).outbound.changeCapture, WAIT)
+      .toMatchObject({ capturing: true, serviceId: 'shop', failure: undefined })
   })
 })
 

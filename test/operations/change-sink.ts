@@ -36,11 +36,14 @@ export class ChangeSink implements AsyncDisposable {
   status = 200
 
   private constructor() {
-    this.#server = createServer(async (request, response) => {
+    this.#server = createServer((request, response) => {
       const chunks: Buffer[] = []
-      for await (const chunk of request) chunks.push(chunk as Buffer)
-      if (this.status === 200) this.#take(JSON.parse(Buffer.concat(chunks).toString()) as Envelope)
-      response.writeHead(this.status).end()
+      request.on('data', (chunk: Buffer) => chunks.push(chunk))
+      // The request of a sender that is killed may never end.
+      request.on('end', () => {
+        if (this.status === 200) this.#take(JSON.parse(Buffer.concat(chunks).toString()) as Envelope)
+        response.writeHead(this.status).end()
+      })
     })
   }
 

@@ -48,7 +48,9 @@ function joinsAt({ counters }: DebrosNode): Record<string, number> {
 test('rejoin - the same address is ignored, another replaces the old one, each asked for once', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  const first = await ready(place('n1'))
+  // Only the leader counts, so it must not step down while the other voter restarts.
+  const first = await ready({ ...place('n1'), raft: { electionTimeoutMs: 10_000 } })
+  onTestFinished(() => first.kill()) // a stop would look for a successor
   expect(joinsAt(first)).toEqual({ asked: 0, ignored: 0, moved: 0 })
   const [port, otherPort] = (await freePorts(2)) as [number, number]
   const second = { ...place('n2'), joinAddresses: [first.raftAddress], raftAddress: `127.0.0.1:${port}` }

@@ -136,6 +136,7 @@ describe('a file', () => {
       'CREATE TABLE t (id INTEGER PRIMARY KEY, generation, v)',
       'INSERT INTO t (generation) VALUES (1)',
     ])
+    await cluster.converged() // the reader needs the table
     let isOver = false
     const writing = (async () => {
       let written = 0

@@ -176,10 +176,9 @@ test('recovery - all members at new addresses, with the same file on each', {
   await write(second, 2)
   await third.cluster.sync()
   expect(await held(third)).toEqual(holding(1, 2))
-  const described = await first.cluster.nodes()
-  expect(described.map(({ address, reachable }) => [address, reachable])).toEqual(
-    moved.map(({ address }) => [address, true]),
-  )
+  const described = async () =>
+    (await first.cluster.nodes()).map(({ address, reachable }) => [address, reachable])
+  await expect.poll(described, WAIT).toEqual(moved.map(({ address }) => [address, true]))
 })
 
 test('recovery - two of three at new addresses; the one that is behind catches up', {

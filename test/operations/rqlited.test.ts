@@ -108,13 +108,14 @@ describe('rqlited', { timeout: 240_000 }, () => {
     await first.waitForLeader()
     second.start([...everywhere(second), '-join', first.raftAddress])
     expect(await second.waitForLeader()).toEqual({ addr: first.raftAddress, node_id: '0' })
-    const members = await second.members()
     for (const node of [first, second]) {
-      expect(members[node.id]).toMatchObject({
-        api_addr: `http://${node.apiAddress}`,
-        addr: node.raftAddress,
-        reachable: true,
-      })
+      await expect
+        .poll(async () => (await second.members())[node.id])
+        .toMatchObject({
+          api_addr: `http://${node.apiAddress}`,
+          addr: node.raftAddress,
+          reachable: true,
+        })
     }
   })
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
-import { ProcessCluster } from '../processes/cluster.ts'
+import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
 import { releasedProgram } from './released-program.ts'
 
@@ -45,7 +45,7 @@ test(`upgrades - users of ${RELEASED}, while members differ`, { timeout: 300_000
   const file = join(directory, 'users.json')
   await writeFile(file, JSON.stringify(USERS), { mode: 0o600 })
   await using cluster = await ProcessCluster.start({
-    ...{ nodes: 2, root: released.root, flags: ['--auth-file', file] },
+    ...{ nodes: 2, root: released.root, flags: ['--auth-file', file, ...STEADY_LEADER] },
   })
   const [first, second] = cluster.nodes as [ProcessNode, ProcessNode]
   await cluster.lead(first)
