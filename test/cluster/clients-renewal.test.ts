@@ -140,6 +140,7 @@ test.each(
   await client.renew(await credential(fresh.text))
   const witness = cluster.client({ appName, apiKey: old.text })
   const waiting = witness.storage().changed('never', undefined)
+  waiting.catch(() => {}) // it may fail before the revocation is acknowledged
   await witness.connect()
   await operator.keys().revoke(old.id)
   // By now, everything that only had the old key has ended.
@@ -196,6 +197,7 @@ test('client renewal - of two at once, the later one counts, even if the node ch
   await client.connect()
   await Promise.all([client.renew({ accessToken }), client.renew({ apiKey: second.text })])
   const waiting = witness.storage().changed('never', undefined)
+  waiting.catch(() => {}) // it may fail before the revocation is acknowledged
   await operator.keys().revoke(first.id)
   await expect(waiting).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   await client.storage().put('tea', 'green')

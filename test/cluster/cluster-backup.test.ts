@@ -1,6 +1,6 @@
 /** Backups of a whole cluster, and what comes back. The same with processes: test/operations/all-nodes-lost.test.ts. */
-import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { KvService } from '../../src/services/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
@@ -166,11 +166,13 @@ test('cluster backup - an interrupted restore says so, and can be repeated', asy
   await using other = await startCluster({ nodes: 1 })
   const { node: next } = other.nodes[0]!
   const stop = new AbortController()
-  const restoring = next.cluster.restore(once(file), { signal: stop.signal })
-  const outcome = restoring.catch((error) => error)
-  while ((await next.storage.get(bytes('k0'))) === undefined) await sleep(1)
-  stop.abort()
-  expect(await outcome).toMatchObject({
+  // The caller gives up after the first of ten batches of keys.
+  const { batch } = KvService.prototype
+  const spy = vi.spyOn(KvService.prototype, 'batch').mockImplementation(function (this: KvService, ...call) {
+    return batch.apply(this, call).finally(() => stop.abort())
+  })
+  onTestFinished(() => spy.mockRestore())
+  await expect(next.cluster.restore(once(file), { signal: stop.signal })).rejects.toMatchObject({
     ...{ code: 'RESTORE_INTERRUPTED', outcome: 'unknown' },
     message: expect.stringMatching(/restored so far: .*SQL of default\). Restore the same file again/),
   })

@@ -82,7 +82,7 @@ test('copies - continue at another node with the changes alone, and equal the cl
   await insert(10_001, 50)
   await database.query("UPDATE notes SET id = id + 20000, text = 'x' || text WHERE id < 10")
   await isEqual()
-  expect(new Set(device.attempts.slice(1).flat())).toEqual(new Set(['changes', 'live']))
+  await expect.poll(() => new Set(device.attempts.slice(1).flat())).toEqual(new Set(['changes', 'live']))
   await cluster.restart(position)
 
   // Only the parts that differ come again if the tables have changed.

@@ -138,7 +138,8 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   await vi.waitFor(async () =>
     expect(await found([live!])).toContainEqual(expect.stringContaining('backups')),
   )
-  expect(await found(markers)).toEqual([])
+  // A scan throws if it meets a file that is being written or renamed. The first complete one counts.
+  expect(await vi.waitFor(() => found(markers))).toEqual([])
 
   // The rest is intact, a retry is still not applied again, and recovery works from here on.
   await expect(named()).rejects.toMatchObject({ code: 'REQUEST_ANSWER_LOST' })

@@ -82,6 +82,7 @@ test('gateway, feeds - a socket follows many things, and continues with a new ke
   send({ op: 'subscribe', id: 'b', what: 'keys', prefix: 'b/', state: true })
   await until(({ id, type }) => id === 'b' && type === 'live')
   await put('a/1')
+  await until(({ id, type }) => id === 'a' && type === 'changes')
   await put('b/1')
   await until(({ id, type }) => id === 'b' && type === 'changes')
   send({ op: 'authenticate', id: 'c', credential: keys[1].text })

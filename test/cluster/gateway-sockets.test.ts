@@ -328,6 +328,7 @@ describe('gateway - one socket for many subscriptions', () => {
     ask({ op: 'authenticate', id: 'right', credential: key })
     const frames = []
     while (frames.filter(({ type }) => type === 'message').length < 100) frames.push(await read())
+    while (!frames.some(({ id }) => id === 'right')) frames.push(await read())
     await published
     await node().identity.revoke(old.id)
     await publish(100)
