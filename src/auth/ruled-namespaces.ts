@@ -21,6 +21,8 @@ export class RuledNamespaces {
   readonly #onChange: (namespace: string) => void
   readonly #watched = new Map<string, Watched>()
   readonly #stale = new Map<string, Watched>()
+  /** Queries in flight, for which later callers of `settle` must wait too. */
+  #settling: Promise<void> | undefined
 
   constructor(sql: Pick<SqlMachine, 'query'>, onChange: (namespace: string) => void) {
     this.#sql = sql
@@ -60,10 +62,16 @@ export class RuledNamespaces {
 
   /** Brings `has` up to date. Undefined if it is already. Never rejects. */
   settle(): Promise<void> | undefined {
-    if (this.#stale.size === 0) return undefined
+    if (this.#stale.size === 0) return this.#settling
     const stale = [...this.#stale]
     this.#stale.clear()
-    return Promise.all(stale.map((entry) => this.#refresh(...entry))).then(() => {})
+    const settling = Promise.all([this.#settling, ...stale.map((entry) => this.#refresh(...entry))]).then(
+      () => {
+        if (this.#settling === settling) this.#settling = undefined
+      },
+    )
+    this.#settling = settling
+    return settling
   }
 
   #refresh(namespace: string, watched: Watched): Promise<void> {
