@@ -101,6 +101,8 @@ type EndTurn = (usedMs: number) => void
 const WINDOW_MS = 1_000
 /** How soon paused callers are considered again. */
 const RECHECK_MS = 10
+/** Sums of its multiples are exact. A rounding error would count as running work forever, and block heavy turns. */
+const WEIGHT_UNIT = 2 ** -10
 
 /** The recent usage of a share or a caller. */
 class Account<Member> {
@@ -157,7 +159,8 @@ export class FairScheduler {
   }
 
   /** Resolves when the turn starts. Rejects with `busy`, `CALL_TIMEOUT` or `CALL_ABORTED`; nothing was done then. */
-  async take(who: Sharer, limits: CallLimits, weight = 1): Promise<EndTurn> {
+  async take(who: Sharer, limits: CallLimits, wanted = 1): Promise<EndTurn> {
+    const weight = Math.ceil(wanted / WEIGHT_UNIT) * WEIGHT_UNIT
     const release = this.#places.take(who)
     if (release === undefined) throw this.#init.busy()
     const share = this.#shares.get(who.share) ?? new Share()
