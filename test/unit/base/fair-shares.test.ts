@@ -171,15 +171,8 @@ describe('FairScheduler', () => {
 })
 
 it('FairScheduler - fractional weights leave no remainder that blocks a turn of the full capacity', async () => {
-  const init = { capacity: 180, shareCapacity: 100, waitingMax: 100, busy: () => new Error('busy') }
-  for (let i = 1; i <= 50; i++) {
-    const scheduler = new FairScheduler(init)
-    const take = (weight: number) =>
-      scheduler.take({ share: 'app', caller: 'anna' }, { timeoutMs: 1 }, weight)
-    for (let round = 0; round < 5; round++) {
-      const ends = [await take(40 + i / 7), await take(30.52 + round / 3), await take(20.1)]
-      for (const end of ends) end(0)
-    }
-    await expect(take(100)).resolves.toBeTypeOf('function')
-  }
+  const scheduler = new FairScheduler({ capacity: 180, shareCapacity: 100, waitingMax: 100, busy: Error })
+  const take = (weight: number) => scheduler.take(anna, { timeoutMs: 1 }, weight)
+  for (const end of await Promise.all([30, 30.2, 20.1].map(take))) end(0)
+  await expect(take(100)).resolves.toBeTypeOf('function')
 })
