@@ -53,7 +53,7 @@ async function ordersOf(node: DebrosNode, apiKey: string): Promise<unknown> {
 
 describe.each(FIXTURES)('released data - %s', (fixture) => {
   const stored: Stored = JSON.parse(readFileSync(join(RELEASED, `${fixture}.json`), 'utf8'))
-  const { foreignKeys, points, limitedKey } = stored
+  const { foreignKeys, points, limitedKey, limits } = stored
   const newest = points.at(-1)!
   const backedUp = points.find(({ name }) => name === stored.backedUp)!
 
@@ -81,6 +81,11 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     }
   }
 
+  async function expectAccess(node: DebrosNode): Promise<void> {
+    expect(await ordersOf(node, limitedKey)).toEqual([[100]])
+    if (limits !== undefined) expect((await node.namespaces.show('shop')).limits).toMatchObject(limits)
+  }
+
   /** Returns the new restore point. With foreign keys, the first statement fails. */
   async function write(node: DebrosNode, id: number): Promise<Omit<RestorePoint, 'timeMs'>> {
     await node.database.query("INSERT INTO articles VALUES ('newer tea')", [], { namespace: 'shop' })
@@ -100,7 +105,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
       await using node = await upgraded()
       expect(await contentsOf(node), `before ${step}`).toEqual(expected)
       if (i === 0) expect(await filesOf(node)).toEqual(stored.files)
-      expect(await ordersOf(node, limitedKey)).toEqual([[100]])
+      await expectAccess(node)
       if (step === 'checkpoint') await node.cluster.snapshot({ trailingEntries: 0 })
       if (step === 'finalize') await succeeds(node, 'cluster', 'finalize')
       expected = (await write(node, 100 + i)).contents
@@ -149,7 +154,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     await using node = await empty()
     await succeeds(node, 'restore', ...file)
     expect(await contentsOf(node)).toEqual(backedUp.contents)
-    expect(await ordersOf(node, limitedKey)).toEqual([[100]])
+    await expectAccess(node)
   })
 
   test('the off-site archive restores earlier points and the newest', async () => {
@@ -163,7 +168,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     expect(await contentsOf(node)).toEqual(late.contents)
     await succeeds(node, ...fromOffsite)
     expect(await contentsOf(node)).toEqual(newest.contents)
-    expect(await ordersOf(node, limitedKey)).toEqual([[100]])
+    await expectAccess(node)
   })
 
   test('the upgraded cluster continues the off-site archive', async () => {
