@@ -35,5 +35,5 @@ try {
   await writeFile(join(init.out, BROKEN_OFF), `${text}\n`)
   console.error(text)
   console.error(`repeat with: ${commandOf(init)}`)
-  process.exit(1)
+  process.exit(interrupted.signal.aborted ? INTERRUPTED : 1)
 }
