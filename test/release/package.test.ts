@@ -3,6 +3,7 @@
  * registry.
  */
 import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -65,17 +66,24 @@ test.each([
 ])('package - the examples in the docs compile and run with debros from %s', TIMEOUT, async (_, source) => {
   const project = await newDirectory()
   await writeFile(join(project, 'package.json'), '{ "type": "module", "private": true }')
-  const others = ['typescript@7.0.2', '@types/node@24', 'it-pipe@3', 'vitest@5.1.1']
+  const others = ['typescript@7.0.2', '@types/node@24', 'drizzle-orm@0.45', 'it-pipe@3', 'vitest@5.1.1']
   await run(project, 'npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', source(), ...others)
 
   await mkdir(join(project, 'src'))
-  writePrograms(join(project, 'src'), documentPages)
-  for (const [module, moduleResolution] of [
-    ['nodenext', 'nodenext'],
-    ['esnext', 'bundler'],
+  const files = writePrograms(join(project, 'src'), documentPages).map((name) => join(project, 'src', name))
+  // Drizzle's own declarations only compile with `skipLibCheck`.
+  const withDrizzle = files.filter((file) => /from '(debros\/)?drizzle/.test(readFileSync(file, 'utf8')))
+  for (const [module, moduleResolution, skipLibCheck] of [
+    ['nodenext', 'nodenext', false],
+    ['esnext', 'bundler', false],
+    ['nodenext', 'nodenext', true],
   ]) {
-    const compilerOptions = { ...STRICT, module, moduleResolution }
-    await writeFile(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['src'] }))
+    const compilerOptions = { ...STRICT, module, moduleResolution, skipLibCheck }
+    const exclude = skipLibCheck ? [] : withDrizzle
+    await writeFile(
+      join(project, 'tsconfig.json'),
+      JSON.stringify({ compilerOptions, include: ['src'], exclude }),
+    )
     await run(project, 'npx', 'tsc')
   }
 
