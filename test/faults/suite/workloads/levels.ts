@@ -1,7 +1,15 @@
 /** One client counts up. The others read the number at every level, and each level must keep its promise. */
 import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
 import type { LevelInput } from '../check-levels.ts'
-import { createTables, Refused, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
+import {
+  createTables,
+  lacksTable,
+  Refused,
+  rowsOf,
+  settle,
+  type Workload,
+  type WorkloadKind,
+} from './workload.ts'
 
 const LEVELS = ['none', 'weak', 'linearizable', 'strong'] as const
 
@@ -30,9 +38,7 @@ export const levels: WorkloadKind = {
         const life = node.pid
         await settle(recorder.invoke(client, { type: 'read', level, life }), 'reads', async () => {
           const results = await node.client.query(['SELECT n FROM level'], { level })
-          // After a power failure, or with an empty disk, a node may not know the table yet.
-          const isEmpty = results.some((result) => 'error' in result && /no such table/.test(result.error))
-          if (level === 'none' && isEmpty) throw new Refused('nothing is there yet')
+          if (level === 'none' && lacksTable(results)) throw new Refused('nothing is there yet')
           return Number(rowsOf(results)[0]?.[0]?.[0])
         })
       },

@@ -7,7 +7,15 @@
 import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
 import type { PageInput, PageRead } from '../check-pages.ts'
 import type { HostNode } from '../node.ts'
-import { createTables, rowsOf, settle, type Turn, type Workload, type WorkloadKind } from './workload.ts'
+import {
+  createTables,
+  lacksTable,
+  rowsOf,
+  settle,
+  type Turn,
+  type Workload,
+  type WorkloadKind,
+} from './workload.ts'
 
 const ROWS = 12_000
 const NEW_ROWS = 12
@@ -68,9 +76,11 @@ export const pages: WorkloadKind = {
         const { client, node, prng } = turn
         if (prng.chance(COMPARE_CHANCE)) return void (await compare(turn))
         if (prng.chance(SCAN_CHANCE)) {
-          return void rowsOf(
-            await node.client.query(['SELECT sum(n) FROM pages'], { level: 'none' }).catch(() => []),
-          )
+          const results = await node.client
+            .query(['SELECT sum(n) FROM pages'], { level: 'none' })
+            .catch(() => [])
+          if (!lacksTable(results)) rowsOf(results)
+          return
         }
         const number = ++updates
         const update = { type: 'update', number, rows: rowsOfUpdate(number) } as const

@@ -83,6 +83,11 @@ export function rowsOf(results: readonly StatementResult[]): readonly Rows[] {
   })
 }
 
+/** Allowed at level `none`: after a power failure, or with an empty disk, a node may not have the table yet. */
+export function lacksTable(results: readonly StatementResult[]): boolean {
+  return results.some((result) => 'error' in result && /no such table/.test(result.error))
+}
+
 export async function createTables(cluster: FaultCluster, statements: readonly string[]): Promise<void> {
   const patient = createDatabaseClient({ urls: cluster.nodes.map(({ url }) => url), timeoutMs: SETUP_MS })
   rowsOf(await patient.execute(statements, { transaction: true }))
