@@ -21,8 +21,14 @@ const TIMEOUT_MS = 1_800_000
 const TIMEOUT = { timeout: TIMEOUT_MS }
 const JUDGES = {
   publint: ['publint@0.3.25', '--strict'],
-  // The package only has ES modules.
-  arethetypeswrong: ['@arethetypeswrong/cli@0.18.5', '--profile', 'esm-only'],
+  // The package only has ES modules. The worker is a file for sites to serve, so it has no types.
+  arethetypeswrong: [
+    '@arethetypeswrong/cli@0.18.5',
+    '--profile',
+    'esm-only',
+    '--exclude-entrypoints',
+    'replica-worker.js',
+  ],
 }
 const STRICT = {
   ...{ strict: true, noEmit: true },
