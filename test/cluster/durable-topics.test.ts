@@ -127,7 +127,12 @@ test('kept topics - messages of a transaction are stored if it succeeds, once', 
   expect(messages.map(describe)).toEqual(['new 1', 'is tea', 'new 2', 'is milk'])
   expect((await database.query('SELECT id FROM orders')).values).toEqual([[1], [2]])
   const late = await pubsub.subscribe('orders', undefined, { from: messages[0].cursor })
-  expect((await take(late, 4)).map(describe)).toEqual(['is tea', 'new 2', 'is milk', 'live'])
+  const events = []
+  for await (const event of late) {
+    events.push(describe(event))
+    if (event.type === 'live') break
+  }
+  expect(events).toEqual(['is tea', 'new 2', 'is milk', 'live'])
   const refused = { messages: [{ topic: 'nobody keeps it', data: 'x' }] }
   await expect(order(3, 'rum', refused)).rejects.toMatchObject({ code: 'PUBSUB_NOT_KEPT' })
   await expect(

@@ -7,7 +7,12 @@ export const ORM_BUGS: readonly Bug[] = [
     mutants: [
       {
         what: 'the sql tag takes any object with SQL text for a fragment',
-        edits: [edit('src/api/statements.ts', 'FRAGMENT in value', "'sql' in value")],
+        edits: [
+          edit('src/api/statements.ts', 'FRAGMENT in value', "'sql' in value"),
+          ...['isOpen', 'placeholders'].map((field) =>
+            edit('src/api/statements.ts', `value[FRAGMENT].${field}`, `value[FRAGMENT]?.${field}`),
+          ),
+        ],
         caughtBy: [unit('unit/api/statements', 'the sql tag - data never becomes SQL')],
       },
       {

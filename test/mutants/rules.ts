@@ -416,7 +416,7 @@ export const RULES: readonly Bug[] = [
           edit(
             TRANSACTION,
             'if (error instanceof Interrupted) rollback(connection)',
-            'if (error instanceof Interrupted) commit(connection)',
+            'if (error instanceof Interrupted) commit(connection, undefined)',
           ),
         ],
         caughtBy: [unit(LIMIT_TESTS, 'are never both ended and done, whatever the limit')],
@@ -424,7 +424,7 @@ export const RULES: readonly Bug[] = [
       {
         what: 'a statement starts although no time is left',
         edits: [edit(RUNNER, 'if (this.#init.guard?.isSpent) return this.#timeout(statement)', '')],
-        caughtBy: [unit(LIMIT_TESTS, 'end when their time is over, and those after them at once')],
+        caughtBy: [unit(LIMIT_TESTS, 'end between statements that are too short to check the clock')],
       },
       {
         what: 'a statement that may exceed the limit by an estimate is not checked exactly',
@@ -871,7 +871,12 @@ export const RULES: readonly Bug[] = [
             '',
           ),
         ],
-        caughtBy: [unit(FEED_TESTS, FEED_TEST)],
+        caughtBy: [
+          unit(
+            'cluster/durable-topics',
+            'kept topics - messages of a transaction are stored if it succeeds, once',
+          ),
+        ],
       },
       {
         what: 'messages are stored although their transaction has failed',

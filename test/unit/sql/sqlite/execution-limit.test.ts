@@ -277,6 +277,13 @@ describe('reads', () => {
     expect(engine.value('SELECT 3')).toBe(3)
   })
 
+  it('end between statements that are too short to check the clock', () => {
+    const engine = withTable()
+    steppingClock()
+    const results = read(engine, monotonicMs() + 2, ...Array(25).fill('SELECT 1'))
+    expect([results[0]?.kind, results.at(-1)]).toEqual(['rows', error('query timeout')])
+  })
+
   it('do not start after it', () => {
     expect(() => read(withTable(), monotonicMs() - 1, 'SELECT 1')).toThrow('context deadline exceeded')
   })
