@@ -1,5 +1,7 @@
 /** With `node.require_wallet_grant`, a new wallet is not a credential. */
-import { beforeAll, beforeEach, expect, test } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { Identity } from '../../src/auth/identity.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
@@ -54,3 +56,16 @@ test.each(['one', 'every'])(
     expect((await logIn(namespace, wallet)).response.status).toBe(403)
   },
 )
+
+test('required grants - a refresh waits for grants that are loading', async () => {
+  const [wallet, namespace] = [ethereumWallet(), 'loading']
+  await node().login.grant(wallet.address, ['read'], { namespace })
+  const { response } = await logIn(namespace, wallet)
+  // As after a restart, nobody has rights until the load ends.
+  using decide = vi.spyOn(Identity.prototype, 'decide').mockReturnValue({ allowed: false })
+  using _loaded = vi.spyOn(Identity.prototype, 'loaded', 'get').mockImplementation(async () => {
+    await setImmediate()
+    decide.mockRestore()
+  })
+  await expect(node(1).login.refresh(response.json.refresh_token)).resolves.toBeDefined()
+})

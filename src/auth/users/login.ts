@@ -138,9 +138,14 @@ export class WalletLogin implements NodeLogin {
     }
   }
 
-  /** Also waits for data that was written through other nodes. */
-  async #hasRules(namespace: string, options: CallOptions): Promise<boolean> {
+  /** Waits for writes through other nodes, and for the grants, which load after a restart or a snapshot. */
+  async #catchUp(options: CallOptions): Promise<void> {
     await this.#components.catchUp.applied(limitsOf(options))
+    await this.#components.identity.loaded
+  }
+
+  async #hasRules(namespace: string, options: CallOptions): Promise<boolean> {
+    await this.#catchUp(options)
     return await this.#components.identity.ruled.ask(namespace)
   }
 
@@ -162,7 +167,7 @@ export class WalletLogin implements NodeLogin {
 
   /** Even a login without rights is stored, and its token opens the routes that only need a known caller. */
   async #checkGranted(wallet: string, namespace: string, options: CallOptions): Promise<void> {
-    await this.#components.catchUp.applied(limitsOf(options))
+    await this.#catchUp(options)
     if (this.#hasRights(wallet, namespace)) return
     throw new DebrosError(
       'NOT_AUTHORIZED',
@@ -302,7 +307,7 @@ export class WalletLogin implements NodeLogin {
   async grants(options: CallOptions = {}): Promise<ReadonlyMap<string, readonly Right[]>> {
     const namespace = namespaceOf(options)
     this.#components.identity.requireAdmin(namespace, options)
-    await this.#components.catchUp.applied(limitsOf(options))
+    await this.#catchUp(options)
     return this.#components.identity.grantsOf(namespace)
   }
 }
