@@ -1,5 +1,7 @@
 /** Backups of a whole cluster, and what comes back. The same with processes: test/operations/all-nodes-lost.test.ts. */
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { AccessCopy } from '../../src/auth/access-copy.ts'
+import { RepairingKvMachine } from '../../src/kv/machine/repair.ts'
 import { KvService } from '../../src/services/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
 
@@ -246,4 +248,16 @@ test('cluster backup - two can overlap, such as a scheduled and a requested one,
       { values: [[count]] },
     ])
   }
+})
+
+test('cluster backup - releases its snapshots if it fails to start', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  using snapshot = vi.spyOn(RepairingKvMachine.prototype, 'snapshot')
+  let release: unknown
+  using _origin = vi.spyOn(AccessCopy.prototype, 'origin').mockImplementation(async () => {
+    release = vi.spyOn(await snapshot.mock.results.at(-1)!.value, 'release')
+    throw new Error('the read failed')
+  })
+  await expect(cluster.nodes[0]!.node.cluster.backup()).rejects.toThrow('the read failed')
+  expect(release).toHaveBeenCalledOnce()
 })

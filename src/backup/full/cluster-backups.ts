@@ -78,10 +78,14 @@ export class ClusterBackups {
       await this.#catchUp(options)
       if (namespace !== undefined) await checkKnown(this.#components, namespace)
       const { index, files, release } = await capture(this.#components, namespace)
+      const cluster = await this.#components.access.origin().catch((error: unknown) => {
+        release()
+        throw error
+      })
       const about = {
         format: 'debros backup' as const,
         version: BACKUP_VERSION,
-        cluster: await this.#components.access.origin(),
+        cluster,
         ...(namespace !== undefined && { namespace }),
         index,
         timeMs: Date.now(),
