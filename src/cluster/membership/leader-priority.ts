@@ -29,7 +29,7 @@ const MANUAL_MS = 300_000
 export interface LeaderPriorityComponents {
   readonly consensus: Pick<
     Consensus,
-    'status' | 'config' | 'leader' | 'configCommitted' | 'servesCatchUp' | 'transferLeadership'
+    'status' | 'config' | 'leader' | 'configCommitted' | 'servesCatchUp' | 'hears' | 'transferLeadership'
   >
   readonly rpc: Pick<Rpc, 'handle' | 'call'>
   /** Whether this node serves requests. */
@@ -122,7 +122,7 @@ export class LeaderPriority extends BackgroundJob {
     this.#expire(consensus.status.term, this.#now())
     const connected = consensus.config.members.filter(({ peerId }) => isConnected(peerId)).map(({ id }) => id)
     const to = [...this.#offers]
-      .filter(([id, { steady }]) => steady > 0 && connected.includes(id))
+      .filter(([id, { steady }]) => steady > 0 && connected.includes(id) && consensus.hears(id))
       .sort(([, a], [, b]) => b.priority - a.priority)[0]?.[0]
     if (to === undefined) return
     try {

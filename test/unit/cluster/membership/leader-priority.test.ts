@@ -11,7 +11,7 @@ type Handler = (bytes: Uint8Array, context: object) => Promise<Uint8Array>
 function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
   const members = Object.keys(priorities).map((id) => ({ id, peerId: id }))
   const config = { members, voters: ['a', 'b', 'c'] }
-  const state = { leader: 'a', term: 1, seconds: 0, failing: '', catchUp: false }
+  const state = { leader: 'a', term: 1, seconds: 0, failing: '', silent: '', catchUp: false }
   const transfers: string[] = []
   const handlers = new Map<string, Handler>()
   const elect = (leader: string) => Object.assign(state, { leader, term: state.term + 1 })
@@ -20,6 +20,7 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
     const consensus = {
       config,
       configCommitted: true,
+      hears: (other: string) => other !== state.silent,
       get servesCatchUp() {
         return state.catchUp
       },
@@ -138,9 +139,11 @@ test.each([
   ['healthy', 'c'],
   ['lagging', 'b'],
   ['stopping', 'b'],
+  ['silent', 'b'],
   ['frozen', 'a'],
 ])('leader priority - a leader stops while the next in rank is %s', async (how, leader) => {
   const cluster = clusterOf({ a: 3, b: 1, c: 2 })
+  if (how === 'silent') cluster.state.silent = 'c'
   if (how === 'frozen') cluster.state.failing = 'c'
   await cluster.pass(10, () => UNFIT[how]?.(cluster))
   await cluster.a.job.stop()
