@@ -7,6 +7,7 @@ import { removeDirectory, temporaryDirectory } from '../../processes/children.ts
 import { CHART } from './tools.ts'
 
 const STUB = `#!/bin/sh
+case "$1 $3" in "status $DOWN."*) STATE=down ;; esac
 case "$1 $2 $STATE" in
   node*) echo "$@" ;;
   status*denied) echo 'shows its status only to users with the permission status' >&2; exit 1 ;;
@@ -49,6 +50,8 @@ test.each([
   [{ STATE: 'down', CURRENT_VOTERS: undefined, CURRENT_READ_REPLICAS: undefined }, 0, /not checked/],
   [{ STATE: 'down', VOTERS: '1' }, 1, /are not ready: db-0/],
   [{ STATE: 'down', READ_REPLICAS: '0' }, 1, /are not ready/],
+  [{ DOWN: 'db-1', VOTERS: '2', CURRENT_VOTERS: '' }, 1, /are not ready: db-1/],
+  [{ DOWN: 'db-1', CURRENT_VOTERS: '' }, 0, /no member is left/],
   [{ STATE: 'garbled', VOTERS: '1' }, 1, /found no voter/],
   [{ STATE: 'stuck', VOTERS: '1' }, 1, /still members/],
   [{ VOTERS: '5' }, 0, /no member is left/],

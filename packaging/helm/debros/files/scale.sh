@@ -8,6 +8,7 @@ fail() {
 }
 
 # There is no ConfigMap when Argo CD runs this hook before the first install, or if somebody has deleted it.
+has_configmap=${CURRENT_VOTERS:+true}
 : "${CURRENT_VOTERS:=$VOTERS}" "${CURRENT_READ_REPLICAS:=$READ_REPLICAS}"
 
 api=
@@ -55,6 +56,8 @@ previous=
 while :; do
   members=$(debros cluster nodes --api "$api" --json)
   if [ -z "$(surplus "$STATEFUL_SET" 0)" ]; then fail "found no voter in the list of members: $members"; fi
+  # Without the ConfigMap, only the members show that this is a scale-down.
+  if [ -z "$has_configmap" ] && [ -n "$unready" ] && [ -n "$(surplus "$STATEFUL_SET" "$VOTERS")" ]; then fail "$problem"; fi
   leaving=$(surplus "$STATEFUL_SET" "$VOTERS" && surplus "$STATEFUL_SET-read" "$READ_REPLICAS")
   if [ -z "$leaving" ]; then break; fi
   if [ "$leaving" = "$previous" ]; then fail "these nodes are still members: $leaving"; fi
