@@ -25,7 +25,7 @@ debros config print              # show the effective settings
 
 - **Names.** \`debros node --help\` lists all flags with their variables, such as \`--raft-heartbeat\` and \`DEBROS_RAFT_HEARTBEAT\`. The tables list variables only for settings without a flag; the first non-blank variable wins. Keys with an asterisk also work at the file's top level: \`data_dir\`.
 - **Shorthands.** \`--p2p-port PORT\` sets the port of \`--listen-address\`, and \`--adv-addr HOST\` the host of both advertised addresses.
-- **Values.** Durations have units: \`300ms\`, \`1.5s\`, \`1h30m\`. Sizes are bytes; \`k\`, \`m\` and \`g\` are powers of 1024. Separate list items with commas, or repeat the flag. Paths may contain \`~\` and \`$VARIABLES\`. \`yes\`, \`on\` and \`1\` mean \`true\`.
+- **Values.** Durations have units, up to hours: \`300ms\`, \`1.5s\`, \`1h30m\`. Sizes are bytes; \`k\`, \`m\` and \`g\` are powers of 1024. Separate list items with commas, or repeat the flag. Paths may contain \`~\` and \`$VARIABLES\`. \`yes\`, \`on\` and \`1\` mean \`true\`.
 `
 
 const RELOADING = `## Changing settings while a node runs
