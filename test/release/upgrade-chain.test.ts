@@ -80,7 +80,9 @@ test('upgrades - along all released versions, with a local replica and an archiv
     await debros('cluster', 'finalize')
     await moreWrites()
   }
-  for (const root of roots.slice(1)) await upgradeTo(root)
+  // The first version with local replicas and an archive writes them.
+  const later = RELEASES.indexOf('0719c321') + 1
+  for (const root of roots.slice(1, later)) await upgradeTo(root)
 
   const previous = await import(join(first.root, 'dist/client/index.js'))
   const app = { appName: 'default', bootstrapPeers: cluster.nodes.map(({ clientAddress }) => clientAddress) }
@@ -96,7 +98,7 @@ test('upgrades - along all released versions, with a local replica and an archiv
     restorePoint = (
       await (await fetch(`${first.url}/db/execute?raft_index`, { method: 'POST', body })).json()
     ).raft_index
-    await upgradeTo(THIS)
+    for (const root of [...roots.slice(later), THIS]) await upgradeTo(root)
     await replica.write(note('3 after'))
     await expect.poll(() => replica.waiting()).toEqual([])
   }

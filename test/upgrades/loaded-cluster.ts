@@ -13,7 +13,7 @@ import { createDatabaseClient, DebrosError, newClient } from '../../src/client/i
 import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster, type ProcessClusterInit } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
-import { rulesOf } from './released-program.ts'
+import { levelOf } from './released-program.ts'
 
 /** This version. */
 export const EXECUTABLE = fileURLToPath(new URL('../../dist/binary/debros', import.meta.url))
@@ -284,7 +284,7 @@ export class LoadedCluster implements AsyncDisposable {
   /** After `finalize`, the released version must not run with the data. */
   async expectNoWayBack(): Promise<void> {
     const [, , node] = this.nodes
-    if (NEWEST_LEVEL === (await rulesOf(node.root))) return // it knows everything, so it could go on
+    if (NEWEST_LEVEL === (await levelOf(node.root))) return // it knows everything, so it could go on
     await node.stop()
     node.executable = undefined
     this.cluster.restart(node)

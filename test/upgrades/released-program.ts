@@ -6,10 +6,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-/** The version that people upgrade from. */
+/** The release before the version in package.json. */
 export const PREVIOUS = '0719c321'
-/** Oldest first. */
-export const RELEASES = ['5bd3c95', 'b52e9654', PREVIOUS]
+/** Oldest first. These are commits, because a clone may lack the tags. */
+export const RELEASES = [
+  '5bd3c95',
+  'b52e9654',
+  '0719c321',
+  'c00f73bb', // the source of 0.2.0
+]
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -34,13 +39,14 @@ export async function releasedProgram(commit: string): Promise<Released> {
 
 /** Vitest calls this before any test, so that tests that run side by side share each build. */
 export async function setup(): Promise<void> {
-  await Promise.all(RELEASES.map(releasedProgram))
+  await Promise.all(RELEASES.slice(0, RELEASES.indexOf(PREVIOUS) + 1).map(releasedProgram))
 }
 
-/** The newest rules that a released version knows. */
-export async function rulesOf(root: string): Promise<number> {
-  const rules = (await import(join(root, 'src/base/rules.ts'))) as { readonly NEWEST_RULES: number }
-  return rules.NEWEST_RULES
+/** The newest feature level that a released version knows. Before 0.2.0, levels were called rules. */
+export async function levelOf(root: string): Promise<number> {
+  const levels = join(root, 'src/base/feature-levels.ts')
+  if (existsSync(levels)) return (await import(levels)).NEWEST_LEVEL
+  return (await import(join(root, 'src/base/rules.ts'))).NEWEST_RULES
 }
 
 async function isKnown(commit: string): Promise<boolean> {
