@@ -424,7 +424,7 @@ export const RULES: readonly Bug[] = [
       {
         what: 'a statement starts although no time is left',
         edits: [edit(RUNNER, 'if (this.#init.guard?.isSpent) return this.#timeout(statement)', '')],
-        caughtBy: [unit(LIMIT_TESTS, 'end between statements that are too short to check the clock')],
+        caughtBy: [unit(LIMIT_TESTS, 'a spent budget - later statements are not even compiled')],
       },
       {
         what: 'a statement that may exceed the limit by an estimate is not checked exactly',

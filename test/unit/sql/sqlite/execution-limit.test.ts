@@ -262,6 +262,11 @@ describe('virtual tables', () => {
   })
 })
 
+it('a spent budget - later statements are not even compiled', () => {
+  const results = apply(withTable(), { stepsMax: 1_000 }, ENDLESS, 'DELETE FROM missing')
+  expect(results).toEqual([error('execute timeout'), error('execute timeout')])
+})
+
 describe('reads', () => {
   const read = (engine: TestEngine, deadlineMs: number, ...sql: string[]): SqlResult[] =>
     engine.engine.query(NAMESPACE, statementsOf(sql), { deadlineMs }).map(timeless)
