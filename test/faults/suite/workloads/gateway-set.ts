@@ -7,6 +7,8 @@ import { settle, UnexpectedAnswer, type Workload, type WorkloadKind } from './wo
 
 const PREFIX = 'set/'
 const LISTED_MAX = 10_000
+/** A power failure can leave a hole only in a LevelDB journal that spans several 32 KiB blocks. */
+const VALUE_BYTES = 2_048
 const ASK_MS = 5_000
 /** The gateway's status for an unknown outcome. */
 const UNKNOWN = 520
@@ -59,7 +61,10 @@ export const gatewaySet: WorkloadKind = {
         }
         const element = `${client}.${++elements}`
         await settle(recorder.invoke(client, { type: 'add', element }), 'writes', async () => {
-          await ask(node, `/v1/storage/put?key=${PREFIX}${element}`, { method: 'PUT', body: element })
+          await ask(node, `/v1/storage/put?key=${PREFIX}${element}`, {
+            method: 'PUT',
+            body: element.padEnd(VALUE_BYTES),
+          })
           return null
         })
       },
