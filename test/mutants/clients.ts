@@ -38,7 +38,7 @@ export const CLIENTS: readonly Bug[] = [
           edit(
             EFFECTS,
             'stamp, request: tagOf(request), timeMs: request.timeMs }',
-            'stamp, timeMs: request.timeMs }',
+            'stamp, request: { ...tagOf(request), id: String(index).padEnd(request.id.length) }, timeMs: request.timeMs }',
           ),
         ],
         caughtBy: [{ kind: 'seeds', first: 1, count: SEEDS, nodes: '3-5' }],

@@ -27,11 +27,14 @@ const MEGABYTES_GROWTH = 150
 const BUGS_IN_LOGS = [
   /an unexpected error ends the node|unhandled|uncaught/i,
   /AssertionError|assertion failed|TypeError|ReferenceError|RangeError/i,
-  /Cannot (read|set) propert|is not (a function|iterable|a constructor)|before initialization|call stack size/,
+  /Cannot (read|set|destructure) propert|is not (a function|iterable|a constructor)|before initialization|call stack size/,
 ]
 
 /** Nodes repair corrupt data from the others, so clients may never see it. */
 const CORRUPTION = /is damaged on this node|corrupt pages|DATA CORRUPT|DATA DIVERGED/
+
+/** Callers get an unknown outcome for an internal error, and every checker of histories allows that. */
+const INTERNAL_ERROR = /"msg":"(an RPC handler|a request) failed"/
 
 export interface Usage extends ProcessUsage {
   readonly at: number
@@ -129,9 +132,9 @@ interface NodeLog {
   readonly text: string
 }
 
-/** `areDisksIntact`: no fault has touched a disk, so a node that finds corrupt data has corrupted it. */
+/** `areDisksIntact`: no fault has touched a disk, so corrupt data and internal errors are the node's own fault. */
 export function judgeLogs(logs: readonly NodeLog[], areDisksIntact = false): Verdict {
-  const patterns = areDisksIntact ? [...BUGS_IN_LOGS, CORRUPTION] : BUGS_IN_LOGS
+  const patterns = areDisksIntact ? [...BUGS_IN_LOGS, CORRUPTION, INTERNAL_ERROR] : BUGS_IN_LOGS
   const messages: string[] = []
   let lines = 0
   for (const { id, text } of logs) {

@@ -192,6 +192,7 @@ export const PROOFS: readonly Proof[] = [
   {
     id: 'repeated-kv',
     bugs: ['a repeated key-value write is carried out again'],
+    checks: ['answers'],
     nemeses: ['kill'],
     workloads: ['kv'],
   },

@@ -106,6 +106,12 @@ describe('live queries', () => {
   })
 })
 
+test.each(['an RPC handler failed', 'a request failed'])('logs - "%s" needs a disk fault', (msg) => {
+  const logs = [{ id: 'node1', text: JSON.stringify({ level: 'error', error: 'any message', msg }) }]
+  expect(judgeLogs(logs, true).result.verdict).toBe('violated')
+  expect(judgeLogs(logs, false).result.verdict).toBe('ok')
+})
+
 describe('logs', () => {
   const verdict = (message: string) => {
     const text = JSON.stringify({ level: 'error', error: { message }, msg: 'a request failed' })
