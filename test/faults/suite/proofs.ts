@@ -21,7 +21,7 @@ export interface Proof {
   readonly checks?: readonly CheckName[]
   readonly nemeses: readonly string[]
   readonly workloads: readonly string[]
-  /** For one attempt. @default 20 */
+  /** For one attempt. Bugs in stored state need longer, because the first fault strikes an almost empty node. @default 20 */
   readonly seconds?: number
 }
 
@@ -253,12 +253,14 @@ export const PROOFS: readonly Proof[] = [
     ],
     nemeses: ['power'],
     workloads: ['set', 'kv'],
+    seconds: 60,
   },
   {
     id: 'compaction',
     bugs: ['a compaction drops entries without recording the snapshot that replaces them'],
     nemeses: ['snapshots', 'kill'],
     workloads: ['append', 'schema'],
+    seconds: 60,
   },
   {
     id: 'lost-page',
@@ -283,6 +285,7 @@ export const PROOFS: readonly Proof[] = [
     bugs: ['names of snapshots are compared as text'],
     nemeses: ['snapshots', 'kill'],
     workloads: ['append', 'schema'],
+    seconds: 60,
   },
 ]
 
