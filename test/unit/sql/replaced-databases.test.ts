@@ -6,6 +6,9 @@ import { expect, test } from 'vitest'
 const SQL = new URL('../../../src/sql/index.ts', import.meta.url).href
 const BASE = new URL('../../../src/base/index.ts', import.meta.url).href
 
+/** A leak would add 260 MB. Without one, V8 still lets 64 MB of unused buffers pile up before it collects them. */
+const GROWTH_MB_MAX = 130
+
 /** Replaces a database of 20 MB with itself repeatedly, while a reader thread is idle after its first read. */
 const PROGRAM = `
   const { createSqlMachine } = await import('${SQL}')
@@ -31,7 +34,7 @@ const PROGRAM = `
     rss.push(rssMb())
   }
   // Released memory is collected after a turn of the event loop in each thread.
-  for (let i = 0; i < 100 && rssMb() > rss[2] + 60; i++) await new Promise((resolve) => setTimeout(resolve, 100))
+  for (let i = 0; i < 100 && rssMb() > rss[2] + ${GROWTH_MB_MAX}; i++) await new Promise((resolve) => setTimeout(resolve, 100))
   console.log(JSON.stringify({ rss, after: rssMb() }))
   process.exit()`
 
@@ -41,5 +44,5 @@ test('sql machine - databases that were replaced do not stay in memory', async (
   const env = { ...process.env, MALLOC_MMAP_THRESHOLD_: '131072' }
   const { stdout } = await promisify(execFile)(process.execPath, args, { env })
   const { rss, after } = JSON.parse(stdout) as { rss: number[]; after: number }
-  expect(after, `after each: ${rss}`).toBeLessThanOrEqual((rss[2] as number) + 60)
+  expect(after, `after each: ${rss}`).toBeLessThanOrEqual((rss[2] as number) + GROWTH_MB_MAX)
 })
