@@ -150,7 +150,8 @@ test('row rules - what a caller reads, or fails to read, does not depend on hidd
         const whole = databaseWith(content, { read: read[0] })
         for (const me of ['anna', 'bert']) {
           const seen = visible(content, read, me)
-          const part = databaseWith(seen, { read: `(${read[0]}) IS NOT 'x'` }) // always true, of the same columns
+          const part = databaseWith(seen, { read: read[0] })
+          const open = databaseWith(seen, { read: `(${read[0]}) IS NOT 'x'` }) // always true, of the same columns
           // An error names one of several rows, in any order.
           const texts = NAMES.flatMap((table) => seen[table].map((row) => row.text))
           const outcome = (database: TestEngine, sql: string) => {
@@ -160,7 +161,13 @@ test('row rules - what a caller reads, or fails to read, does not depend on hidd
               texts.includes(text) ? 'a row that is seen' : all,
             )
           }
-          for (const sql of statements) expect(outcome(whole, sql), sql).toEqual(outcome(part, sql))
+          for (const sql of statements) {
+            const [actual, unfiltered] = [outcome(whole, sql), outcome(open, sql)]
+            expect(actual, sql).toEqual(outcome(part, sql))
+            // Another rule means another query plan, which may skip a visible row on which an expression fails.
+            if (typeof actual !== 'string' && typeof unfiltered !== 'string')
+              expect(actual, sql).toEqual(unfiltered)
+          }
         }
       },
     ),
