@@ -141,12 +141,12 @@ export const PROOFS: readonly Proof[] = [
     id: 'crash',
     bugs: [
       {
-        what: 'an exception that nobody handles, when a client does not wait for its answer',
+        what: 'one in fifty POST requests ends in an unhandled rejection',
         edits: [
           edit(
             'src/server/http/exchange.ts',
             'if (!this.#response.writableFinished) this.#connection.close()',
-            "if (!this.#response.writableFinished) void Promise.reject(new TypeError('the client is gone'))",
+            "if (this.method === 'POST' && Math.random() < 0.02) void Promise.reject(new TypeError('a bug'))",
           ),
         ],
       },
