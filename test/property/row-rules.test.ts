@@ -67,6 +67,8 @@ const value = fc.constantFrom(
   ...['abs(n - 9223372036854775807 - 2)', "CASE WHEN text LIKE '%2' THEN json('x') END", 'zeroblob(n * 1e9)'],
   ...["'x' LIKE text ESCAPE substr(text, n)", 'lower(text)', '(SELECT max(text) FROM notes)'],
 )
+/** How those values fail. */
+const VALUE_ERROR = /JSON|integer overflow|too big|ESCAPE expression/
 const condition = fc
   .tuple(value, fc.constantFrom('=', '<', '>', 'IS NOT', 'LIKE'), value)
   .map((parts) => parts.join(' '))
@@ -165,7 +167,8 @@ test('row rules - what a caller reads, or fails to read, does not depend on hidd
             const [actual, unfiltered] = [outcome(whole, sql), outcome(open, sql)]
             expect(actual, sql).toEqual(outcome(part, sql))
             // Another rule means another query plan, which may skip a visible row on which an expression fails.
-            if (typeof actual !== 'string' && typeof unfiltered !== 'string')
+            const errors = [actual, unfiltered].filter((one) => typeof one === 'string')
+            if (errors.length === 0 || !errors.every((error) => VALUE_ERROR.test(error)))
               expect(actual, sql).toEqual(unfiltered)
           }
         }

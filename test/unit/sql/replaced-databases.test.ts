@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 const SQL = new URL('../../../src/sql/index.ts', import.meta.url).href
 const BASE = new URL('../../../src/base/index.ts', import.meta.url).href
 
-/** A leak would add 260 MB. Without one, V8 still lets 64 MB of unused buffers pile up before it collects them. */
+/** A leak would add 580 MB. Without one, V8 still lets 64 MB of unused buffers pile up before it collects them. */
 const GROWTH_MB_MAX = 130
 
 /** Replaces a database of 20 MB with itself repeatedly, while a reader thread is idle after its first read. */
@@ -27,7 +27,7 @@ const PROGRAM = `
 
   const rssMb = () => Math.round(process.memoryUsage.rss() / 1e6)
   const rss = []
-  for (let i = 0; i < 16; i++) {
+  for (let i = 0; i < 32; i++) {
     const load = { ...common, mode: 'load', step: 'commit', content: 'file', loadId: String(i).padEnd(16), offset: 0 }
     await apply({ ...load, data })
     if (i === 1) await machine.query('n', [statement('SELECT length(x) FROM t')])
