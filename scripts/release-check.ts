@@ -8,6 +8,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { reportPath, reportProblem } from './release-faults.ts'
+import { listingArguments, nodeProblem } from './release-node.ts'
 import { FIRST, releasedVersions, versionProblem } from './release-version.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -23,6 +24,7 @@ interface Step {
 
 const STEPS: Readonly<Record<string, Step>> = {
   version: { what: 'the version is new, and the changelog has its changes', check: checkVersion },
+  node: { what: 'the pinned Node is the newest of its major version', check: checkNode },
   data: { what: 'data of every earlier release is kept, for tests that open it', check: checkData },
   faults: { what: 'an hour of faults on five nodes is recorded, without a violation', check: checkFaults },
   lint: { what: 'formatting, lint rules, types, generated code', check: command('npm run --silent lint') },
@@ -81,6 +83,12 @@ function checkVersion(): string | undefined {
     git('rev-list', '-1', `v${version}`).stdout.trim(),
   ]
   return versionProblem({ version, lockVersion, changelog: read('CHANGELOG.md'), head, tagged })
+}
+
+function checkNode(): string | undefined {
+  const { node } = (JSON.parse(read('package.json')) as { devDependencies: { node: string } }).devDependencies
+  const { stdout } = spawnSync('npm', listingArguments(node), { cwd: root, encoding: 'utf8' })
+  return nodeProblem(node, stdout ?? '')
 }
 
 function checkData(): string | undefined {
