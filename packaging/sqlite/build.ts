@@ -11,7 +11,9 @@ import { createHash } from 'node:crypto'
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Change } from './changes.ts'
 import { DEVICE_WRITES } from './device-writes.ts'
+import { FAILURES } from './failures.ts'
 import { METER } from './meter.ts'
 import { ROW_SECURITY } from './row-security.ts'
 
@@ -34,8 +36,7 @@ interface Build {
   readonly name: string
   readonly options: readonly string[]
   readonly functions: readonly string[]
-  /** Changes of the source: what occurs once in it, and what replaces that. */
-  readonly changes: readonly (readonly [string | RegExp, string])[]
+  readonly changes: readonly Change[]
 }
 
 /** Left out of `PRAGMA compile_options`. */
@@ -97,6 +98,19 @@ const withHelpers = (names: readonly string[]): string[] => [
   ...names.map((name) => `debros_${name}`),
 ]
 
+const RULES_5: Build = {
+  name: 'rules-5',
+  options: [...EXTENDED, 'DEBROS_ROW_SECURITY', 'DEBROS_METER'],
+  functions: withHelpers([
+    ...HELPERS,
+    ...ROW_SECURITY_HELPERS,
+    ...DEVICE_HELPERS,
+    ...METER_HELPERS,
+    'foreign_keys',
+  ]),
+  changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...DEVICE_WRITES, ...METER],
+}
+
 const BUILDS: readonly Build[] = [
   // For entries by the rules before 4, which were made when nodes ran sql.js. `SQLITE_ENABLE_PREUPDATE_HOOK` would
   // change what statements do, even without a hook: how many instructions they take, and which pages they use.
@@ -107,17 +121,12 @@ const BUILDS: readonly Build[] = [
     functions: withHelpers(HELPERS),
     changes: [[NEW_ROW_ID, DRAWN_ROW_ID]],
   },
+  RULES_5,
   {
-    name: 'rules-5',
-    options: [...EXTENDED, 'DEBROS_ROW_SECURITY', 'DEBROS_METER'],
-    functions: withHelpers([
-      ...HELPERS,
-      ...ROW_SECURITY_HELPERS,
-      ...DEVICE_HELPERS,
-      ...METER_HELPERS,
-      'foreign_keys',
-    ]),
-    changes: [[NEW_ROW_ID, DRAWN_ROW_ID], ...ROW_SECURITY, ...DEVICE_WRITES, ...METER],
+    name: 'rules-6',
+    options: [...RULES_5.options, 'DEBROS_FAILURES'],
+    functions: [...RULES_5.functions, 'debros_change_clock', 'debros_changed_at'],
+    changes: [...RULES_5.changes, ...FAILURES],
   },
 ]
 

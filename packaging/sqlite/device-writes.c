@@ -153,7 +153,7 @@ static void devCodeGuard(Parse *pParse, Table *pTab, int iCursor){
   sqlite3VdbeGoto(v, addrEnd);
   sqlite3VdbeResolveLabel(v, addrOutside);
   sqlite3MayAbort(pParse);
-  sqlite3VdbeAddOp4(v, OP_Halt, SQLITE_ERROR, OE_Abort, 0, sqlite3MPrintf(pParse->db,
+  sqlite3VdbeAddOp4(v, OP_Halt, codeFor(REASON_WRITE_CONFLICT), OE_Abort, 0, sqlite3MPrintf(pParse->db,
       DEV_CONFLICT "a row of %s outside of the replica's filter has the same key. Use another key", pTab->zName), P4_DYNAMIC);
   sqlite3VdbeResolveLabel(v, addrEnd);
 }

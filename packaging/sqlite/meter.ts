@@ -3,17 +3,8 @@
  * product of two inputs is charged as it runs, so that the clock of a read is checked meanwhile. With a new version of
  * SQLite, test/release/sql-work.test.ts finds functions that need a charge of their own.
  */
-type Change = readonly [found: string | RegExp, replacement: string]
+import { after, before, type Change, start } from './changes.ts'
 
-const before = (found: string, added: string): Change => [found, `${added}\n${found}`]
-const after = (found: string, added: string): Change => [found, `${found}\n${added}`]
-
-const COMMENT = String.raw`/\*(?:[^*]|\*(?!/))*\*/`
-/** At the beginning of a function's body. */
-const start = (name: string, added: string): Change => [
-  new RegExp(String.raw`^[A-Za-z][^\n(]*\b${name}\((?:[^;{}/]|${COMMENT})*\{`, 'gm'),
-  `$&\n${added}\n`,
-]
 const opcode = (name: string, added: string): Change => [
   new RegExp(String.raw`^case OP_${name}:\s*\{`, 'gm'),
   `$&\n${added}\n`,

@@ -25,6 +25,9 @@ typedef struct RlsTest {
   sqlite3_stmt *pStmt;                /* Returns a row if the test passes */
   char *zError;                       /* Why there is no statement */
   u64 reads;                          /* The tables that it reads, see rlsBitOf() */
+#ifdef DEBROS_FAILURES
+  int isBroken;                       /* Whether zError is about an invalid rule */
+#endif
 } RlsTest;
 
 /* A table or view with rules. */
@@ -82,6 +85,9 @@ static struct {
   int wantsRerun;
   int nRerun;
   char *zDenial;
+#ifdef DEBROS_FAILURES
+  int denialCode;
+#endif
 } rls;
 
 /* Whether this is the caller's own statement, rather than a trigger, a rule, or SQL that an extension runs. */
@@ -187,6 +193,7 @@ static void rlsEndOwner(Parse *pParse, RlsOwner before, const Table *pTab, int a
   pParse->db->flags |= before.flags & SQLITE_DqsDML;
   if( pParse->nErr ){
     sqlite3ErrorMsg(pParse, "the rule for %s on %s is wrong: %s", rlsActions[action], pTab->zName, pParse->zErrMsg);
+    because(pParse, REASON_RULE_BROKEN);
   }
 }
 
@@ -236,6 +243,7 @@ static Expr *rlsRule(Parse *pParse, Table *pTab, int action, const char *zRule, 
   if( pParse->nErr || (IsView(pTab) && sqlite3ViewGetColumnNames(pParse, pTab)) ) return 0;
   if( zRule==0 ){
     sqlite3ErrorMsg(pParse, "no rule allows callers to %s rows of %s", rlsActions[action], pTab->zName);
+    because(pParse, REASON_DENIED);
     return 0;
   }
   before = rlsBeginOwner(pParse);
@@ -508,8 +516,8 @@ static void rlsCodeUpsertGuard(Parse *pParse, Table *pTab, int iCursor){
   rlsCodeTerms(pParse, pTerms, addrDenied);
   addrAllowed = sqlite3VdbeAddOp0(v, OP_Goto);
   sqlite3VdbeResolveLabel(v, addrDenied);
-  sqlite3VdbeAddOp4(v, OP_Halt, SQLITE_ERROR, OE_Abort, 0, sqlite3MPrintf(pParse->db, RLS_PROTECTED, pTab->zName),
-                    P4_DYNAMIC);
+  sqlite3VdbeAddOp4(v, OP_Halt, codeFor(REASON_DENIED), OE_Abort, 0,
+                    sqlite3MPrintf(pParse->db, RLS_PROTECTED, pTab->zName), P4_DYNAMIC);
   sqlite3VdbeJumpHere(v, addrAllowed);
 }
 
@@ -563,6 +571,7 @@ static void rlsCodeProposed(Parse *pParse, Table *pTab, int op, int reg){
 static void rlsCodeEnd(Parse *pParse){
   if( rlsRestricts(pParse) && pParse->writeMask && rls.pWriteParse!=pParse ){
     sqlite3ErrorMsg(pParse, "restricted callers can only read and write rows");
+    because(pParse, REASON_DENIED);
   }
   rlsCodeEvent(pParse, EVENT_END, 0);
 }
@@ -718,6 +727,9 @@ static int rlsCompileTests(RlsTarget *pTarget){
     pTest->pTarget = pTarget;
     rc = sqlite3_prepare_v3(rls.db, "SELECT 1", -1, SQLITE_PREPARE_DONT_LOG, &pTest->pStmt, 0);
     rls.pTest = 0;
+#ifdef DEBROS_FAILURES
+    pTest->isBroken = rls.db->errCode==REASON_RULE_BROKEN;
+#endif
     if( rc==SQLITE_ERROR || rc==SQLITE_AUTH ) pTest->zError = sqlite3_mprintf("%s", sqlite3_errmsg(rls.db));
     else if( rc!=SQLITE_OK ){
       rlsDropTests(pTarget);
@@ -745,6 +757,9 @@ static int rlsPass(int test, const RlsChange *pChange){
   RlsTarget *pTarget = rls.pTarget;
   RlsTest *pTest = &pTarget->aTest[test];
   int i, rc = SQLITE_OK;
+#ifdef DEBROS_FAILURES
+  rls.denialCode = pTest->isBroken ? REASON_RULE_BROKEN : REASON_DENIED;
+#endif
   if( pTest->pStmt==0 ) return rlsDeny("%s", pTest->zError);
   for(i=0; i<pChange->nValue && rc==SQLITE_OK; i++){
     if( pChange->apValue[i] ) rc = sqlite3_bind_value(pTest->pStmt, i+1, pChange->apValue[i]);
@@ -921,6 +936,9 @@ static int rlsBarrier(void){
   int rc = rlsCheckAll();
   if( rc!=SQLITE_OK || rls.early.n==rls.nVerified ) return rc;
   rls.wantsRerun = 1;
+#ifdef DEBROS_FAILURES
+  rls.denialCode = REASON_DENIED;
+#endif
   return rlsDeny("the rules of %s depend on what this statement writes: write fewer rows at a time", rls.pTarget->zName);
 }
 
@@ -937,6 +955,9 @@ static void rlsReport(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
   if( rc==SQLITE_AUTH ) sqlite3_result_error(pCtx, rls.zDenial, -1);
   else if( rc==SQLITE_NOMEM ) sqlite3_result_error_nomem(pCtx);
   else if( rc!=SQLITE_OK ) sqlite3_result_error_code(pCtx, rc);
+#ifdef DEBROS_FAILURES
+  if( rc==SQLITE_AUTH ) sqlite3_result_error_code(pCtx, rls.denialCode);
+#endif
 }
 
 /* FAIL would keep rows that were not verified, and ROLLBACK would undo what is not the statement's own. */

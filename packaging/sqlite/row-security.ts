@@ -3,10 +3,7 @@
  * one of these places has changed does not build. With such a version, also look for new ways to reach a row without a
  * loop of `sqlite3WhereBegin`: test/property has a test for that.
  */
-export type Change = readonly [found: string, replacement: string]
-
-export const before = (found: string, added: string): Change => [found, `${added}\n${found}`]
-export const after = (found: string, added: string): Change => [found, `${found}\n${added}`]
+import { after, before, type Change } from './changes.ts'
 
 const TARGET = '  pTab = sqlite3SrcListLookup(pParse, pTabList);\n'
 const target = (next: string, op: string, cleanup: string): Change => [

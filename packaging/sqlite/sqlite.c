@@ -29,6 +29,8 @@ static int drawsKeys;
 static int drawKey(void *pVdbe, void *pOp, void *pCursor, long long *pKey);
 #endif
 
+#include "failures.h"
+
 #ifdef DEBROS_ROW_SECURITY
 #include "row-security.h"
 #endif
@@ -91,4 +93,8 @@ int emscripten_resize_heap(size_t size){
 
 #ifdef DEBROS_METER
 #include "meter.c"
+#endif
+
+#ifdef DEBROS_FAILURES
+#include "failures.c"
 #endif

@@ -1,5 +1,5 @@
 /** Converts SQL statements and results to and from their wire form. */
-import { assertNever } from '../base/index.ts'
+import { assertNever, type SqlErrorDetails, type SqlReason } from '../base/index.ts'
 import type {
   DeviceBatch,
   SqlMode,
@@ -11,6 +11,7 @@ import type {
 } from '../sql/index.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../sql/portable/index.ts'
 import {
+  type SqlErrorDetails as WireDetails,
   SqlMode as WireMode,
   type SqlRequest as WireRequest,
   type SqlResult as WireResult,
@@ -169,9 +170,22 @@ export function sqlResultToWire(result: SqlResult): WireResult {
     case 'empty':
       return { empty: { time: result.time } }
     case 'error':
-      return { error: result.message }
+      return { error: result.message, errorDetails: result.details && errorDetailsToWire(result.details) }
     default:
       return assertNever(result)
+  }
+}
+
+export function errorDetailsToWire({ extendedCode = 0, reason, keptChanges }: SqlErrorDetails): WireDetails {
+  return { extendedCode, reason: reason ?? '', keptChanges }
+}
+
+export function errorDetailsFromWire({ extendedCode, reason, keptChanges }: WireDetails): SqlErrorDetails {
+  // The reason may be one that a later version has added.
+  return {
+    ...(extendedCode && { extendedCode }),
+    ...(reason && { reason: reason as SqlReason }),
+    keptChanges,
   }
 }
 
@@ -195,6 +209,7 @@ export function sqlResultFromWire(wire: WireResult): SqlResult {
     const values = rows.map((row) => row.values.map((value) => value.real ?? integerOrOther(value)))
     return { kind: 'rows', columns, types, values, time }
   }
-  if (wire.error !== undefined) return { kind: 'error', message: wire.error }
+  const details = wire.errorDetails && errorDetailsFromWire(wire.errorDetails)
+  if (wire.error !== undefined) return { kind: 'error', message: wire.error, ...(details && { details }) }
   return { kind: 'empty', time: wire.empty?.time ?? 0 }
 }

@@ -24,23 +24,29 @@
  *            itself, and schema changes rewrite rules. It also charges work to a budget. Namespaces have limits, and can
  *            be deleted. Offline writes are checked against what they did on the device. Batches with conditions,
  *            interactive transactions, and ALTER COLUMN.
+ *   6        Another build of SQLite. A statement fails as in plain SQLite, whichever way its budget is counted, and
+ *            captured changes are those that SQLite has kept. Remembered errors have codes and reasons. The plans and
+ *            outcomes of batches are protobuf messages.
  * ```
  */
 export const FIRST_LEVEL = 0
 
 /** The newest feature level that this version supports. */
-export const NEWEST_LEVEL = 5
+export const NEWEST_LEVEL = 6
 
 /**
- * The revision of the newest feature level. Level 5 is frozen. While a later one is unreleased, increase this with every
- * change to what its entries do.
+ * The revision of the newest feature level. While that is unreleased, increase this with every change to what its
+ * entries do.
  *
  * A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 5
+export const REVISION = 1
 
-/** A feature level as entries, snapshots and members report it. Only the newest level has revisions. */
+/** By level. Nodes of 0.2.0 only accept level 5 with its last revision, and earlier levels had none. */
+const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }
+
+/** A feature level as entries, snapshots and members report it. */
 interface RevisedLevel {
   readonly featureLevel: number
   readonly revision?: number | undefined
@@ -106,6 +112,9 @@ export const WRITE_EFFECTS_LEVEL = 5
 /** The feature level that added batches, interactive transactions and ALTER COLUMN. */
 export const BATCH_LEVEL = 5
 
+/** The feature level from which statements fail as in plain SQLite, and their errors are remembered with details. */
+export const FAILURES_LEVEL = 6
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel
@@ -116,13 +125,15 @@ export function checkLevel(featureLevel: number): number {
 
 /** The level and revision to record when this build activates a feature level, or takes a snapshot at it. */
 export function revised(featureLevel: number): RevisedLevel {
-  return featureLevel === NEWEST_LEVEL ? { featureLevel, revision: REVISION } : { featureLevel }
+  const revision = REVISIONS[featureLevel]
+  return revision === undefined ? { featureLevel } : { featureLevel, revision }
 }
 
-/** Describes the difference if this is the newest feature level in another revision. */
+/** Describes the difference if this build has another revision of the feature level. */
 export function otherRevision({ featureLevel, revision = 0 }: RevisedLevel): string | undefined {
-  if (featureLevel !== NEWEST_LEVEL || revision === REVISION) return undefined
-  return `revision ${revision} of feature level ${featureLevel} instead of revision ${REVISION}`
+  const own = REVISIONS[featureLevel]
+  if (own === undefined || revision === own) return undefined
+  return `revision ${revision} of feature level ${featureLevel} instead of revision ${own}`
 }
 
 /** Like {@link checkLevel}, and also throws for data of another revision. */

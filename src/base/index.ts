@@ -41,6 +41,7 @@ export {
   BATCH_LEVEL,
   checkLevel,
   checkRevised,
+  FAILURES_LEVEL,
   FEEDS_LEVEL,
   FIRST_LEVEL,
   FOREIGN_KEYS_LEVEL,
@@ -74,11 +75,13 @@ export {
 } from './host-port.ts'
 export { exactInteger, NumberText, parseJson } from './json-exact.ts'
 export { findJsonFault, JsonFault, JsonReader, parseWrittenJson } from './json-reader.ts'
+export { detailsOf, KEPT, legacyDetails } from './legacy/sql-messages.ts'
 export { type Logger, PacedWarning, silentLogger } from './logger.ts'
 export { checkNamespace, DEFAULT_NAMESPACE, isNamespace, SYSTEM_NAMESPACE } from './namespace.ts'
 export { paced } from './paced.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { expandEnvironment, withDefaults } from './settings.ts'
+export type { SqlErrorDetails, SqlReason } from './sql-errors.ts'
 export { editDistance, suggest } from './suggest.ts'
 export { syncDirectory, syncDirectorySync } from './sync-directory.ts'
 export { Linked, LinkedList, TransitMap } from './transit-collections.ts'

@@ -1,4 +1,14 @@
-import { DebrosError, errorMessage } from '../base/index.ts'
+import {
+  DebrosError,
+  detailsOf,
+  errorMessage,
+  FAILURES_LEVEL,
+  FIRST_LEVEL,
+  legacyDetails,
+  type SqlErrorDetails,
+  type SqlReason,
+} from '../base/index.ts'
+import type { SqlCommand, SqlErrorResult } from './types.ts'
 
 /** The error of a command that exceeds its `databaseBytesMax`. */
 export const DATABASE_FULL =
@@ -15,9 +25,27 @@ export const LATE_FOREIGN_KEYS_ADVICE =
   'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
   'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'
 
-/** Errors of SQLite's tokenizer and parser. Other errors depend on the contents of the database. */
-export const GRAMMAR_ERROR =
-  /^(?:near ".*": syntax error|incomplete input|unrecognized token: .*|parser stack overflow)$/s
+/** The result of a statement or request that has changed nothing, and that SQLite itself has not rejected. */
+export function errorResult(message: string, reason?: SqlReason): SqlErrorResult {
+  return { kind: 'error', message, details: { ...(reason && { reason }), keptChanges: false } }
+}
+
+/** The result of a statement that has thrown this error. */
+export function resultOfError(error: Error, keptChanges = false, message = error.message): SqlErrorResult {
+  const { extendedCode, reason } = error instanceof StatementError ? error : CORRUPTION
+  const details = { ...(extendedCode && { extendedCode }), ...(reason && { reason }), keptChanges }
+  return { kind: 'error', message, details }
+}
+
+/** For decisions about what an entry does. Before feature level 6, they were made by the message, even a misleading one. */
+export function replicatedDetails(
+  error: SqlErrorResult,
+  { featureLevel = FIRST_LEVEL }: Pick<SqlCommand, 'featureLevel'>,
+): SqlErrorDetails {
+  return featureLevel < FAILURES_LEVEL ? legacyDetails(error.message) : detailsOf(error)
+}
+
+const CORRUPTION: StatementErrorInit = { extendedCode: 11 }
 
 /** This replica's databases can no longer be trusted, or are gone. Fatal: the node stops. */
 export function engineFailed(message: string, cause?: unknown): DebrosError {
@@ -125,29 +153,46 @@ export class StepsInDoubt extends Error {
   override name = 'StepsInDoubt'
 }
 
+interface StatementErrorInit {
+  /** @default 'SQLITE_ERROR' */
+  readonly code?: string | undefined
+  readonly extendedCode?: number | undefined
+  readonly reason?: SqlReason | undefined
+  readonly isOrFail?: boolean | undefined
+}
+
 /**
  * An error of the statement itself. The message is SQLite's, or in its style, and the same on every replica.
  */
 export class StatementError extends Error {
   override name = 'StatementError'
-  /**
-   * Whether the statement keeps its earlier changes (the conflict clause FAIL). Undefined in the build for feature
-   * levels 0 to 3, which cannot tell.
-   */
-  readonly keepsChanges: boolean | undefined
   /** The name of SQLite's primary result code, or one of ours. */
   readonly code: string
+  /** As in `SqlErrorDetails`. */
+  readonly extendedCode: number | undefined
+  readonly reason: SqlReason | undefined
+  /**
+   * Whether the conflict clause FAIL applied. Before feature level 6, that stands for whether the statement keeps its
+   * earlier changes. Undefined in the build for feature levels 0 to 3, and if the statement did not run.
+   */
+  readonly isOrFail: boolean | undefined
 
-  constructor(message: string, keepsChanges?: boolean, code = 'SQLITE_ERROR') {
+  constructor(message: string, { code = 'SQLITE_ERROR', ...init }: StatementErrorInit = {}) {
     super(message)
     this.code = code
-    this.keepsChanges = keepsChanges
+    this.extendedCode = init.extendedCode
+    this.reason = init.reason
+    this.isOrFail = init.isOrFail
   }
 }
 
 /** It ran for too long. */
 export class Interrupted extends StatementError {
   override name = 'Interrupted'
+
+  constructor() {
+    super('execute timeout', { reason: 'timeout' })
+  }
 }
 
 /**

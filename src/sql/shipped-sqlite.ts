@@ -9,7 +9,13 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { DebrosError, embeddedFile, ROW_SECURITY_LEVEL, SQLITE_BUILD_LEVEL } from '../base/index.ts'
+import {
+  DebrosError,
+  embeddedFile,
+  FAILURES_LEVEL,
+  ROW_SECURITY_LEVEL,
+  SQLITE_BUILD_LEVEL,
+} from '../base/index.ts'
 
 export interface BuildFacts {
   /** As `npm run sqlite` prints it. */
@@ -32,14 +38,19 @@ const BUILDS = {
     sha256: '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba',
     areDrawsAlike: true,
   },
+  'rules-6': {
+    sha256: 'f1f2b4d393a8e702d02824f5cc24cfb38a2f6bd7d87d0ff5791db11870bd5edd',
+    areDrawsAlike: true,
+  },
 } as const satisfies Readonly<Record<string, BuildFacts>>
 
 export type BuildName = keyof typeof BUILDS
-export const NEWEST_BUILD: BuildName = 'rules-5'
-export const BUILD_NAMES: readonly BuildName[] = ['rules-0', 'rules-4', NEWEST_BUILD]
+export const NEWEST_BUILD: BuildName = 'rules-6'
+export const BUILD_NAMES: readonly BuildName[] = ['rules-0', 'rules-4', 'rules-5', NEWEST_BUILD]
 
 /** The build for entries at this feature level. */
 export function buildFor(featureLevel: number): BuildName {
+  if (featureLevel >= FAILURES_LEVEL) return 'rules-6'
   if (featureLevel >= ROW_SECURITY_LEVEL) return 'rules-5'
   return featureLevel >= SQLITE_BUILD_LEVEL ? 'rules-4' : 'rules-0'
 }

@@ -1,5 +1,5 @@
 /** The interface of the SQL state machine, which is implemented by `engine.ts`. */
-import type { Holder } from '../base/index.ts'
+import type { Holder, SqlErrorDetails } from '../base/index.ts'
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceAction } from '../wire/index.ts'
 import type {
@@ -39,7 +39,14 @@ export type SqlResult =
     }
   /** A statement that ran and has neither rows nor counts, such as a comment. */
   | { readonly kind: 'empty'; readonly time: number }
-  | { readonly kind: 'error'; readonly message: string }
+  | SqlErrorResult
+
+export interface SqlErrorResult {
+  readonly kind: 'error'
+  readonly message: string
+  /** Absent if it comes from a node up to 0.2.0, or was remembered before feature level 6. `detailsOf` covers that. */
+  readonly details?: SqlErrorDetails | undefined
+}
 
 /**
  * How a request runs, as rqlite's endpoints do:

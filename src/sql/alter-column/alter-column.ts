@@ -17,6 +17,7 @@ const COPY = 'temp.debros_alter_column'
 /** In the rows of `PRAGMA table_xinfo`. */
 const NAME = 1
 const HIDDEN = 6
+const CONSTRAINT_FOREIGNKEY = 787
 
 /** Undefined for other statements, and before BATCH_LEVEL, whose builds of SQLite report a syntax error. */
 export function alterColumnOf(connection: Connection, segment: SqlSegment): ColumnChange | undefined {
@@ -74,7 +75,7 @@ class TableRebuild {
     const found = this.#rows(`PRAGMA table_list(${quoteString(change.table)})`)
     const [schema, name = '', type, , withoutRowId] = found.at(-1) ?? []
     if (schema === undefined || (change.schema ?? schema) !== schema)
-      throw new StatementError(`no such table: ${change.table}`)
+      throw new StatementError(`no such table: ${change.table}`, { reason: 'no-such-table' })
     if (schema !== 'main' || type !== 'table' || /^sqlite_/i.test(name))
       throw new StatementError(`ALTER COLUMN needs an ordinary table, which ${schema}.${name} is not`)
     this.#name = quoteString(name)
@@ -88,7 +89,7 @@ class TableRebuild {
     const before = this.#columns()
     const names = before.map((info) => info[NAME] ?? '')
     const position = names.map(foldCase).indexOf(column)
-    if (position === -1) throw new StatementError(`no such column: ${column}`)
+    if (position === -1) throw new StatementError(`no such column: ${column}`, { reason: 'no-such-column' })
     const [create = '', ...dependents] = this.#definitions()
     const violations = this.#violations()
     const representation = this.#representation()
@@ -120,11 +121,11 @@ class TableRebuild {
     for (const sql of [`DROP TABLE ${COPY}`, ...dependents, ...counter]) this.#rows(sql)
     for (const [child, count] of violations) {
       if (this.#countViolations(child) > count)
-        throw new StatementError(
-          `FOREIGN KEY constraint failed: rows of ${child} would have no parent`,
-          false,
-          'SQLITE_CONSTRAINT',
-        )
+        throw new StatementError(`FOREIGN KEY constraint failed: rows of ${child} would have no parent`, {
+          code: 'SQLITE_CONSTRAINT',
+          extendedCode: CONSTRAINT_FOREIGNKEY,
+          isOrFail: false,
+        })
     }
     return this.#representation() !== representation
   }

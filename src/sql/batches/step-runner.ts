@@ -4,7 +4,7 @@
  */
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
-import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
+import { StatementError } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type {
   ResultColumn,
@@ -26,7 +26,6 @@ import {
   StatementRunner,
   type StatementRunnerInit,
 } from '../statements/statement-runner.ts'
-import { rollback } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlMode, SqlParameter, SqlStatement } from '../types.ts'
@@ -123,7 +122,7 @@ export class StepRunner {
   }
 
   rollBack(): void {
-    rollback(this.#connection)
+    this.#connection.rollBack()
     this.init.transactionChanges?.rolledBack()
   }
 
@@ -238,7 +237,7 @@ function errorOf(error: Error): StepError {
   const code = error instanceof StatementError ? error.code : 'SQLITE_CORRUPT'
   const message = code === 'SQLITE_READONLY' ? 'attempt to write a readonly database' : error.message
   // SQLite has no code for syntax errors.
-  const isSyntax = code === 'SQLITE_ERROR' && GRAMMAR_ERROR.test(message)
+  const isSyntax = error instanceof StatementError && error.reason === 'syntax'
   return { kind: 'error', code: isSyntax ? 'SQL_PARSE_ERROR' : code, message }
 }
 
@@ -272,5 +271,5 @@ function bind(compiled: Statement, statement: SqlStatement): void {
 }
 
 function invalidArguments(message: string): StatementError {
-  return new StatementError(message, false, 'ARGS_INVALID')
+  return new StatementError(message, { code: 'ARGS_INVALID', isOrFail: false })
 }

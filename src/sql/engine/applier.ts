@@ -1,9 +1,16 @@
 /** Applies log entries to the replicated state: each request once, and several in one transaction where possible. */
-import { assert, DebrosError, FIRST_LEVEL, SALT_LEVEL, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
+import {
+  assert,
+  DebrosError,
+  FAILURES_LEVEL,
+  FIRST_LEVEL,
+  SALT_LEVEL,
+  WRITE_EFFECTS_LEVEL,
+} from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { DATABASE_FULL } from '../errors.ts'
+import { DATABASE_FULL, errorResult } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
@@ -185,7 +192,9 @@ export class SqlApplier {
     // Not remembered, so that the request can be proposed again under the same id.
     if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
     if (request !== undefined) {
-      this.#state.history.remember(request, index, keeper.canRemember ? result : undefined)
+      const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
+      const remembered = isLegacy ? result.map(withoutDetails) : result
+      this.#state.history.remember(request, index, keeper.canRemember ? remembered : undefined)
     }
     return { kind: 'done', index, result: wantResults ? result : [] }
   }
@@ -234,8 +243,12 @@ export class SqlApplier {
   }
 }
 
+function withoutDetails(result: SqlResult): SqlResult {
+  return result.kind === 'error' ? { kind: 'error', message: result.message } : result
+}
+
 function errorOrNothing(message: string | undefined): SqlResult[] {
-  return message === undefined ? [] : [{ kind: 'error', message }]
+  return message === undefined ? [] : [errorResult(message)]
 }
 
 interface Target extends LoadCommit {
@@ -244,15 +257,15 @@ interface Target extends LoadCommit {
 }
 
 function loadContent(target: Target, content: BlockFile): SqlResult[] {
-  if (target.content === 'file') return errorOrNothing(replaceDatabase(target, content))
-  if (target.content === 'branch') return errorOrNothing(branchDatabase(target, content))
+  if (target.content === 'file') return replaceDatabase(target, content)
+  if (target.content === 'branch') return branchDatabase(target, content)
   const results = target.databases.obtain(target.namespace).load(content, target, target.recorder)
   content.discard()
   return results
 }
 
-/** Replaces a namespace's database with a file. Returns the reason if the file is rejected. */
-function replaceDatabase(target: Target, file: BlockFile): string | undefined {
+/** Replaces a namespace's database with a file. Returns an error if the file is rejected. */
+function replaceDatabase(target: Target, file: BlockFile): SqlResult[] {
   const { databases, namespace, recorder, databaseBytesMax = Infinity } = target
   try {
     normalizeHeader(file)
@@ -261,25 +274,25 @@ function replaceDatabase(target: Target, file: BlockFile): string | undefined {
     if (usedBytes(file) > bytesMax) throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
   } catch (error) {
     file.discard()
-    if (error instanceof DebrosError) return error.message
-    throw error
+    if (!(error instanceof DebrosError)) throw error
+    return [errorResult(error.message, error.code === 'LIMIT_EXCEEDED' ? 'database-full' : undefined)]
   }
   databases.replace(namespace, file)
   recorder?.note(EVENT.json, JSON.stringify({ error: 'the whole database was replaced: read it anew' }))
   recorder?.note(EVENT.reset, 'a file was loaded in place of the database')
-  return undefined
+  return []
 }
 
 /** Replaces it with a copy of another database. `content`: see `encodeBranch`. */
-function branchDatabase(target: Target, content: BlockFile): string | undefined {
+function branchDatabase(target: Target, content: BlockFile): SqlResult[] {
   const bytes = new Uint8Array(content.size)
   content.read(bytes, 0)
   content.discard()
   const { from, replace } = decodeBranch(bytes)
   const { databases, namespace } = target
   const original = databases.get(from)?.file
-  if (original === undefined || original.size === 0) return `namespace ${from} has no database`
+  if (original === undefined || original.size === 0) return [errorResult(`namespace ${from} has no database`)]
   const present = databases.get(namespace)?.file.size ?? 0
-  if (present > 0 && !replace) return `namespace ${namespace} already has a database`
+  if (present > 0 && !replace) return [errorResult(`namespace ${namespace} already has a database`)]
   return replaceDatabase(target, original.copy())
 }

@@ -3,7 +3,7 @@ import { NEWEST_LEVEL } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
-import { GRAMMAR_ERROR, StatementError } from '../errors.ts'
+import { StatementError } from '../errors.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
@@ -118,13 +118,12 @@ export class DatabaseReads {
         if (!alterColumnOf(connection, segment)) connection.useOnce(sql, () => undefined)
         return undefined
       } catch (error) {
-        if (error instanceof StatementError) return error.message
+        if (error instanceof StatementError) return error.reason === 'syntax' ? error.message : undefined
         throw error
       }
     })
     if (reshapes) this.#database.session?.reopen(this.#database.sticky)
-    if (typeof outcome === 'object') return outcome.message
-    return outcome !== undefined && GRAMMAR_ERROR.test(outcome) ? outcome : undefined
+    return typeof outcome === 'object' ? outcome.message : outcome
   }
 
   #reshapes(sql: string): boolean {
@@ -165,7 +164,7 @@ export class DatabaseReads {
       }
       if (!connection.isInTransaction) return results
       connection.control('ROLLBACK') // there is nothing to undo
-      return transaction ? results : withOpenEnd(results)
+      return transaction ? results : withOpenEnd(results, false)
     }
     const outcome = this.#database.guarded(timeMs, read, caller && 'by rules', foreignKeysOf(request))
     if (!keepStatements) this.#database.session?.reopen(this.#database.sticky)

@@ -1,9 +1,16 @@
 /** One namespace: applies commands to it, and loads what replaces or adds to it. */
-import { FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
+import { detailsOf, FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { DATABASE_FULL, EngineFailure, OutOfMemory, StepsInDoubt, TIMEOUT } from '../errors.ts'
+import {
+  DATABASE_FULL,
+  EngineFailure,
+  errorResult,
+  OutOfMemory,
+  replicatedDetails,
+  StepsInDoubt,
+} from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
@@ -15,7 +22,7 @@ import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { ResultBudget, StatementRunner } from '../statements/statement-runner.ts'
-import { type Numbered, rollback, runAtomically, runEach, runSession } from '../statements/transaction.ts'
+import { type Numbered, runAtomically, runEach, runSession } from '../statements/transaction.ts'
 import { applyDeviceWrites, type DeviceTarget } from '../sync/device-writes.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { type CommandTraits, mayReplace, onlySets, seedsOf, traitsOf } from './command-traits.ts'
@@ -29,7 +36,7 @@ const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
 
 /** Whether these are the results of a command that exceeds its `databaseBytesMax`. */
 export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
-  return result?.kind === 'error' && result.message.startsWith(DATABASE_FULL)
+  return result?.kind === 'error' && detailsOf(result).reason === 'database-full'
 }
 
 /** In place of the results of a trial that needs more than its budget. Compared by identity. */
@@ -62,7 +69,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       )
     }
     const { refusal, writesRules, reshapes, usesSession } = this.#traitsOf(command)
-    if (refusal !== undefined) return [{ kind: 'error', message: refusal }]
+    if (refusal !== undefined) return [errorResult(refusal, 'refused')]
     // These read the whole schema again, which no budget bounds.
     if (command.isTrial === true && (writesRules || reshapes || usesSession)) return TRIAL_STOPPED
     const { analyses } = this.components
@@ -106,7 +113,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const used = results === undefined && command.countsWork ? this.session : undefined
     // A new connection is enough for the meter, and takes much less time than a new instance.
     if (used?.guard.isEstimate === true && !used.isLarge && !used.connection.ranOutOfMemory) {
-      explained(used, () => rollback(used.connection))
+      explained(used, () => used.connection.rollBack())
       this.#putBack(before, true)
       recorder?.rewind(mark)
       keeper.again()
@@ -123,13 +130,18 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
     const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
     const isUndone = command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
-    const isStopped = command.isTrial === true && results.some(isTimeout)
+    const isStopped = command.isTrial === true && results.some((result) => isTimeout(result, command))
     if (problem !== undefined || isStopped || isUndone) {
       this.#putBack(before, false)
       recorder?.rewind(mark)
       if (isStopped) results = TRIAL_STOPPED
       else if (!isUndone)
-        results = [{ kind: 'error', message: `${problem}; nothing of the request was done` }]
+        results = [
+          errorResult(
+            `${problem}; nothing of the request was done`,
+            isFull ? 'database-full' : 'rule-broken',
+          ),
+        ]
     }
     this.file.settle()
     this.#traits = undefined // it may be large
@@ -216,7 +228,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     if (!session.canGrowToMaximum()) throw new EngineFailure('the system refuses memory to SQLite')
     this.file.revert()
     this.discardSession({ ...before, changes: 0n })
-    return [...results.slice(0, -1), { kind: 'error', message: OUT_OF_MEMORY }]
+    return [...results.slice(0, -1), errorResult(OUT_OF_MEMORY, 'out-of-memory')]
   }
 
   /** In a new instance, running out of memory is the statements' own fault. */
@@ -340,7 +352,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     if (usedBytes(this.file) > bytesMax) {
       this.#putBack(before, false)
       recorder?.rewind(mark)
-      results = [{ kind: 'error', message: DATABASE_FULL }]
+      results = [errorResult(DATABASE_FULL, 'database-full')]
     }
     this.file.settle()
     this.dropSession()
@@ -382,8 +394,8 @@ function mayHaveUndone(connection: Connection, mayRollBack: boolean): boolean {
   return mayRollBack && connection.hasVirtualTables()
 }
 
-function isTimeout(result: SqlResult): boolean {
-  return result.kind === 'error' && TIMEOUT.test(result.message)
+function isTimeout(result: SqlResult, command: SqlCommand): boolean {
+  return result.kind === 'error' && replicatedDetails(result, command).reason === 'timeout'
 }
 
 function hasError(results: readonly SqlResult[]): boolean {

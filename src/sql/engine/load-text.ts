@@ -4,7 +4,7 @@
  * where SQLite would allow it, before anything else; that setting ends with the text.
  */
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
-import { CorruptionReport, StatementError } from '../errors.ts'
+import { CorruptionReport, resultOfError, StatementError } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { SqlTokens } from '../portable/index.ts'
 import { keepingRules } from '../row-security/schema-change.ts'
@@ -41,7 +41,7 @@ export function loadText(connection: Connection, text: BlockFile, init: LoadText
   try {
     for (const { segment, refusal, at } of loadedSegments(partsOf(text), init.splitting)) {
       begunAt = at
-      if (refusal !== undefined) throw new StatementError(refusal)
+      if (refusal !== undefined) throw new StatementError(refusal, { reason: 'refused' })
       load.run(segment)
     }
     begunAt = undefined
@@ -53,7 +53,7 @@ export function loadText(connection: Connection, text: BlockFile, init: LoadText
     load.undo()
     init.changes?.recorder.clear()
     const line = begunAt === undefined || !init.tellsLines ? '' : `line ${lineAt(text, begunAt)}: `
-    return [{ kind: 'error', message: line + error.message }]
+    return [resultOfError(error, false, line + error.message)]
   }
   return load.isBegun ? [{ ...written(connection), time: (init.elapsedMs() - startedMs) / 1000 }] : []
 }

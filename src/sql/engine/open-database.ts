@@ -1,11 +1,13 @@
 /** The file of a database, the state that SQLite keeps between statements, and a session while it is used. */
 import { errorMessage } from '../../base/index.ts'
 import type { ChangeWatch } from '../changes/types.ts'
+import { errorResult } from '../errors.ts'
 import { SQL_SESSIONS_MAX } from '../limits.ts'
 import { explained, type SessionAccess, type SessionFactory, type SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
+import type { SqlErrorResult } from '../types.ts'
 
 /** An instance with more memory is replaced, because it cannot give memory back. */
 const SESSION_BYTES_MAX = 256 * 1024 * 1024
@@ -103,7 +105,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     run: (session: SqliteSession) => T,
     access?: SessionAccess,
     foreignKeys?: boolean,
-  ): T | { kind: 'error'; message: string } {
+  ): T | SqlErrorResult {
     const sticky = this.sticky
     try {
       const session = this.open({ access, foreignKeys })
@@ -117,7 +119,7 @@ export class OpenDatabase<File extends DatabaseFile> {
       return result
     } catch (error) {
       this.discardSession(sticky)
-      return { kind: 'error', message: errorMessage(error) }
+      return errorResult(errorMessage(error))
     }
   }
 

@@ -8,14 +8,15 @@
  *              write   two values: lastInsertId, rowsAffected
  *              rows    count of columns, their names, their types, count of rows, the values row by row
  *              error   text
+ *              error with details   text, count (extended code), text (reason), 1 byte (whether changes were kept)
  */
-import { assert, assertNever } from '../../base/index.ts'
+import { assert, assertNever, type SqlReason } from '../../base/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readResultValue, writeResultValue } from '../bytes/values.ts'
 import type { SqlResult, SqlValue } from '../types.ts'
 
-const RESULT = { empty: 0, write: 1, rows: 2, error: 3 } as const
+const RESULT = { empty: 0, write: 1, rows: 2, error: 3, errorWithDetails: 4 } as const
 
 export class ResultEncoder {
   readonly #writer = new ByteWriter()
@@ -46,7 +47,7 @@ export function writeResults(
 }
 
 function writeResult(writer: ByteWriter, result: SqlResult): void {
-  writer.byte(RESULT[result.kind])
+  writer.byte(RESULT[result.kind === 'error' && result.details ? 'errorWithDetails' : result.kind])
   switch (result.kind) {
     case 'empty':
       return
@@ -63,6 +64,10 @@ function writeResult(writer: ByteWriter, result: SqlResult): void {
       return
     case 'error':
       writer.text(result.message)
+      if (result.details === undefined) return
+      writer.count(result.details.extendedCode ?? 0)
+      writer.text(result.details.reason ?? '')
+      writer.byte(Number(result.details.keptChanges))
       return
     default:
       assertNever(result)
@@ -97,6 +102,11 @@ function readResult(reader: ByteReader): SqlResult {
       const types = columns.map(() => reader.text())
       const values = reader.list(() => columns.map(() => readResultValue(reader) as SqlValue))
       return { kind: 'rows', columns, types, values, time: 0 }
+    }
+    case RESULT.errorWithDetails: {
+      const [message, extendedCode, reason] = [reader.text(), reader.count(), reader.text() as SqlReason]
+      const details = { ...(extendedCode && { extendedCode }), ...(reason && { reason }) }
+      return { kind: 'error', message, details: { ...details, keptChanges: reader.byte() === 1 } }
     }
     default:
       assert(kind === RESULT.error, 'results are of a known kind')

@@ -21,7 +21,6 @@ import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import type { RowKeeper } from '../statements/row-keeper.ts'
 import { ResultBudget, StatementRunner, type StatementRunnerInit } from '../statements/statement-runner.ts'
-import { rollback } from '../statements/transaction.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 
@@ -133,7 +132,7 @@ export class SharedTransaction {
   /** Undoes everything, even if SQLite has already ended the transaction. */
   undo(): void {
     const { session, revert } = this.#components
-    if (this.#isSessionSound) explained(session, () => rollback(session.connection))
+    if (this.#isSessionSound) explained(session, () => session.connection.rollBack())
     revert(this.#isSessionSound)
   }
 

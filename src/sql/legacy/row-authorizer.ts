@@ -52,6 +52,7 @@ export class RowAuthorizer implements StatementJudge {
   readonly #instance: SqliteInstance
   readonly #judge: number
   reason = ''
+  readonly verdict = 'denied'
   /** Whether a statement of ours is running. */
   isTrusting = false
   policy: RowPolicy | undefined

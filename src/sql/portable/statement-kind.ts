@@ -2,7 +2,7 @@
  * Classifies statements for clients, by a coarser split than `SqlTokens`. It also has to cope with other dialects and with
  * pasted text, so it knows dollar quotes and Unicode spaces, and leaves numbers and placeholders in pieces.
  */
-import type { Outcome } from '../../base/index.ts'
+import { KEPT, type Outcome } from '../../base/index.ts'
 import { unquote } from './quote.ts'
 import { commentCloser, dollarQuote, quoteCloser, skipEnclosed } from './scanner.ts'
 import { StatementCollector } from './statement-end.ts'
@@ -94,12 +94,6 @@ const OWN_SESSION = new Set([
 const TEMPORARY = new Set(['TEMP', 'TEMPORARY'])
 /** Longer texts may not run as one transaction, either. */
 const INSPECTED_MAX = 64 * 1024
-
-/**
- * Ends the error of a statement that keeps what it did before, because of a conflict clause FAIL: its own, that of a
- * table, or RAISE(FAIL) in a trigger. It is part of the message because that reaches every client.
- */
-export const KEPT = '; what it changed before that remains'
 
 /**
  * Whether a failed request may have changed something. `text`: the request, if it was a single text and no transaction.

@@ -19,8 +19,11 @@ import { passRule, type Rule } from './rules-table.ts'
 /** SQLite's result codes, which `debros_verify` uses as verdicts. */
 const VERDICT = { errorStands: 0, denied: 23, runAgain: 100 } as const
 
+const DENIED = { extendedCode: 1, reason: 'denied', isOrFail: false } as const
+
 export class RowSecurity implements StatementJudge, Texts {
   readonly reason = "restricted callers can only read and write rows, with SQLite's built-in functions"
+  readonly verdict = 'denied'
   readonly #api: Required<SqliteApi>
   readonly #memory: SqliteInstance['memory']
   readonly #functions: CallerFunctions
@@ -71,7 +74,9 @@ export class RowSecurity implements StatementJudge, Texts {
   get(sql: string): SqlText {
     const text = (this.#analyses as Texts).get(sql) // the request has begun
     const refusal = callerRefusal(text)
-    return refusal === undefined ? text : { ...text, refusal, refusalAtFirstLevel: refusal }
+    return refusal === text.refusal
+      ? text
+      : { ...text, refusal, refusalAtFirstLevel: refusal, isDenied: true }
   }
 
   /**
@@ -88,7 +93,7 @@ export class RowSecurity implements StatementJudge, Texts {
         const verdict = connection.guarded(guard, this.#api._debros_verify)
         if (verdict === VERDICT.errorStands) throw error
         if (verdict === VERDICT.denied)
-          throw new StatementError(this.#memory.string(this.#api._debros_denial()), false)
+          throw new StatementError(this.#memory.string(this.#api._debros_denial()), DENIED)
         if (verdict !== VERDICT.runAgain) connection.fail(verdict)
       }
     }

@@ -53,7 +53,7 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
     const why = error.message.slice(error.message.indexOf(':'))
     throw new StatementError(
       `this would break the rule for ${rule.action} on ${rule.table}, so delete that first${why}`,
-      false,
+      { isOrFail: false },
     )
   } finally {
     if (isRename) for (const i of rules.keys()) connection.run(`DROP VIEW IF EXISTS temp.${viewName(i)}`)

@@ -32,6 +32,8 @@ const PRAGMA_TABLE = /^pragma_/i
 export interface StatementJudge {
   /** Why the last statement was refused. */
   readonly reason: string
+  /** The `SqlReason` of its errors. */
+  readonly verdict: 'refused' | 'denied'
   /** Set while an internal statement runs, which may do anything. Undefined if the judge makes no such distinction. */
   isTrusting?: boolean
   /** `handle`: the `sqlite3` pointer. */
@@ -44,6 +46,7 @@ export class StatementAuthorizer implements StatementJudge {
   readonly #instance: SqliteInstance
   readonly #judge: number
   reason = ''
+  readonly verdict = 'refused'
 
   constructor(instance: SqliteInstance) {
     this.#instance = instance

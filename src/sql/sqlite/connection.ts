@@ -2,6 +2,7 @@
  * An open database of a namespace: settings, compiled statements, and the state that SQLite keeps per
  * connection.
  */
+import { StatementError } from '../errors.ts'
 import {
   SQL_DATABASE_BYTES_MAX,
   SQL_FIRST_DATABASE_BYTES_MAX,
@@ -217,6 +218,23 @@ export class Connection extends RawConnection {
   /** Runs a statement that starts or ends the transaction. There is only one at a time. */
   control(sql: 'BEGIN' | 'COMMIT' | 'ROLLBACK', meter?: ExecutionGuard): void {
     this.use(sql, (statement) => statement.step(meter))
+  }
+
+  /** The same, but returns the error if SQLite rejects it. */
+  tryControl(sql: 'COMMIT' | 'ROLLBACK', meter?: ExecutionGuard): StatementError | undefined {
+    try {
+      this.control(sql, meter)
+      return undefined
+    } catch (error) {
+      if (error instanceof StatementError) return error
+      throw error
+    }
+  }
+
+  /** Nothing was changed, so no changes may be reported. The transaction may be over. */
+  rollBack(): void {
+    this.tryControl('ROLLBACK')
+    this.sticky = { ...this.sticky, changes: 0n }
   }
 
   /** Passes a cached statement to `run`. Undefined if the text contains none. */

@@ -1,5 +1,5 @@
 /** An open database of one instance: compiling, stepping, errors. It does not interpret values. */
-import { errorMessage } from '../../base/index.ts'
+import { errorMessage, legacyDetails, type SqlReason } from '../../base/index.ts'
 import {
   CorruptionReport,
   EngineFailure,
@@ -14,12 +14,14 @@ import type { ExecutionGuard } from './execution-guard.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
 
 const OK = 0
+const ERROR = 1
 const ROW = 100
 const DONE = 101
 const NOMEM = 7
 const INTERRUPT = 9
 const CORRUPT = 11
 const TOO_BIG = 18
+const CONSTRAINT = 19
 const AUTH = 23
 /**
  * INTERNAL, IOERR, PROTOCOL, MISUSE, NOLFS, NOTADB: not the statement's fault. FULL is not among them: a
@@ -41,6 +43,17 @@ const CODE_NAMES: Readonly<Record<number, string>> = {
   23: 'SQLITE_AUTH',
   25: 'SQLITE_RANGE',
 }
+
+/** The extended codes of SQLITE_ERROR from {@link FIRST_REASON} on, as in packaging/sqlite/failures.h. */
+const REASONS: readonly SqlReason[] = [
+  'syntax',
+  'no-such-table',
+  'no-such-column',
+  'denied',
+  'rule-broken',
+  'write-conflict',
+]
+const FIRST_REASON = 128
 
 /** The maximum number of arguments, and their encoding. */
 const ANY_NUMBER = -1
@@ -122,7 +135,7 @@ export class RawConnection {
     const code = this.guarded(guard, this.instance.api._sqlite3_step, statement)
     if (code === ROW) return true
     if (code === DONE) return false
-    return this.fail(code, this.#keepsChanges(statement), guard)
+    return this.fail(code, this.#isOrFail(statement), guard)
   }
 
   /** Calls a function of the instance that runs statements, and returns its result code. */
@@ -131,13 +144,33 @@ export class RawConnection {
     try {
       const code = call(argument)
       const isSpent = guard?.leave(this.handle) === true
-      return isSpent && code !== OK && code < ROW && !FATAL.has(code) ? INTERRUPT : code
+      return isSpent && this.#mayBeOfMeter(code) ? INTERRUPT : code
     } catch (error) {
       throw this.#trapped(error)
     }
   }
 
-  #keepsChanges(statement: number): boolean | undefined {
+  /** SQLite may report a spent meter as almost any error. But a violated constraint is real, and OR FAIL has committed. */
+  #mayBeOfMeter(code: number): boolean {
+    return code !== OK && code < ROW && !FATAL.has(code) && !(code === CONSTRAINT && this.tracksChanges)
+  }
+
+  /** Whether its build of SQLite has packaging/sqlite/failures.h, as those from feature level 6 on do. */
+  get tracksChanges(): boolean {
+    return this.instance.api._debros_change_clock !== undefined
+  }
+
+  /** The present, for {@link hasChangedSince}. */
+  get changeClock(): number {
+    return this.instance.api._debros_change_clock?.() ?? 0
+  }
+
+  /** Whether a later change of the database remains, or a later commit has made one durable. Needs {@link tracksChanges}. */
+  hasChangedSince(clock: number, what: 'remains' | 'committed' = 'remains'): boolean {
+    return (this.instance.api._debros_changed_at?.(this.handle, Number(what === 'committed')) ?? 0) > clock
+  }
+
+  #isOrFail(statement: number): boolean | undefined {
     const { api } = this.instance
     return api._debros_watch === undefined ? undefined : api._debros_keeps_changes(statement) === 1
   }
@@ -177,28 +210,35 @@ export class RawConnection {
   }
 
   /** Throws SQLite's last error. */
-  fail(code: number, keepsChanges?: boolean, guard?: ExecutionGuard): never {
-    const { api, memory } = this.instance
+  fail(code: number, isOrFail?: boolean, guard?: ExecutionGuard): never {
+    const { authorizer, handle, instance } = this
     if (code === NOMEM) this.noMemory()
-    const message = memory.string(api._sqlite3_errmsg(this.handle))
-    if (code === INTERRUPT) throw new Interrupted('execute timeout')
-    // Refused functions have another code.
-    const isRefused = code === AUTH || message.startsWith('not authorized to use function: ')
-    if (isRefused && this.authorizer)
-      throw new StatementError(this.authorizer.reason, undefined, CODE_NAMES[AUTH])
-    if (code === TOO_BIG && this.authorizer) {
+    if (code === INTERRUPT) throw new Interrupted()
+    const message = instance.memory.string(instance.api._sqlite3_errmsg(handle))
+    const found = instance.api._sqlite3_extended_errcode(handle)
+    const ownReason = code === ERROR ? REASONS[(found >> 8) - FIRST_REASON] : undefined
+    // Older builds report refused functions as a generic error.
+    const reason = this.tracksChanges ? ownReason : legacyDetails(message).reason
+    if (authorizer && (code === AUTH || reason === 'refused')) {
+      const init = { code: CODE_NAMES[AUTH], extendedCode: AUTH, reason: authorizer.verdict }
+      throw new StatementError(authorizer.reason, init)
+    }
+    const extendedCode = ownReason === undefined && (found & 0xff) === code ? found : code
+    const init = {
+      code: CODE_NAMES[code],
+      extendedCode,
+      reason: code === ERROR ? reason : undefined,
+      isOrFail,
+    }
+    if (code === TOO_BIG && authorizer) {
       // Stored rows raise the limit for values, and a new connection may read more of them.
       if (guard?.valueBytesMax !== undefined && guard.isEstimate) throw new StepsInDoubt()
       const bytesMax = Math.min(guard?.valueBytesMax ?? Infinity, SQL_VALUE_BYTES_MAX)
-      throw new StatementError(
-        `${message}: a value and a row can have at most ${bytesMax} bytes`,
-        keepsChanges,
-        CODE_NAMES[code],
-      )
+      throw new StatementError(`${message}: a value and a row can have at most ${bytesMax} bytes`, init)
     }
     if (code === CORRUPT) throw new CorruptionReport(message)
     if (FATAL.has(code)) throw new EngineFailure(`${message} (code ${code})`)
-    throw new StatementError(message, keepsChanges, CODE_NAMES[code])
+    throw new StatementError(message, init)
   }
 
   /** Registers a SQL function, by its function pointer. */
@@ -257,7 +297,8 @@ export class RawConnection {
   /** For empty values, which SQLite returns as a null pointer. */
   noMemory(): never {
     this.#ranOutOfMemory = true
-    throw new (this.#blamesStatements ? StatementError : OutOfMemory)('out of memory')
+    if (!this.#blamesStatements) throw new OutOfMemory('out of memory')
+    throw new StatementError('out of memory', { reason: 'out-of-memory' })
   }
 
   #trapped(error: unknown): EngineFailure {

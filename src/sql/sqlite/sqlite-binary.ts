@@ -33,6 +33,7 @@ export interface SqliteApi {
   _sqlite3_open(name: Pointer, handleOut: Pointer): number
   _sqlite3_close_v2(db: Handle): number
   _sqlite3_errmsg(db: Handle): Pointer
+  _sqlite3_extended_errcode(db: Handle): number
   _sqlite3_limit(db: Handle, limit: number, value: number): number
   _sqlite3_get_autocommit(db: Handle): number
   /** `callback` returns a number other than 0 to end the statement. */
@@ -146,6 +147,9 @@ export interface SqliteApi {
   ): void
   _debros_meter_enter?(db: Handle): void
   _debros_meter_leave?(db: Handle): number
+  /** The next two are in packaging/sqlite/failures.c, from feature level 6 on. */
+  _debros_change_clock?(): number
+  _debros_changed_at?(db: Handle, isCommitted: number): number
   /** Makes `callback` callable from WebAssembly. */
   addFunction(callback: WasmCallback, signature: Signature): Pointer
 }

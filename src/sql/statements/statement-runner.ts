@@ -10,12 +10,20 @@
  * A string may hold several statements. They run in order until one fails, and the result is that of the
  * last.
  */
+import { KEPT } from '../../base/index.ts'
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { CorruptionReport, Interrupted, LATE_FOREIGN_KEYS, StatementError, StepsInDoubt } from '../errors.ts'
+import {
+  CorruptionReport,
+  Interrupted,
+  LATE_FOREIGN_KEYS,
+  resultOfError,
+  StatementError,
+  StepsInDoubt,
+} from '../errors.ts'
+import { standAlone } from '../legacy/stand-alone.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
-import { KEPT } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
 import { keepingRules } from '../row-security/schema-change.ts'
 import type { ChangeKeeping, TransactionChanges } from '../session/change-keeping.ts'
@@ -25,9 +33,8 @@ import type { Statement } from '../sqlite/statement.ts'
 import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
-import type { SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
+import type { SqlErrorResult, SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
 import type { RowKeeper } from './row-keeper.ts'
-import { standAlone } from './transaction.ts'
 
 /**
  * Replaces the client's `PRAGMA optimize`. By default, SQLite only looks at tables that the connection has
@@ -68,7 +75,7 @@ export interface StatementRunnerInit {
   readonly guard?: ExecutionGuard | undefined
   /** Whether statements run in a transaction of the request. @default each stands alone */
   readonly isTransaction?: boolean
-  /** How often the database file was written. Undefined if a failure undoes everything. */
+  /** How often the database file was written, for builds before feature level 6. Undefined if a failure undoes everything. */
   readonly writes?: (() => number) | undefined
   /** The table that each column of a statement comes from, if known. @default unknown */
   readonly origins?: ((sql: string) => readonly (string | undefined)[]) | undefined
@@ -111,7 +118,7 @@ export class ResultBudget {
 
   take(bytes: number): void {
     this.#bytesLeft -= bytes
-    if (this.#bytesLeft < 0) throw new StatementError(RESULTS_TOO_LARGE)
+    if (this.#bytesLeft < 0) throw new StatementError(RESULTS_TOO_LARGE, { reason: 'results-too-large' })
   }
 }
 
@@ -123,6 +130,11 @@ export class StatementRunner {
   #endedMs: number | undefined
   /** The last text if {@link #runAgain} can run it. */
   #repeatable: string | undefined
+  /** The connection's `changeClock` when the last text began, and when its last statement did. */
+  #textBegun = 0
+  #segmentBegun = 0
+  /** `writes` when the last text began. */
+  #writesBefore: number | undefined
 
   constructor(connection: Connection, analyses: Texts, init: StatementRunnerInit) {
     this.#connection = connection
@@ -136,8 +148,9 @@ export class StatementRunner {
    */
   run(statement: SqlStatement, at: number): SqlResult | undefined {
     if (statement.sql === '') return undefined
+    this.#textBegun = this.#segmentBegun = this.#connection.changeClock
+    this.#writesBefore = this.#init.writes?.()
     if (this.#init.guard?.isSpent) return this.#timeout(statement)
-    const written = this.#init.writes?.()
     try {
       const isRepeated = statement.sql === this.#repeatable && statement instanceof PackedStatement
       return (isRepeated ? this.#runAgain(statement, at) : undefined) ?? this.#run(statement, at)
@@ -147,14 +160,26 @@ export class StatementRunner {
         error instanceof StatementError || (error instanceof CorruptionReport && this.#connection.isSound())
       if (!isOwnFault) throw error
       this.#init.onError?.(error)
-      return { kind: 'error', message: error.message + this.#keptBy(error, written) }
+      return this.#failure(error)
     }
   }
 
-  /** What to add to the error of a statement that was not undone. `written`: see `writes`, before it. */
-  #keptBy(error: Error, written: number | undefined): string {
-    const isKept = error instanceof StatementError && error.keepsChanges === true
-    return isKept && written !== undefined && this.#init.writes?.() !== written ? KEPT : ''
+  /** Whether anything remains of the last text. Before feature level 6, only what it has written to the file counts. */
+  get keptChanges(): boolean {
+    const connection = this.#connection
+    if (connection.tracksChanges) return connection.hasChangedSince(this.#textBegun)
+    return this.#init.writes?.() !== this.#writesBefore
+  }
+
+  #failure(error: Error): SqlErrorResult {
+    const connection = this.#connection
+    const { keptChanges } = this
+    const isOrFail = error instanceof StatementError && error.isOrFail === true
+    const isPartial = connection.tracksChanges
+      ? connection.hasChangedSince(this.#segmentBegun, 'committed')
+      : isOrFail && keptChanges
+    const mayBePending = !connection.tracksChanges && isOrFail && connection.isInTransaction
+    return resultOfError(error, keptChanges || mayBePending, isPartial ? error.message + KEPT : error.message)
   }
 
   /** As in rqlite, depends on what the statement would have done. */
@@ -163,7 +188,7 @@ export class StatementRunner {
     if (guard?.isEstimate) throw new StepsInDoubt()
     const isRead = (): boolean => this.#analyses.get(sql).segments.every(({ effect }) => effect !== 'write')
     const isQuery = mode === 'query' || (mode === 'request' && isRead())
-    return { kind: 'error', message: isQuery ? 'query timeout' : 'execute timeout' }
+    return resultOfError(new Interrupted(), this.keptChanges, isQuery ? 'query timeout' : 'execute timeout')
   }
 
   /**
@@ -213,7 +238,8 @@ export class StatementRunner {
     const startedMs = this.#startedMs()
     const text = this.#analyses.get(statement.sql)
     const refusal = this.#init.refusesSession === true ? text.refusalAtFirstLevel : text.refusal
-    if (refusal !== undefined) throw new StatementError(refusal)
+    if (refusal !== undefined)
+      throw new StatementError(refusal, { reason: text.isDenied ? 'denied' : 'refused' })
     const { segments } = text
     const last = segments.length - 1
     // This runs for every row of a large import, so it creates as few objects as possible.
@@ -238,7 +264,7 @@ export class StatementRunner {
     const count = segment.effect === 'read' || totalChanges === totalBefore ? 0 : Number(changes)
     scope?.write?.end(at, i, count, (sql) => {
       const { refusal } = this.#analyses.get(sql)
-      if (refusal !== undefined) throw new StatementError(refusal)
+      if (refusal !== undefined) throw new StatementError(refusal, { reason: 'refused' })
       const query = this.#connection.prepare(sql, guard?.meter)
       try {
         let rows = 0
@@ -267,6 +293,7 @@ export class StatementRunner {
 
   #runSeeded({ segment, at, i, isLast }: Place, parameters: Parameters): Outcome {
     this.#seed(at, i)
+    this.#segmentBegun = this.#connection.changeClock
     const { scope } = this.#init
     if (scope === undefined) return this.#runSegment(segment, parameters, isLast)
     scope.write?.begin()
@@ -305,9 +332,12 @@ export class StatementRunner {
   /** Drops what a failed statement has recorded. (In a transaction, everything is undone anyway.) */
   #undoFailed(recorder: ChangeRecorder, mark: number, error: unknown): void {
     if (recorder.mark <= mark) return
-    const known = error instanceof StatementError ? error.keepsChanges : undefined
-    // If SQLite undoes a statement, it counts no changes.
-    if (!(known ?? this.#connection.sticky.changes !== 0n)) recorder.undo(mark)
+    const connection = this.#connection
+    // Older builds guess, and miss rows that SQLite had no journal to undo. The guess is part of their snapshots.
+    const guess = (): boolean =>
+      (error instanceof StatementError ? error.isOrFail : undefined) ?? connection.sticky.changes !== 0n
+    if (!(connection.tracksChanges ? connection.hasChangedSince(this.#segmentBegun) : guess()))
+      recorder.undo(mark)
   }
 
   #runSegment(given: SqlSegment, parameters: Parameters, isLast: boolean): Outcome {
@@ -353,10 +383,12 @@ export class StatementRunner {
     if (this.#init.isTransaction !== true || !this.#connection.isInTransaction) return
     if (session === 'transaction' && verb !== 'begin') {
       const what = verb === 'rollback' ? 'roll back' : 'commit'
-      throw new StatementError(`cannot ${what} - the transaction is that of the whole request`)
+      throw new StatementError(`cannot ${what} - the transaction is that of the whole request`, {
+        reason: 'refused',
+      })
     }
     if (session === 'setting' && FOREIGN_KEYS.test(sql)) {
-      throw new StatementError(LATE_FOREIGN_KEYS)
+      throw new StatementError(LATE_FOREIGN_KEYS, { reason: 'late-foreign-keys' })
     }
   }
 
@@ -370,11 +402,11 @@ export class StatementRunner {
     return commits ? this.#init.guard?.meter : this.#init.guard
   }
 
-  /** A statement may be stopped after its commit. So if it stands alone and can be stopped, the commit is done here. */
+  /** See `standAlone`. From feature level 6 on, SQLite alone begins, commits and rolls back such a statement. */
   #isContained(segment: SqlSegment): boolean {
     const { guard, mode, isTransaction } = this.#init
     if (guard === undefined || guard.isEstimate || isTransaction || mode === 'query') return false
-    if (segment.effect === 'read' || segment.verb === 'vacuum') return false
+    if (this.#connection.tracksChanges || segment.effect === 'read' || segment.verb === 'vacuum') return false
     return !this.#connection.isInTransaction && !actsOnConnection(segment)
   }
 
@@ -427,7 +459,8 @@ export class StatementRunner {
 }
 
 function writeInQuery(): StatementError {
-  return new StatementError('attempt to change database via query operation', undefined, 'SQLITE_READONLY')
+  const init = { code: 'SQLITE_READONLY', extendedCode: 8, reason: 'write-in-query' } as const
+  return new StatementError('attempt to change database via query operation', init)
 }
 
 export function isReadOnly(segment: SqlSegment, compiled: Statement): boolean {

@@ -1,6 +1,6 @@
 /** Runs the statements of a request in the required transactions. */
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
+import { errorResult, resultOfError, StatementError } from '../errors.ts'
 import type { TransactionChanges } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
@@ -40,16 +40,17 @@ export function runSession(
     if (connection.ranOutOfMemory) return results
   }
   if (!connection.isInTransaction) return results
-  rollback(connection)
+  connection.rollBack()
   changes?.rolledBack()
-  return withOpenEnd(results)
+  return withOpenEnd(results, runner.keptChanges)
 }
 
-/** The results of a request that left a transaction open. */
-export function withOpenEnd(results: readonly SqlResult[]): SqlResult[] {
+/** The results of a request that left a transaction open. `keptChanges`: those of its last text, after the rollback. */
+export function withOpenEnd(results: readonly SqlResult[], keptChanges: boolean): SqlResult[] {
   const last = results.at(-1)
-  const message = last?.kind === 'error' ? `${last.message}; ${LEFT_OPEN}` : LEFT_OPEN
-  return [...results.slice(0, -1), { kind: 'error', message }]
+  const failed = last?.kind === 'error' ? last : errorResult(LEFT_OPEN, 'left-open')
+  const message = failed === last ? `${last.message}; ${LEFT_OPEN}` : LEFT_OPEN
+  return [...results.slice(0, -1), { kind: 'error', message, details: { ...failed.details, keptChanges } }]
 }
 
 interface TransactionOptions {
@@ -82,68 +83,20 @@ export function runAtomically(
     results.push(result)
     if (result.kind !== 'error') continue
     recorder?.rewind(mark)
-    attempt(() => connection.control('ROLLBACK')) // unless a statement has already rolled back
+    connection.tryControl('ROLLBACK') // unless a statement has already rolled back
+    return results.with(-1, { ...result, details: { ...result.details, keptChanges: false } })
+  }
+  try {
+    if (close !== undefined && !isBegun) connection.control('BEGIN')
+    close?.()
+    if (isBegun || close !== undefined) connection.control('COMMIT', meter)
     return results
-  }
-  const end = (): void => {
-    if (close !== undefined) {
-      if (!isBegun) connection.control('BEGIN')
-      close()
-    }
-    connection.control('COMMIT', meter)
-  }
-  const failure = isBegun || close !== undefined ? attempt(end) : undefined
-  if (failure === undefined) return results
-  recorder?.rewind(mark)
-  // A deferred foreign key is violated. That is the fault of the whole transaction, so the last statement
-  // gets the error.
-  attempt(() => connection.control('ROLLBACK'))
-  return [...results.slice(0, -1), { kind: 'error', message: failure.message }]
-}
-
-/**
- * Runs one statement as SQLite would without a transaction. But if it is stopped, it is always rolled back.
- */
-export function standAlone<T>(connection: Connection, meter: ExecutionGuard | undefined, run: () => T): T {
-  connection.control('BEGIN')
-  try {
-    const result = run()
-    const failure = commit(connection, meter)
-    if (failure !== undefined) throw failure
-    return result
   } catch (error) {
-    // A failed statement has rolled itself back, or left what it should leave (OR FAIL).
-    if (error instanceof Interrupted) rollback(connection)
-    // A virtual table whose shadow tables were overwritten reports corruption. That is an ordinary error.
-    else if (error instanceof StatementError || error instanceof CorruptionReport) commit(connection, meter)
-    throw error
-  }
-}
-
-/**
- * Has no effect if the statement has rolled back everything. Full-text indexes are written now, which must not count as
- * the statement's changes: without a transaction, they are written before these are counted.
- */
-function commit(connection: Connection, meter: ExecutionGuard | undefined): StatementError | undefined {
-  const { changes } = connection.sticky
-  const failure = attempt(() => connection.control('COMMIT', meter))
-  if (failure !== undefined) rollback(connection)
-  else connection.sticky = { ...connection.sticky, changes }
-  return failure
-}
-
-/** Nothing was changed, so no changes may be reported. The transaction may be over. */
-export function rollback(connection: Connection): void {
-  attempt(() => connection.control('ROLLBACK'))
-  connection.sticky = { ...connection.sticky, changes: 0n }
-}
-
-function attempt(run: () => void): StatementError | undefined {
-  try {
-    run()
-    return undefined
-  } catch (error) {
-    if (error instanceof StatementError) return error
-    throw error
+    if (!(error instanceof StatementError)) throw error
+    recorder?.rewind(mark)
+    connection.tryControl('ROLLBACK')
+    // A deferred foreign key is violated. That is the fault of the whole transaction, so the last statement
+    // gets the error.
+    return [...results.slice(0, -1), resultOfError(error)]
   }
 }

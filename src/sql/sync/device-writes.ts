@@ -9,9 +9,9 @@
  * A client registers with an empty write, and waits for its outcome. That write is idempotent, so a client that was
  * evicted from the table cannot apply anything twice.
  */
-import { WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
+import { type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { StatementError } from '../errors.ts'
+import { replicatedDetails, resultOfError, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, type RowCaller } from '../portable/index.ts'
@@ -31,7 +31,7 @@ import {
   shortened,
 } from './devices-table.ts'
 import { undoneRefusal } from './restored-devices.ts'
-import { CONFLICT_PREFIX, parseEffects, tagOf, WriteRun } from './write-run.ts'
+import { parseEffects, tagOf, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
 export interface DeviceTarget {
@@ -61,12 +61,22 @@ interface DeviceAnswer {
 
 type Write = DeviceBatch['writes'][number]
 
+/** Why a write is rejected. */
+interface Problem extends Omit<RefusalRecord, 'number'> {
+  readonly details?: SqlErrorDetails
+}
+
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
 const MARK_BYTES = 8
 /** See `StoredDevice`. */
 const LOST_MAX = 200
-/** As statement-runner.ts words it. */
 const TIMEOUT = 'execute timeout'
+const TOO_SLOW: Problem = {
+  code: 'SQL_FAILED',
+  message: TIMEOUT,
+  details: { reason: 'timeout', keptChanges: false },
+}
+const TOO_BIG = 18
 /** A lower limit would be counted exactly, for which each write needs a new connection. */
 const SHARE_STEPS_MIN = 1_000_000
 /** The same with `countsWork`, where that is rarely needed. */
@@ -93,7 +103,7 @@ export function applyDeviceWrites(
     return command.isTrial === true && isUndecided ? undefined : [resultOf(answer)]
   } catch (error) {
     // Somebody has changed the table.
-    if (error instanceof StatementError) return [{ kind: 'error', message: error.message }]
+    if (error instanceof StatementError) return [resultOfError(error)]
     throw error
   }
 }
@@ -195,10 +205,10 @@ class DeviceWrites {
       const isSame = counts.every((count, at) => count === (effects?.counts?.[at] ?? count))
       return isSame ? done : { ...done, counts: [...(done.counts ?? []), { number, counts }] }
     }
-    const problem =
+    const problem: Problem | undefined =
       (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
       (effects === undefined ? INVALID : undefined) ??
-      (isTooLong ? { code: 'SQL_FAILED', message: TIMEOUT } : this.#refusalOf(statements)) ??
+      (isTooLong ? TOO_SLOW : this.#refusalOf(statements)) ??
       this.#run({
         ...this.#command,
         ...this.#chanceOf(write, statements),
@@ -208,13 +218,14 @@ class DeviceWrites {
         closing: () => saving(applied(), timeMs),
       })
     if (problem === undefined) return applied()
-    const isSlow = problem.message === TIMEOUT
+    // Before feature level 6, the reason also covers longer messages that a trigger has raised.
+    const isSlow = problem.details?.reason === 'timeout' && problem.message.length === TIMEOUT.length
     if (isSlow && stepsMax < allMax) {
       this.#sharesLeft = -1
       return isFirst ? this.#write(before, write, { statements, isFirst }) : undefined
     }
     if (isSlow && this.#command.isTrial === true) return undefined
-    const limit = this.#limitBehind(problem.message)
+    const limit = this.#limitBehind(isSlow, problem.details?.extendedCode === TOO_BIG)
     const refusal = { number, code: problem.code, message: shortened(problem.message + limit) }
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
     const refused = {
@@ -226,16 +237,15 @@ class DeviceWrites {
     return refused
   }
 
-  #limitBehind(message: string): string {
+  #limitBehind(isSlow: boolean, isTooBig: boolean): string {
     const { stepsMax, countsWork, valueBytesMax } = this.#command
-    if (valueBytesMax && message.startsWith('string or blob too big'))
-      return ` (the limit for values; ${RAISE})`
-    if (message !== TIMEOUT) return ''
+    if (valueBytesMax && isTooBig) return ` (the limit for values; ${RAISE})`
+    if (!isSlow) return ''
     const limit = countsWork ? `the limit for write time; ${RAISE}` : 'database.write_timeout'
     return `: a write may take ${stepsMax} of SQLite's instructions (${limit})`
   }
 
-  #refusalOf(statements: readonly SqlStatement[]): Omit<RefusalRecord, 'number'> | undefined {
+  #refusalOf(statements: readonly SqlStatement[]): Problem | undefined {
     const { caller } = this.#command
     const refused = (message: string) => ({ code: 'SQL_REFUSED', message })
     for (const { sql } of statements) {
@@ -252,12 +262,12 @@ class DeviceWrites {
     return refusal === undefined ? undefined : refused(refusal)
   }
 
-  #run(command: SqlCommand): Omit<RefusalRecord, 'number'> | undefined {
+  #run(command: SqlCommand): Problem | undefined {
     const last = this.#target.apply({ ...command, isTrial: false }, this.#recorder).at(-1)
     if (last?.kind !== 'error') return undefined
-    const { message } = last
-    if (this.#isChecked && message.startsWith(CONFLICT_PREFIX)) return { code: 'WRITE_CONFLICT', message }
-    return { code: 'SQL_FAILED', message }
+    const details = replicatedDetails(last, command)
+    const isConflict = this.#isChecked && details.reason === 'write-conflict'
+    return { code: isConflict ? 'WRITE_CONFLICT' : 'SQL_FAILED', message: last.message, details }
   }
 
   #must(command: SqlCommand): void {

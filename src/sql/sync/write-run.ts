@@ -46,7 +46,7 @@ export interface DeviceScope {
 }
 
 /** The beginning of the error, as in device-writes.c. */
-export const CONFLICT_PREFIX = 'write conflict: '
+const CONFLICT_PREFIX = 'write conflict: '
 
 /** In the order of device-writes.c. */
 const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3 } as const
@@ -139,8 +139,11 @@ export class WriteRun {
       reset === undefined
         ? this.#conflictWith(expected, count, () => (probe ? countRows(`SELECT 1 FROM ${probe}`) : 0))
         : `replaces a row of ${reset}, which would reset its columns that are not synced. Use ON CONFLICT DO UPDATE`
-    if (problem !== undefined)
-      throw new StatementError(`${this.isFirst ? '' : CONFLICT_PREFIX}statement ${at + 1} ${problem}`)
+    if (problem !== undefined) {
+      const message = `statement ${at + 1} ${problem}`
+      if (this.isFirst) throw new StatementError(message)
+      throw new StatementError(CONFLICT_PREFIX + message, { reason: 'write-conflict' })
+    }
     this.#segments[at] ??= []
     this.#segments[at][i] = this.isFirst ? this.#recorded(count) : { count }
   }

@@ -58,6 +58,8 @@ export interface SqlText {
   readonly segments: readonly SqlSegment[]
   /** Why the whole request may not run. */
   readonly refusal: string | undefined
+  /** Whether that is only because the caller is restricted. */
+  readonly isDenied?: boolean
   /** Why feature level 0 rejects this text. The other texts of the request still run. */
   readonly refusalAtFirstLevel: string | undefined
   /** Some of its statements use the session. */

@@ -6,11 +6,11 @@ import { pathToFileURL } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
 import { areDrawsAlike } from '../../../src/sql/engine/sharing.ts'
 import { SessionFactory } from '../../../src/sql/session/session.ts'
-import { readSqliteCode, sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
+import { BUILD_NAMES, readSqliteCode, sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
 import { compileSqlite, type SqliteBinary } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { TestEngine } from './support.ts'
 
-it.each(['rules-0', 'rules-4', 'rules-5'] as const)('the build %s - behaves as recorded', (name) => {
+it.each(BUILD_NAMES)('the build %s - behaves as recorded', (name) => {
   const { instantiate, facts } = compileSqlite(sqliteCode(name))
   const examined: SqliteBinary = { instantiate }
   const sessions = new SessionFactory(examined, false)

@@ -33,9 +33,9 @@ export function statementsOf(statements: readonly Statement[]): SqlStatement[] {
   return statements.map((statement) => (typeof statement === 'string' ? stmt(statement) : statement))
 }
 
-/** The result without its time, which is different every time. */
+/** The result without its time, which is different every time. Of an error, only the message: see `TestEngine.failure`. */
 export function timeless(result: SqlResult): SqlResult {
-  if (result.kind === 'error') return result
+  if (result.kind === 'error') return { kind: 'error', message: result.message }
   const { time, ...rest } = result
   if (!(time >= 0)) throw new Error(`a statement took ${time} seconds`)
   return rest as SqlResult // all members but `time` of one kind of result
@@ -98,6 +98,16 @@ export class TestEngine {
   }
 
   attempt(statements: readonly Statement[], options: ApplyOptions = {}): SqlOutcome {
+    return timelessOutcome(this.#outcomeOf(statements, options))
+  }
+
+  /** The first error of a request, with its details. */
+  failure(statements: readonly Statement[], options: ApplyOptions = {}) {
+    const failed = resultsOf(this.#outcomeOf(statements, options)).find((result) => result.kind === 'error')
+    return failed && { message: failed.message, ...failed.details }
+  }
+
+  #outcomeOf(statements: readonly Statement[], options: ApplyOptions): SqlOutcome {
     this.#index++
     const command = {
       namespace: options.namespace ?? NAMESPACE,
@@ -117,7 +127,7 @@ export class TestEngine {
     }
     const { request, wantResults = true } = options
     const [outcome] = this.engine.apply([{ index: this.#index, command, request, wantResults }])
-    return timelessOutcome(outcome as SqlOutcome) // one for one item
+    return outcome as SqlOutcome // one for one item
   }
 
   execute(...statements: Statement[]): readonly SqlResult[] {

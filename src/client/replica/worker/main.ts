@@ -36,7 +36,7 @@ async function start({ protocol, copy, worker, port }: StartWorker): Promise<voi
       await storage.remove()
       isRemoved = true
     }
-    const sqlite = compileSqlite({ build: 'rules-5', wasm: await wasm })
+    const sqlite = compileSqlite({ build: 'rules-6', wasm: await wasm })
     return new ReplicaHost({ storage: { ...storage, remove }, sqlite })
   })
   const host = await opened

@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import type { MessageOptions } from '../../../api/index.ts'
-import { DebrosError } from '../../../base/index.ts'
+import { DebrosError, KEPT } from '../../../base/index.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
-import { KEPT, outcomeOfFailure } from '../../../sql/portable/index.ts'
+import { outcomeOfFailure } from '../../../sql/portable/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import { GatewayError, invalidRequest } from '../errors.ts'
 import { BASE64, fromBase64 } from '../parameters.ts'

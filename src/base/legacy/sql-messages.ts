@@ -1,0 +1,50 @@
+/**
+ * Errors that are only a message: those of nodes up to 0.2.0, of the builds of SQLite before feature level 6, and the
+ * remembered ones of entries before that level. Replicas replay old entries with this, so what it returns must not change.
+ */
+import type { SqlErrorDetails, SqlReason } from '../sql-errors.ts'
+
+/**
+ * Ends the error of a statement that keeps what it did before, because of a conflict clause FAIL: its own, that of a
+ * table, or RAISE(FAIL) in a trigger. Clients of rqlite's API see nothing but the message.
+ */
+export const KEPT = '; what it changed before that remains'
+
+const TOO_BIG = 18
+
+const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
+  [/^(?:execute|query) timeout/, 'timeout'],
+  [/^the limit storedBytes or callerWrittenBytesPerDay was exceeded: /, 'database-full'],
+  [/^the results of a request must not exceed /, 'results-too-large'],
+  [/^out of memory/, 'out-of-memory'],
+  [/^database is locked: another write /, 'conflict'],
+  [/^write conflict: /, 'write-conflict'],
+  [/^not authorized to use function: /, 'refused'],
+  [/^(?:near ".*": syntax error|incomplete input|unrecognized token: .*|parser stack overflow)$/s, 'syntax'],
+  [/^no such (?:table|view): /, 'no-such-table'],
+  [/^no such column: /, 'no-such-column'],
+  [/^attempt to change database /, 'write-in-query'],
+  [/^PRAGMA foreign_keys has no effect in a transaction: /, 'late-foreign-keys'],
+  [/^the transaction was still open at the end /, 'left-open'],
+  [/^the rule for \w+ on .* is wrong: /s, 'rule-broken'],
+  // SQLite quotes the values in its messages, and those must not decide. The last phrase is from feature level 4.
+  [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
+]
+
+export function legacyDetails(message: string): SqlErrorDetails {
+  const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
+  const isTooBig = message.startsWith('string or blob too big')
+  return {
+    ...(isTooBig && { extendedCode: TOO_BIG }),
+    ...(reason && { reason }),
+    keptChanges: message.endsWith(KEPT),
+  }
+}
+
+/** The details of an error, whichever version or feature level it is from. */
+export function detailsOf(error: {
+  readonly message: string
+  readonly details?: SqlErrorDetails | undefined
+}): SqlErrorDetails {
+  return error.details ?? legacyDetails(error.message)
+}

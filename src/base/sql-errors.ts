@@ -1,0 +1,40 @@
+/** Why a SQL statement failed, as data. Its message is only for humans: it can quote values, and a trigger can raise any. */
+
+/** The reasons that SQLite's result codes do not tell apart. Later versions may add more. */
+export type SqlReason =
+  /** It exceeded its time or budget, or did not start because an earlier statement had. */
+  | 'timeout'
+  /** The namespace's quota of stored bytes. */
+  | 'database-full'
+  | 'results-too-large'
+  | 'out-of-memory'
+  /** Another write has changed what an interactive transaction saw. */
+  | 'conflict'
+  /** An offline write no longer has the effects that it had on the device. */
+  | 'write-conflict'
+  /** A replicated database does not support the statement. */
+  | 'refused'
+  /** By row-level security. */
+  | 'denied'
+  /** A rule of row-level security does not compile. */
+  | 'rule-broken'
+  | 'syntax'
+  | 'no-such-table'
+  | 'no-such-column'
+  /** A request for reading contains a write. */
+  | 'write-in-query'
+  /** `PRAGMA foreign_keys` inside the transaction of a request. */
+  | 'late-foreign-keys'
+  /** The request ended inside a transaction, which was rolled back. */
+  | 'left-open'
+
+export interface SqlErrorDetails {
+  /** SQLite's extended result code, such as 2067 for SQLITE_CONSTRAINT_UNIQUE. Its low byte is the primary code. */
+  readonly extendedCode?: number | undefined
+  readonly reason?: SqlReason | undefined
+  /**
+   * Whether anything that the failed text changed remains, in the database or in the open transaction: the rows before an
+   * OR FAIL, for example, or the earlier statements of a text with several.
+   */
+  readonly keptChanges: boolean
+}

@@ -1,0 +1,36 @@
+/**
+ * Before feature level 6, SQLite could be interrupted after it had committed. So a statement whose budget was counted
+ * exactly ran in a transaction of its own. That is not what SQLite does without one: a failed statement that has no
+ * statement journal keeps its earlier rows, and deferred foreign keys give other counters and errors. Later entries build on
+ * those results, so they stay.
+ */
+import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
+import type { Connection } from '../sqlite/connection.ts'
+import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
+
+export function standAlone<T>(connection: Connection, meter: ExecutionGuard | undefined, run: () => T): T {
+  connection.control('BEGIN')
+  try {
+    const result = run()
+    const failure = commit(connection, meter)
+    if (failure !== undefined) throw failure
+    return result
+  } catch (error) {
+    if (error instanceof Interrupted) connection.rollBack()
+    // A virtual table whose shadow tables were overwritten reports corruption. That is an ordinary error.
+    else if (error instanceof StatementError || error instanceof CorruptionReport) commit(connection, meter)
+    throw error
+  }
+}
+
+/**
+ * Has no effect if the statement has rolled back everything. Full-text indexes are written now, which must not count as
+ * the statement's changes: without a transaction, they are written before these are counted.
+ */
+function commit(connection: Connection, meter: ExecutionGuard | undefined): StatementError | undefined {
+  const { changes } = connection.sticky
+  const failure = connection.tryControl('COMMIT', meter)
+  if (failure !== undefined) connection.rollBack()
+  else connection.sticky = { ...connection.sticky, changes }
+  return failure
+}
