@@ -3,6 +3,7 @@
  * are cloned, so they must be plain data. Also runs in browsers.
  */
 import { DebrosError, errorMessage, type Outcome } from './errors.ts'
+import type { SqlErrorDetails } from './sql-errors.ts'
 import { TransitMap } from './transit-collections.ts'
 
 /** `signal` is undefined if the caller has none. */
@@ -64,12 +65,13 @@ export interface CallError {
   readonly code?: string
   readonly retryable?: boolean
   readonly outcome?: Outcome
+  readonly details?: SqlErrorDetails | undefined
 }
 
 export function toCallError(error: unknown): CallError {
   if (!(error instanceof DebrosError)) return { message: errorMessage(error) }
-  const { message, code, retryable, outcome } = error
-  return { message, code, retryable, outcome }
+  const { message, code, retryable, outcome, details } = error
+  return { message, code, retryable, outcome, ...(details && { details }) }
 }
 
 export function fromCallError({ message, code, ...options }: CallError): Error {

@@ -1,43 +1,52 @@
+import { legacyDetails } from './legacy/sql-messages.ts'
+import type { SqlErrorDetails } from './sql-errors.ts'
+
 export type SqlCode = 'denied' | 'rule-broken' | 'unique' | 'not-null' | 'check' | 'foreign-key' | 'other'
 
-const PATTERNS: readonly (readonly [RegExp, SqlCode])[] = [
-  [/^UNIQUE constraint failed/, 'unique'],
-  [/^NOT NULL constraint failed/, 'not-null'],
-  [/^CHECK constraint failed/, 'check'],
-  [/^FOREIGN KEY constraint failed/, 'foreign-key'],
-  [/^the rule for \w+ on .* is wrong: /s, 'rule-broken'],
-  // SQLite quotes the values in its messages, and those must not decide.
-  // The last phrase is in the replicated messages of feature level 4 (src/sql/legacy), which never change.
-  [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
-]
+const TRIGGER = 1811
+const FOREIGN_KEY = 787
 
-/** Only primary codes, because extended ones share messages: PRIMARYKEY with UNIQUE, and TRIGGER with FOREIGNKEY. */
-const SQLITE_CODES: readonly (readonly [RegExp, string])[] = [
-  [/^(?:[A-Z ]+ constraint failed|cannot store \w+ value in )/, 'SQLITE_CONSTRAINT'],
-  [/^datatype mismatch$/, 'SQLITE_MISMATCH'],
-  [/^string or blob too big$/, 'SQLITE_TOOBIG'],
-  [/^(?:near "|incomplete input|unrecognized token: |no such (?:table|column|function): )/, 'SQLITE_ERROR'],
-]
-
-/** Why a SQL statement failed. Replicas store only the message, so this is the one place that reads it. */
-export function sqlCodeOf(message: string): SqlCode {
-  return PATTERNS.find(([pattern]) => pattern.test(message))?.[1] ?? 'other'
+/** By SQLite's extended code. */
+const CONSTRAINTS: Readonly<Record<number, SqlCode>> = {
+  275: 'check',
+  [FOREIGN_KEY]: 'foreign-key',
+  1299: 'not-null',
+  1555: 'unique', // a primary key
+  2067: 'unique',
+  2579: 'unique', // a rowid
 }
 
-/** For errors with this code and message. Undefined if they are not about a statement. */
-export function sqlCodeFor(code: string, message: string): SqlCode | undefined {
-  return code === 'SQL_FAILED' || code === 'SQL_ERROR' || code === 'SQL_REFUSED'
-    ? sqlCodeOf(message)
-    : undefined
+/** The primary codes with which a statement can fail. */
+const SQLITE_CODES: Readonly<Record<number, string>> = {
+  1: 'SQLITE_ERROR',
+  4: 'SQLITE_ABORT',
+  6: 'SQLITE_LOCKED',
+  8: 'SQLITE_READONLY',
+  11: 'SQLITE_CORRUPT',
+  13: 'SQLITE_FULL',
+  18: 'SQLITE_TOOBIG',
+  19: 'SQLITE_CONSTRAINT',
+  20: 'SQLITE_MISMATCH',
+  23: 'SQLITE_AUTH',
+  25: 'SQLITE_RANGE',
 }
 
-export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode'>
+export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExtendedCode'>
 
 /** The fields that describe a failed statement. Undefined for other errors. */
-export function sqlCodesFor(code: string, message: string): SqlCodes | undefined {
-  const sqlCode = sqlCodeFor(code, message)
-  const sqliteCode = sqlCode && SQLITE_CODES.find(([pattern]) => pattern.test(message))?.[1]
-  return sqlCode && { sqlCode, ...(sqliteCode && { sqliteCode }) }
+export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
+  if (code !== 'SQL_FAILED' && code !== 'SQL_ERROR' && code !== 'SQL_REFUSED') return undefined
+  const { extendedCode = 0, reason } = details ?? legacyDetails(message)
+  // SQLite enforces ON DELETE RESTRICT with a trigger, and only the message tells it from others.
+  const isRestrict = extendedCode === TRIGGER && legacyDetails(message).extendedCode === FOREIGN_KEY
+  const constraint = CONSTRAINTS[isRestrict ? FOREIGN_KEY : extendedCode]
+  const sqliteCode = SQLITE_CODES[extendedCode & 0xff]
+  return {
+    sqlCode: reason === 'denied' || reason === 'rule-broken' ? reason : (constraint ?? 'other'),
+    ...(sqliteCode && { sqliteCode }),
+    // Not guessed from a message, because codes share messages.
+    ...(details?.extendedCode && { sqliteExtendedCode: extendedCode }),
+  }
 }
 
 /**
@@ -55,6 +64,8 @@ export interface DebrosErrorOptions {
   /** @default 'not-applied' */
   readonly outcome?: Outcome
   readonly cause?: unknown
+  /** Those of a failed statement. Without them, its codes are guessed from the message, as for nodes up to 0.2.0. */
+  readonly details?: SqlErrorDetails | undefined
 }
 
 /**
@@ -68,16 +79,20 @@ export class DebrosError extends Error {
   readonly outcome: Outcome
   /** Why a SQL statement failed. Other errors have none. */
   declare readonly sqlCode?: SqlCode
-  /** SQLite's primary result code, such as `SQLITE_CONSTRAINT`, if its message identifies one. */
+  /** SQLite's primary result code, such as `SQLITE_CONSTRAINT`, if SQLite rejected the statement. */
   declare readonly sqliteCode?: string
+  /** SQLite's extended result code, such as 2067 for SQLITE_CONSTRAINT_UNIQUE. Nodes up to 0.2.0 send none. */
+  declare readonly sqliteExtendedCode?: number
+  /** What the node reported about a failed statement. Nodes up to 0.2.0 send none. */
+  declare readonly details?: SqlErrorDetails
 
   constructor(code: string, message: string, options: DebrosErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
     this.code = code
     this.retryable = options.retryable ?? false
     this.outcome = options.outcome ?? 'not-applied'
-    // Derived here, so that it survives every thread and protocol that carries a code and a message.
-    Object.assign(this, sqlCodesFor(code, message))
+    const { details } = options
+    Object.assign(this, details && { details }, sqlCodesFor(code, message, details))
   }
 }
 

@@ -28,8 +28,6 @@ export {
   type Outcome,
   type SqlCode,
   type SqlCodes,
-  sqlCodeFor,
-  sqlCodeOf,
   sqlCodesFor,
   toError,
 } from './errors.ts'

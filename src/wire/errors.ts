@@ -1,4 +1,4 @@
-import { DebrosError, type Outcome } from '../base/index.ts'
+import { DebrosError, type Outcome, type SqlReason } from '../base/index.ts'
 import { type RpcError, RpcOutcome } from './generated/rpc.ts'
 import { ERROR_MESSAGE_LENGTH_MAX } from './limits.ts'
 
@@ -10,25 +10,30 @@ const OUTCOMES = {
   applied: RpcOutcome.APPLIED,
 } as const
 
-/**
- * An error in the form that is sent to another node: code, message, retryable and outcome, without stack and
- * cause.
- */
+/** An error in the form that is sent to another node: without stack and cause. */
 export function errorToWire(error: DebrosError): RpcError {
+  const { details } = error
   return {
     code: error.code,
     message: error.message.slice(0, ERROR_MESSAGE_LENGTH_MAX),
     retryable: error.retryable,
     outcome: OUTCOMES[error.outcome],
+    details: details && { ...details, extendedCode: details.extendedCode ?? 0, reason: details.reason ?? '' },
   }
 }
 
 /** The reverse. An error without one of our codes becomes `RPC_INTERNAL`. */
 export function errorFromWire(error: RpcError): DebrosError {
   const code = CODE_PATTERN.test(error.code) ? error.code : 'RPC_INTERNAL'
+  const { details } = error
   return new DebrosError(code, error.message.slice(0, ERROR_MESSAGE_LENGTH_MAX), {
     retryable: error.retryable,
     outcome: outcomeFromWire(error.outcome),
+    details: details && {
+      ...(details.extendedCode && { extendedCode: details.extendedCode }),
+      ...(details.reason && { reason: details.reason as SqlReason }), // or one that a later version has added
+      keptChanges: details.keptChanges,
+    },
   })
 }
 

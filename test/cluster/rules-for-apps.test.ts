@@ -1,6 +1,6 @@
 /** What apps and operators get from rules besides rows: expiry, codes of errors, and findings. */
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { sqlCodeOf } from '../../src/base/index.ts'
+import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { RuleCheckup } from '../../src/node/status/checkups.ts'
@@ -124,8 +124,10 @@ test.each([
 })
 
 test('rules for apps - foreign keys and broken rules have codes', () => {
-  expect(sqlCodeOf('FOREIGN KEY constraint failed')).toBe('foreign-key')
-  expect(sqlCodeOf('the rule for read on notes is wrong: no such column: a')).toBe('rule-broken')
+  expect(new DebrosError('SQL_FAILED', 'FOREIGN KEY constraint failed').sqlCode).toBe('foreign-key')
+  expect(
+    new DebrosError('SQL_FAILED', 'the rule for read on notes is wrong: no such column: a').sqlCode,
+  ).toBe('rule-broken')
 })
 
 test('rules for apps - doctor reports broken rules, and names only the own namespace to a key', async () => {

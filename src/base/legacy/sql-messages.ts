@@ -1,6 +1,7 @@
 /**
  * Errors that are only a message: those of nodes up to 0.2.0, of the builds of SQLite before feature level 6, and the
- * remembered ones of entries before that level. Replicas replay old entries with this, so what it returns must not change.
+ * remembered ones of entries before that level. Replicas replay old entries with this, so the reasons that it
+ * returns must not change, nor which messages have the code 18.
  */
 import type { SqlErrorDetails, SqlReason } from '../sql-errors.ts'
 
@@ -10,7 +11,17 @@ import type { SqlErrorDetails, SqlReason } from '../sql-errors.ts'
  */
 export const KEPT = '; what it changed before that remains'
 
-const TOO_BIG = 18
+/** Where several extended codes share a message, one stands for all. */
+const CODES: readonly (readonly [RegExp, number])[] = [
+  [/^string or blob too big/, 18],
+  [/^UNIQUE constraint failed/, 2067],
+  [/^NOT NULL constraint failed/, 1299],
+  [/^CHECK constraint failed/, 275],
+  [/^FOREIGN KEY constraint failed/, 787],
+  [/^cannot store \w+ value in /, 3091],
+  [/^datatype mismatch$/, 20],
+  [/^(?:near "|incomplete input|unrecognized token: |no such (?:table|column|function): )/, 1],
+]
 
 const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
   [/^(?:execute|query) timeout/, 'timeout'],
@@ -33,9 +44,9 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
 
 export function legacyDetails(message: string): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
-  const isTooBig = message.startsWith('string or blob too big')
+  const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
   return {
-    ...(isTooBig && { extendedCode: TOO_BIG }),
+    ...(extendedCode && { extendedCode }),
     ...(reason && { reason }),
     keptChanges: message.endsWith(KEPT),
   }

@@ -140,8 +140,8 @@ function internalError(message: string): DebrosError {
 }
 
 /** Any error as plain data with a code. */
-export function plainError(error: unknown): Required<CallError> {
-  const { code, message, retryable, outcome } =
+export function plainError(error: unknown): CallError & Required<Omit<CallError, 'details'>> {
+  const { code, message, retryable, outcome, details } =
     error instanceof DebrosError ? error : internalError(errorMessage(error))
-  return { code, message, retryable, outcome }
+  return { code, message, retryable, outcome, ...(details && { details }) }
 }

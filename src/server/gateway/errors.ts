@@ -1,5 +1,5 @@
 /** Errors of the gateway, and the response to every error: `{ error, code }`, with `sql_code` for a failed statement. */
-import { DebrosError, type DebrosErrorOptions, sqlCodeFor } from '../../base/index.ts'
+import { DebrosError, type DebrosErrorOptions, sqlCodesFor } from '../../base/index.ts'
 import { HttpError, type ShortReply } from '../http/index.ts'
 
 interface GatewayErrorOptions extends DebrosErrorOptions {
@@ -111,7 +111,7 @@ function reply(
   headers: Readonly<Record<string, string>> = {},
 ): ShortReply {
   const retry: Record<string, string> = status === 503 || status === 429 ? { 'retry-after': '1' } : {}
-  const body = JSON.stringify({ error: message, code, sql_code: sqlCodeFor(code, message) })
+  const body = JSON.stringify({ error: message, code, sql_code: sqlCodesFor(code, message)?.sqlCode })
   return { status, type: 'json', body, headers: { ...retry, ...headers } }
 }
 

@@ -125,7 +125,8 @@ export class LocalReads {
       for (; next.done !== true; next = await rows.next()) yield next.value
     } catch (error) {
       if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') throw error
-      throw new DebrosError('SQL_FAILED', this.#timeLimits.explain(request, error.message), { cause: error })
+      const message = this.#timeLimits.explain(request, error)
+      throw new DebrosError('SQL_FAILED', message, { details: error.details, cause: error })
     } finally {
       await rows.return?.()
     }

@@ -6,7 +6,7 @@
 import { NODE } from '../../api/access/index.ts'
 import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
 import type { Identity, Tenant } from '../../auth/index.ts'
-import { SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
+import { detailsOf, SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
 import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
 import {
   LATE_FOREIGN_KEYS,
@@ -26,9 +26,7 @@ interface TimeLimitsComponents {
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
 }
 
-/** The errors of statements that were stopped, as statement-runner.ts and raw-connection.ts word them. */
-const ENDED = /^(?:execute|query) timeout(?:$|:)/
-const TOO_BIG = /^(?:string or blob|result) too big/
+const SQLITE_TOOBIG = 18
 /** The text of a read may take this part of its time, because it is inspected on the main thread. */
 const READ_TEXT_SHARE = 0.1
 
@@ -74,20 +72,23 @@ export class TimeLimits {
   /** Adds to the errors of stopped statements which limit it was, unless it was the request's own. */
   explained(request: Target, results: readonly SqlResult[]): readonly SqlResult[] {
     if (!results.some(({ kind }) => kind === 'error')) return results
-    const reasons = new Map<string, string>()
+    const known = new Map<string, string>()
     return results.map((result) => {
       if (result.kind !== 'error') return result
-      const message = reasons.get(result.message) ?? this.explain(request, result.message)
-      reasons.set(result.message, message)
+      const key = `${result.details?.extendedCode} ${result.message}`
+      const message = known.get(key) ?? this.explain(request, result)
+      known.set(key, message)
       return { ...result, message }
     })
   }
 
   /** Also counts the rejection. The errors of all routes pass through here, so outdated wording is replaced here, too. */
-  explain(request: Target, message: string): string {
-    if (message === LATE_FOREIGN_KEYS) return LATE_FOREIGN_KEYS_ADVICE
-    const isTime = ENDED.test(message)
-    if (!isTime && !TOO_BIG.test(message)) return message
+  explain(request: Target, error: Parameters<typeof detailsOf>[0]): string {
+    const { message } = error
+    const { reason, extendedCode } = detailsOf(error)
+    if (reason === 'late-foreign-keys') return message.replace(LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE)
+    const isTime = reason === 'timeout'
+    if (!isTime && extendedCode !== SQLITE_TOOBIG) return message
     const tenant = this.#tenantOf(request)
     const name = isTime ? timeLimit(tenant, request.mode) : valueLimit(tenant)
     const limit = tenant.limits[name]
@@ -141,5 +142,5 @@ function valueLimit(tenant: Tenant): LimitName {
 
 /** Whether this is the error of a statement that was stopped, or not started, because of the request's limit. */
 export function isEnded(result: SqlResult): result is Extract<SqlResult, { kind: 'error' }> {
-  return result.kind === 'error' && ENDED.test(result.message)
+  return result.kind === 'error' && detailsOf(result).reason === 'timeout'
 }

@@ -1,11 +1,11 @@
 /** Finds out which actions the rules allow, and which rules are broken, by compiling a statement for each. Reads no rows. */
-import { sqlCodeOf } from '../../base/index.ts'
+import { detailsOf, type SqlErrorDetails } from '../../base/index.ts'
 import { quoteIdentifier } from './quote.ts'
 import type { RowCaller } from './row-caller.ts'
 
 type SqlResult =
   | { readonly kind: 'rows'; readonly values: readonly (readonly unknown[])[] }
-  | { readonly kind: 'error'; readonly message: string }
+  | { readonly kind: 'error'; readonly message: string; readonly details?: SqlErrorDetails | undefined }
   | { readonly kind: 'write' | 'empty' }
 
 /** Fails if there are no rules yet. */
@@ -22,7 +22,6 @@ const TRIALS = {
   delete: (table: string) => `DELETE FROM ${table}`,
 } as const
 const ACTIONS = Object.keys(TRIALS) as readonly (keyof typeof TRIALS)[]
-const WOULD_WRITE = /^attempt to change database/
 
 interface TriedRules {
   /** A table or a view. */
@@ -52,13 +51,13 @@ export async function tryRules(
       caller,
     )
     const errors = results.map((one) =>
-      one.kind === 'error' && !WOULD_WRITE.test(one.message) ? one.message : '',
+      one.kind === 'error' && detailsOf(one).reason !== 'write-in-query' ? one : undefined,
     )
-    const problems = errors.filter((message) => message !== '' && sqlCodeOf(message) !== 'denied')
+    const problems = errors.flatMap((one) => (one && detailsOf(one).reason !== 'denied' ? [one.message] : []))
     tried.push({
       table,
       rules,
-      may: actions.filter((_, i) => errors[i] === ''),
+      may: actions.filter((_, i) => errors[i] === undefined),
       problems: [...new Set(problems)],
     })
   }

@@ -238,7 +238,7 @@ export class ReadEngine {
 }
 
 function isTimeout(result: SqlResult): boolean {
-  return result.kind === 'error' && result.message === 'query timeout'
+  return result.kind === 'error' && result.details?.reason === 'timeout'
 }
 
 /** Responses are batched, unless the first has waited for this long. */

@@ -361,7 +361,8 @@ export class PieceStream<Piece> {
 
 /** The rows that come with the end of a result. `isBegun`: there were others before. */
 export function* lastRows(result: SqlResult, isBegun: boolean): Generator<SqlRows> {
-  if (result.kind === 'error') throw new DebrosError('SQL_FAILED', result.message)
+  if (result.kind === 'error')
+    throw new DebrosError('SQL_FAILED', result.message, { details: result.details })
   const { columns, types, values } = result.kind === 'rows' ? result : { columns: [], types: [], values: [] }
   if (values.length > 0 || !isBegun) yield { columns, types, values }
 }
