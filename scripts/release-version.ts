@@ -1,7 +1,9 @@
 /** Checks whether the version in package.json can be released. */
 
-/** The first release has no tag. */
 export const FIRST = { version: '0.1.0', commit: '5bd3c95' }
+
+/** These commits count as released, with or without a tag. */
+const COMMITS: Readonly<Record<string, string>> = { [FIRST.version]: FIRST.commit, '0.2.0': '9d54f52c' }
 
 export interface ReleaseState {
   /** The version in package.json. */
@@ -33,7 +35,7 @@ export function versionProblem(state: ReleaseState): string | undefined {
     return `package.json has version ${version}, and the newest one in the changelog is ${released[0]}`
   if (lockVersion !== version)
     return `package-lock.json has version ${lockVersion}: run "npm install --package-lock-only"`
-  const commit = version === FIRST.version ? FIRST.commit : state.tagged
+  const commit = COMMITS[version] ?? state.tagged
   if (commit === '' || head.startsWith(commit)) return undefined
   return `${version} is released already, as commit ${commit}: raise the version in package.json`
 }

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-/** The release before the version in package.json. */
-export const PREVIOUS = '0719c321'
+/** The last release. */
+export const PREVIOUS = '9d54f52c'
 /** Oldest first. These are commits, because a clone may lack the tags. */
 export const RELEASES = [
   '5bd3c95',
   'b52e9654',
   '0719c321',
-  'c00f73bb', // the source of 0.2.0
+  '9d54f52c', // 0.2.0
 ]
 
 const ROOT = join(import.meta.dirname, '../..')

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { releasedVersions, versionProblem } from '../../../scripts/release-version.ts'
 
 const FIRST = '## 0.1.0 - 2026-11-28\n\nThe first.\n'
-const SECOND = `## 0.2.0 - 2027-01-31\n\n${FIRST}`
-const STATE = { version: '0.2.0', lockVersion: '0.2.0', changelog: SECOND, head: 'abc123', tagged: '' }
+const SECOND = `## 0.3.0 - 2027-01-31\n\n${FIRST}`
+const STATE = { version: '0.3.0', lockVersion: '0.3.0', changelog: SECOND, head: 'abc123', tagged: '' }
 
 test('release version - the next one can be released, even again from its own commit', () => {
   expect(versionProblem(STATE)).toBeUndefined()
@@ -13,7 +13,7 @@ test('release version - the next one can be released, even again from its own co
 
 test.each([
   ['changes after a release, whose version is still there', { version: '0.1.0' }, 'Raise the version'],
-  ['changes without a date', {}, 'give them the title "## 0.2.0 - "'],
+  ['changes without a date', {}, 'give them the title "## 0.3.0 - "'],
 ])('release version - refuses %s', (_, state, problem) => {
   const changelog = `## Unreleased\n\nNew.\n\n${FIRST}`
   expect(versionProblem({ ...STATE, changelog, ...state })).toContain(problem)
@@ -35,4 +35,9 @@ test.each([
 test('release version - the changelog has the first release', () => {
   const changelog = readFileSync(new URL('../../../CHANGELOG.md', import.meta.url), 'utf8')
   expect(releasedVersions(changelog)).toContain('0.1.0')
+})
+
+test('release version - 0.2.0 is released, even in a clone without tags', () => {
+  const state = { ...STATE, version: '0.2.0', lockVersion: '0.2.0', changelog: '## 0.2.0 - 2026-12-28\n' }
+  expect(versionProblem(state)).toContain('released already, as commit 9d54f52c')
 })
