@@ -16,10 +16,11 @@ const ALGORITHMS = [
   ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
 ]
-/** ID tokens and access tokens. Others, such as logout tokens, do not stand for a login. */
-const TYPES = ['jwt', 'at+jwt', 'application/at+jwt']
-/** Keycloak's header says `JWT` for all its tokens. The claim `typ` tells them apart. */
-const OTHER_TYPES: readonly unknown[] = ['Refresh', 'Offline', 'Logout']
+/** The media types of ID tokens and access tokens. RFC 7515, section 4.1.9: any case, and an optional prefix. */
+const LOGIN_TYPE = /^(?:application\/)?(?:at\+)?jwt$/i
+/** Some providers, such as Keycloak, write `JWT` in every header, and tell their tokens apart by one of these claims. */
+const KIND_CLAIMS = ['typ', 'token_use', 'token_type', 'tokenName']
+const OTHER_KIND = /^(?:refresh|offline|logout)(?:[_-]?token)?$/i
 /** Room for the 100 KB of custom claims that Auth0 allows. */
 const TOKEN_LENGTH_MAX = 160 * 1024
 /** Its tokens may name it without the scheme. */
@@ -110,8 +111,8 @@ export class EndUsers {
     const provider = apps.find(({ tenants = 'any' }) => tenants === 'any' || tenants.includes(tenant))
     if (provider === undefined)
       throw authInvalid(`the tenant ${tenant} is not among the "tenants" of this app`)
-    if (typeof type !== 'string' || !TYPES.includes(type.toLowerCase()) || OTHER_TYPES.includes(claimed.typ))
-      throw authInvalid('this is no ID token or access token, as its "typ" says')
+    const other = otherPurposeIn(type, claimed)
+    if (other !== undefined) throw authInvalid(`this is no ID token or access token, as its "${other}" says`)
     try {
       const { payload, protectedHeader } = await jwtVerify(token, provider.keys.find, {
         algorithms: ALGORITHMS,
@@ -134,6 +135,15 @@ export class EndUsers {
         : authInvalid(`the token is not valid: ${errorMessage(error)}`)
     }
   }
+}
+
+/** The field which shows that the provider has signed the token for something other than a login. */
+function otherPurposeIn(type: unknown, claims: JWTPayload): string | undefined {
+  if (typeof type !== 'string' || !LOGIN_TYPE.test(type)) return 'typ'
+  // Security event tokens (RFC 8417), which include logout tokens, need no type of their own.
+  const { events } = claims
+  if (typeof events === 'object' && events !== null && !Array.isArray(events)) return 'events'
+  return KIND_CLAIMS.find((name) => typeof claims[name] === 'string' && OTHER_KIND.test(claims[name]))
 }
 
 function isFrom({ iss, tid }: JWTPayload, { issuer, tenants }: ResolvedProvider): boolean {

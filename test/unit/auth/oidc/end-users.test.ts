@@ -98,6 +98,22 @@ test.each([
   expect(await peopleOf().identify(await token({ exp }))).toMatchObject({ expiresMs })
 })
 
+test.each(['JWT', 'jwt', 'application/jwt', 'Application/JWT', 'at+JWT', 'application/at+jwt'])(
+  'a token of the type %s - is a login',
+  async (typ) => {
+    expect(await peopleOf().identify(await token({}, { header: { typ } }))).toMatchObject({ name: 'acme:7' })
+  },
+)
+
+test.each([{ typ: 'Bearer' }, { token_use: 'id' }, { tokenName: 'access_token' }, { events: ['concert'] }])(
+  'a token with the claim %j - is a login',
+  async (claims) => {
+    expect(await peopleOf().identify(await token(claims))).toMatchObject({ name: 'acme:7' })
+  },
+)
+
+const LOGOUT = { sid: '1', jti: '2', events: { 'http://schemas.openid.net/event/backchannel-logout': {} } }
+
 test.each<[string, object, object?]>([
   ['has expired', { exp: NOW - 61 }],
   ['names no end', { exp: undefined }],
@@ -113,6 +129,20 @@ test.each<[string, object, object?]>([
   ['has a number as its type', {}, { typ: 5 }],
   ['is for null', { aud: null }],
   ["is one of Keycloak's logout tokens", { typ: 'Logout' }],
+  ['is a logout token without a type', LOGOUT],
+  ['is a logout token of the generic type', LOGOUT, { typ: 'JWT' }],
+  ['is a logout token that claims to be an access token', LOGOUT, { typ: 'at+jwt' }],
+  [
+    'reports a security event',
+    { events: { 'https://example.org/account-disabled': { reason: 'hijacking' } } },
+  ],
+  ['has the type of security events', {}, { typ: 'application/secevent+jwt' }],
+  ['has another top-level media type', {}, { typ: 'text/jwt' }],
+  ['has the prefix of its type twice', {}, { typ: 'application/application/jwt' }],
+  ['is a refresh token by "typ"', { typ: 'refresh' }],
+  ['is a refresh token by "token_use"', { token_use: 'refresh' }],
+  ['is a refresh token by "token_type"', { token_type: 'RefreshToken' }],
+  ['is a refresh token by "tokenName"', { tokenName: 'refresh_token' }],
   ['has an extension that must be understood', {}, { crit: ['x'], x: 1 }],
 ])('a token that %s - is refused', async (_, claims, header = {}) => {
   const { identify } = peopleOf()
