@@ -38,6 +38,7 @@ import {
   type Holder,
   type Logger,
   TENANT_LEVEL,
+  waitWithin,
 } from '../base/index.ts'
 import {
   type CallLimits,
@@ -201,6 +202,11 @@ export class Identity extends KeyAdministration implements IdentityService {
     return this.#loading
   }
 
+  /** Authentication has no options, so it waits for the default timeout. */
+  #untilLoaded(): Promise<void> | undefined {
+    return this.#loadsPending === 0 ? undefined : waitWithin(limitsOf({}), this.#loading)
+  }
+
   async #load(): Promise<void> {
     while (!this.#isStopped) {
       try {
@@ -320,7 +326,7 @@ export class Identity extends KeyAdministration implements IdentityService {
    */
   async #resumed(): Promise<void> {
     await untilResumed(this.#components.consensus, limitsOf({}), CREDENTIALS)
-    await this.#loading
+    await this.#untilLoaded()
   }
 
   /**
@@ -331,7 +337,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     await this.#resumed()
     if (isKnown() && this.#freshness.isFresh) return
     await this.#freshness.renew()
-    await this.#loading
+    await this.#untilLoaded()
   }
 
   decide(principal: Principal, right: Right, resource: Resource): Decision {
@@ -400,7 +406,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   async checkForwarded(principal: BoundPrincipal): Promise<void> {
     if (principal.kind === 'person') {
       if (principal.expiresMs <= this.#nowMs) throw authInvalid('the access token has expired')
-      return await this.#loading // of the limits
+      return await this.#untilLoaded() // of the limits
     }
     const { consensus } = this.#components
     // A new leader has every revocation in its log, but may not have applied them yet.

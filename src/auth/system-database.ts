@@ -11,7 +11,13 @@ import {
   sqlResultFromWire,
   sqlResultToWire,
 } from '../api/index.ts'
-import { DebrosError, type Sharer, SYSTEM_DATABASE_LEVEL, SYSTEM_NAMESPACE } from '../base/index.ts'
+import {
+  countdown,
+  DebrosError,
+  type Sharer,
+  SYSTEM_DATABASE_LEVEL,
+  SYSTEM_NAMESPACE,
+} from '../base/index.ts'
 import { randomUint32 } from '../base/system/index.ts'
 import {
   type Admission,
@@ -112,13 +118,12 @@ export class SystemDatabase {
       transaction: change?.action !== NamespaceAction.ERASE, // which runs VACUUM
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
     }
-    const deadlineMs = performance.now() + limits.timeoutMs
+    const left = countdown(limits)
     await this.#untilKnown(limits)
-    const results = await this.#writer.write(request, { sharer: limits.sharer }, limits)
+    const results = await this.#writer.write(request, { sharer: limits.sharer }, left())
     if (!consensus.isLeader) {
-      const timeoutMs = Math.max(1, deadlineMs - performance.now())
       // The write has happened, whether or not this node catches up in time.
-      await consensus.readIndex({ ...limits, timeoutMs }).catch(() => {})
+      await consensus.readIndex(left()).catch(() => {})
     }
     const failure = results.find((result) => result.kind === 'error')
     if (failure?.message.includes('NAMESPACE_DELETED')) throw namespaceDeleted()

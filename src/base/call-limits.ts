@@ -39,6 +39,15 @@ export function withinLimits<T>(
   })
 }
 
+/** Waits for work that changes nothing for the caller. The work itself continues, because others may share it. */
+export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> {
+  work.catch(() => {}) // nobody waits if the signal is already aborted
+  return withinLimits<void>(limits, 'not-applied', (done) => {
+    const settled = (): void => done(undefined)
+    work.then(settled, settled)
+  }).then(() => work)
+}
+
 /** Returns a function that gives what is left of the limits. */
 export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
   const deadlineMs = performance.now() + timeoutMs

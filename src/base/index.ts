@@ -1,7 +1,14 @@
 export { permissionFor } from './api-permissions.ts'
 export { assert, assertNever } from './assert.ts'
 export { plainBytes, varintBytes, viewOf } from './bytes.ts'
-export { type CallLimits, callAborted, callTimeout, countdown, withinLimits } from './call-limits.ts'
+export {
+  type CallLimits,
+  callAborted,
+  callTimeout,
+  countdown,
+  waitWithin,
+  withinLimits,
+} from './call-limits.ts'
 export {
   type ArgsOf,
   type CallAnswer,

@@ -12,7 +12,7 @@ import type {
   PubSubService,
   StorageService,
 } from '../api/index.ts'
-import { DebrosError, errorMessage } from '../base/index.ts'
+import { countdown, DebrosError, errorMessage, TIMER_MS_MAX, waitWithin } from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import {
   type ClientConfig,
@@ -78,7 +78,8 @@ export interface NetworkClient extends AsyncDisposable {
   namespaces(): NamespaceService
   /**
    * Logs in with a wallet. From then on, the client acts for the wallet, and other clients can do so with the returned
-   * tokens. Rejects as `LoginService.verify` does.
+   * tokens. `timeoutMs` and `signal` cover the whole login. Without `timeoutMs`, the user may take any time to sign.
+   * Rejects as `LoginService.verify` does.
    */
   logIn(wallet: ClientWallet, options?: NetworkCallOptions): Promise<Login>
   /**
@@ -356,13 +357,18 @@ class StreamClient implements NetworkClient {
 
   async logIn({ address, sign }: ClientWallet, options: NetworkCallOptions = {}): Promise<Login> {
     const [logins, checkLogin] = [this.logins(), this.#loginGuard()]
+    const { signal, timeoutMs } = options
+    const left = countdown({ timeoutMs: Math.min(timeoutMs ?? Infinity, TIMER_MS_MAX), signal })
+    const rest = () => (timeoutMs === undefined ? options : { ...options, timeoutMs: left().timeoutMs })
     const { nonce } = await logins.challenge({ wallet: address }, options)
-    const proof = { wallet: address, nonce, signature: await sign(nonce) }
-    const login = await logins.verify(proof, options)
+    const signature = await waitWithin(left(), Promise.resolve(sign(nonce))).catch((error: unknown) => {
+      throw signal?.aborted ? signal.reason : error // as in all calls of the client
+    })
+    const login = await logins.verify({ wallet: address, nonce, signature }, rest())
     const { apiKey, accessToken } = login
     checkLogin()
     // Prefer the key, because it does not expire.
-    await this.renew(apiKey === undefined ? { accessToken: accessToken.text } : { apiKey }, options)
+    await this.renew(apiKey === undefined ? { accessToken: accessToken.text } : { apiKey }, rest())
     return login
   }
 

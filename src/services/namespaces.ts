@@ -24,7 +24,14 @@ import {
   type Quotas,
   WALLETS_DEFAULTS,
 } from '../auth/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isNamespace, TENANT_LEVEL } from '../base/index.ts'
+import {
+  checkNamespace,
+  DEFAULT_NAMESPACE,
+  DebrosError,
+  isNamespace,
+  TENANT_LEVEL,
+  waitWithin,
+} from '../base/index.ts'
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
 import type { ClusterUsage } from './cluster-usage.ts'
 
@@ -131,7 +138,7 @@ export class Namespaces {
    */
   async exemptExisting(limits: CallLimits): Promise<void> {
     const { identity } = this.#components
-    await identity.loaded
+    await waitWithin(limits, identity.loaded)
     const names = new Set(
       [...(await this.#components.quotas.storedBytes()).keys(), ...identity.namespaces].filter(isNamespace),
     )
@@ -167,7 +174,7 @@ export class Namespaces {
     await catchUp.applied(limits, CREDENTIALS)
     // Operators look here when a long write holds up the log. Sizes are then as of before that write.
     await catchUp.applied({ ...limits, timeoutMs: SIZES_WAIT_MS }).catch(() => {})
-    await this.#components.identity.loaded
+    await waitWithin(limits, this.#components.identity.loaded)
   }
 
   #names(stored: ReadonlyMap<string, StoredBytes>): ReadonlySet<string> {

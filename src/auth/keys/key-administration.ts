@@ -21,7 +21,7 @@ import {
   makeApiKey,
   type RotateOptions,
 } from '../../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin } from '../../base/index.ts'
 import { type CallLimits, limitsOf, principalIn } from '../../cluster/index.ts'
 import { enforce, notAuthorized } from '../errors.ts'
 import type { CatchUp } from '../freshness.ts'
@@ -114,8 +114,9 @@ export abstract class KeyAdministration {
   async list(options: CallOptions = {}): Promise<readonly ApiKey[]> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     this.requireAdmin(namespace, options)
-    await this.#components.catchUp.applied(limitsOf(options))
-    await this.loaded
+    const left = countdown(limitsOf(options))
+    await this.#components.catchUp.applied(left())
+    await waitWithin(left(), this.loaded)
     return this.ring.in(namespace).map(withoutHash)
   }
 
@@ -134,7 +135,7 @@ export abstract class KeyAdministration {
   }
 
   async rotate(id: string, options: RotateOptions = {}): Promise<IssuedKey> {
-    const old = await this.find(id)
+    const old = await waitWithin(limitsOf(options), this.find(id))
     const { text, ...key } = await makeApiKey(old?.namespace ?? DEFAULT_NAMESPACE)
     return { ...(await this.replace(id, key, options)), text }
   }
@@ -215,7 +216,7 @@ export abstract class KeyAdministration {
     options: CallOptions,
   ): Promise<{ readonly principal: Principal; readonly namespace: string }> {
     const principal = principalIn(options)
-    const key = await this.find(id)
+    const key = await waitWithin(limitsOf(options), this.find(id))
     if (key === undefined) throw unknown(id)
     const { namespace } = key
     if (principal.kind === 'key' && principal.id === id) {

@@ -28,10 +28,12 @@ import type {
 } from '../../api/index.ts'
 import {
   checkNamespace,
+  countdown,
   DEFAULT_NAMESPACE,
   DebrosError,
   NONCE_SITE_LEVEL,
   ROW_SECURITY_LEVEL,
+  waitWithin,
 } from '../../base/index.ts'
 import { type FeatureLevel, limitsOf, principalIn } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
@@ -86,18 +88,19 @@ export class WalletLogin implements NodeLogin {
     // Members of version b52e9654, which know no later feature level, reject nonces that name a site.
     const site = featureLevel.inForce < NONCE_SITE_LEVEL ? undefined : init.site
     const binding = { namespace, wallet: wallet?.address ?? '', site }
-    const nonce = makeNonce(await secrets.root(), binding, times.issuedMs)
+    const nonce = makeNonce(await within(options, secrets.root()), binding, times.issuedMs)
     // Creating the first key takes a second, which passes while the user signs. If it fails, `verify` tries again.
     secrets.signingKey().catch(() => {})
     return { namespace, nonce, ...times, message: await messageFor(wallet, init.site, nonce, times) }
   }
 
-  async verify(proof: WalletProof, options: LoginOptions = {}): Promise<Login> {
+  async verify(proof: WalletProof, given: LoginOptions = {}): Promise<Login> {
+    const options = withDeadline(given)
     const { identity, secrets } = this.#components
     const namespace = namespaceOf(options)
     const { nonce, wallet: subject } = proof
     const wallet = parseWallet(subject, proof.chain)
-    const times = await this.#checkNonce(nonce, namespace, wallet)
+    const times = await within(options, this.#checkNonce(nonce, namespace, wallet))
     const publicKey = await verifySignature(proof, wallet, times)
 
     if (options.address !== undefined) this.#quota.take(options.address)
@@ -113,7 +116,11 @@ export class WalletLogin implements NodeLogin {
       (await this.#hasRules(namespace, options))
     const isReserved =
       options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
-    const mayOwn = !isProtected && !isReserved && !(await this.#components.holdsData(namespace))
+    const mayOwn =
+      !isProtected && !isReserved && !(await within(options, this.#components.holdsData(namespace)))
+    // These waits come before the write, so that a call which times out in them has not used up its nonce.
+    const root = await within(options, secrets.root())
+    const accessToken = await within(options, issueToken(secrets, { subject, namespace }, Date.now()))
     const written = await identity.write(
       logIn({
         nonce,
@@ -133,20 +140,20 @@ export class WalletLogin implements NodeLogin {
       wallet: wallet.address,
       publicKey,
       refreshToken,
-      accessToken: await issueToken(secrets, { subject, namespace }, Date.now()),
-      apiKey: await this.#walletKey(wallet.address, namespace),
+      accessToken,
+      apiKey: this.#walletKey(root, wallet.address, namespace),
     }
   }
 
   /** Waits for writes through other nodes, and for the grants, which load after a restart or a snapshot. */
   async #catchUp(options: CallOptions): Promise<void> {
     await this.#components.catchUp.applied(limitsOf(options))
-    await this.#components.identity.loaded
+    await within(options, this.#components.identity.loaded)
   }
 
   async #hasRules(namespace: string, options: CallOptions): Promise<boolean> {
     await this.#catchUp(options)
-    return await this.#components.identity.ruled.ask(namespace)
+    return await within(options, this.#components.identity.ruled.ask(namespace))
   }
 
   async #checkNonce(nonce: string, namespace: string, { address }: Wallet): Promise<ReadNonce> {
@@ -187,18 +194,20 @@ export class WalletLogin implements NodeLogin {
     return RIGHTS.some((right) => this.#components.identity.decide(principal, right, resource).allowed)
   }
 
-  async #walletKey(wallet: string, namespace: string): Promise<string | undefined> {
-    const { identity, secrets } = this.#components
+  #walletKey(root: string, wallet: string, namespace: string): string | undefined {
+    const { identity } = this.#components
     const key = { wallet, namespace, keyNumber: identity.walletKeyNumber(namespace, wallet) }
-    return this.#hasRights(wallet, namespace) ? writeWalletKey(await secrets.root(), key) : undefined
+    return this.#hasRights(wallet, namespace) ? writeWalletKey(root, key) : undefined
   }
 
-  async refresh(refreshToken: string, options: CallOptions = {}): Promise<AccessToken> {
+  async refresh(refreshToken: string, given: CallOptions = {}): Promise<AccessToken> {
+    const options = withDeadline(given)
     const { catchUp, system, secrets } = this.#components
     // A token that was revoked on another node is rejected here, too.
     await catchUp.applied(limitsOf(options))
     const sql = 'SELECT namespace, subject, expires FROM refresh_tokens WHERE token_hash = :tokenHash'
-    const [result] = (await system.read([{ sql, named: { tokenHash: hashOf(refreshToken) } }])) ?? []
+    const [result] =
+      (await within(options, system.read([{ sql, named: { tokenHash: hashOf(refreshToken) } }]))) ?? []
     const [row] = result?.kind === 'rows' ? result.values : []
     const [namespace, subject, expires] = row ?? []
     const isOther = options.namespace !== undefined && options.namespace !== namespace
@@ -207,12 +216,14 @@ export class WalletLogin implements NodeLogin {
     }
     if (this.#init.requireWalletGrant)
       await this.#checkGranted(parseWallet(String(subject)).address, String(namespace), options)
-    return await issueToken(secrets, { namespace: String(namespace), subject: String(subject) }, Date.now())
+    const holder = { namespace: String(namespace), subject: String(subject) }
+    return await within(options, issueToken(secrets, holder, Date.now()))
   }
 
-  async logout(refreshToken: string, options: CallOptions = {}): Promise<void> {
+  async logout(refreshToken: string, given: CallOptions = {}): Promise<void> {
+    const options = withDeadline(given)
     const { identity, secrets } = this.#components
-    if ((await secrets.existingRoot()) === undefined) return // nobody has logged in yet
+    if ((await within(options, secrets.existingRoot())) === undefined) return // nobody has logged in yet
     await identity.write(logOut({ tokenHash: hashOf(refreshToken) }), loginLimits(options, 'logout'))
   }
 
@@ -221,12 +232,13 @@ export class WalletLogin implements NodeLogin {
     await this.#components.identity.write(logOut({ wallet, namespace }), loginLimits(options, wallet))
   }
 
-  async issueToken(options: CallOptions = {}): Promise<AccessToken> {
+  async issueToken(given: CallOptions = {}): Promise<AccessToken> {
+    const options = withDeadline(given)
     const principal = principalIn(options)
     const { secrets } = this.#components
     if (this.#init.requireWalletGrant && principal.kind === 'wallet')
       await this.#checkGranted(principal.wallet, principal.namespace, options)
-    return await issueToken(secrets, subjectOf(principal), Date.now())
+    return await within(options, issueToken(secrets, subjectOf(principal), Date.now()))
   }
 
   async revokeWalletKey(options: CallOptions = {}): Promise<void> {
@@ -240,7 +252,8 @@ export class WalletLogin implements NodeLogin {
     return await this.#components.secrets.publicKeys()
   }
 
-  async grant(wallet: string, rights: readonly Right[], options: CallOptions = {}): Promise<void> {
+  async grant(wallet: string, rights: readonly Right[], given: CallOptions = {}): Promise<void> {
+    const options = withDeadline(given)
     const { identity, secrets } = this.#components
     const namespace = namespaceOf(options)
     identity.requireAdmin(namespace, options)
@@ -267,7 +280,7 @@ export class WalletLogin implements NodeLogin {
         'access for visitors',
       )
     }
-    await secrets.root()
+    await within(options, secrets.root())
     const granted = [...new Set(rights)].join(',')
     const about = `${grantee}: ${granted || 'nothing'}`
     const principal = principalIn(options)
@@ -307,9 +320,24 @@ export class WalletLogin implements NodeLogin {
   async grants(options: CallOptions = {}): Promise<ReadonlyMap<string, readonly Right[]>> {
     const namespace = namespaceOf(options)
     this.#components.identity.requireAdmin(namespace, options)
-    await this.#catchUp(options)
+    await this.#catchUp(withDeadline(options))
     return this.#components.identity.grantsOf(namespace)
   }
+}
+
+/** The same options, with a timeout that counts down, so that all steps of a call share it. */
+function withDeadline<Options extends CallOptions>(options: Options): Options {
+  const left = countdown(limitsOf(options))
+  return {
+    ...options,
+    get timeoutMs() {
+      return left().timeoutMs
+    },
+  }
+}
+
+function within<T>(options: CallOptions, work: Promise<T>): Promise<T> {
+  return waitWithin(limitsOf(options), work)
 }
 
 function namespaceOf({ namespace = DEFAULT_NAMESPACE }: CallOptions): string {

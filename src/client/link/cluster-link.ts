@@ -2,7 +2,7 @@
  * Calls to a cluster through whichever of its nodes answers. When a node fails, its calls are retried at the
  * next one: reads change nothing, and writes have an id, so that the cluster applies each of them once.
  */
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
 import { isUrl } from '../config.ts'
@@ -141,8 +141,9 @@ export class ClusterLink {
 
   /** Presents the credential. Returns the answer. */
   async greet(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
+    const left = countdown(options)
     await this.#ready(options)
-    return await this.present(options)
+    return await this.present(left())
   }
 
   /** Like `greet`, for a credential that has just changed. */
@@ -152,14 +153,12 @@ export class ClusterLink {
   }
 
   /** Asks the node at this address first from now on. If it does not answer, rejects and changes nothing. */
-  async prefer(
-    address: string,
-    { timeoutMs, signal }: Pick<LinkCall, 'timeoutMs' | 'signal'>,
-  ): Promise<void> {
-    await this.#ready({ timeoutMs, signal })
+  async prefer(address: string, options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<void> {
+    const left = countdown(options)
+    await this.#ready(options)
     const node = this.#nodes.find((known) => known.address === address) ?? this.#newNode(address)
     try {
-      await node.caller.call({ method: GREETING, request: this.#init.greeting(), timeoutMs, signal })
+      await node.caller.call({ method: GREETING, request: this.#init.greeting(), ...left() })
     } catch (error) {
       if (!this.#nodes.includes(node)) node.caller.close('it did not respond')
       throw wrongAddress(error) ?? error
@@ -175,12 +174,13 @@ export class ClusterLink {
 
   /** Rejects if the program takes longer than the call may. */
   #ready({ timeoutMs, signal }: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<void> | undefined {
+    signal?.throwIfAborted()
     const ready = this.#init.ready?.()
     if (ready === undefined) return undefined
     const { promise: late, reject } = Promise.withResolvers<never>()
     const message = 'the application did not return an access token in time'
     const tooLate = (): void => reject(new DebrosError('AUTH_REQUIRED', message))
-    const timer = setTimeout(tooLate, timeoutMs)
+    const timer = setTimeout(tooLate, Math.min(timeoutMs, TIMER_MS_MAX))
     const abort = (): void => reject(signal?.reason)
     signal?.addEventListener('abort', abort)
     return Promise.race([ready, late]).finally(() => {

@@ -1,6 +1,8 @@
 /** A key ends everywhere at once: for new requests, for those of other members, and for what it has begun. */
+import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { KeyPrincipal } from '../../../src/api/access/index.ts'
+import { holdTimeouts } from '../../clocks.ts'
 import { nodeWithKey } from './node-with-key.ts'
 
 const ADDRESS = '192.0.2.7'
@@ -46,4 +48,17 @@ test('ended keys - a key expires even if the clock of this node is behind', asyn
   await node.identity.checkForwarded(node.principal)
   node.around.logTimeMs = Date.now() + 2 * HOUR_MS
   await expectEnded(node, 'the API key has expired')
+})
+
+test('ended keys - while the keys cannot be reloaded, authentication times out', async () => {
+  const { identity, system, key, principal } = await admitted()
+  const [expire, stuck] = [holdTimeouts(10_000), Promise.withResolvers<never[]>()]
+  system.read = () => stuck.promise
+  identity.restored()
+  const calls = Promise.allSettled([identity.authenticate(key, ADDRESS), identity.checkForwarded(principal)])
+  await setImmediate()
+  expire()
+  stuck.resolve([])
+  const timedOut = { reason: { code: 'CALL_TIMEOUT', retryable: true } }
+  expect(await calls).toMatchObject([timedOut, timedOut])
 })
