@@ -58,10 +58,16 @@ export type CopyMessage =
       readonly bytes: Uint8Array
     }
 
+type Alternatives = Extract<RowCondition, { readonly or: unknown }>
+
+/** Programs from before `or` read these fields of every condition, without narrowing it. */
+// biome-ignore lint/suspicious/noExplicitAny: with any other type, they would not compile
+type ColumnFields = { readonly [Field in 'column' | 'is' | 'value']?: any }
+
 export interface CopiedTable {
   readonly name: string
   /** Sync only rows that meet all of these conditions. @default all rows that the caller may read */
-  readonly where?: readonly RowCondition[]
+  readonly where?: readonly (Exclude<RowCondition, Alternatives> | (Alternatives & ColumnFields))[]
   /** Sync only these columns and the primary key. The others can be written, but not read. @default all */
   readonly columns?: readonly string[]
   /** The table definition that the local replica has, as received in {@link CopiedSchema}. @default none */

@@ -227,9 +227,9 @@ export interface DatabaseFeeds {
  *   request is invalid.
  */
 export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions & RowSecurityOptions> {
-  /** Throws `RAFT_BUSY` if such requests are currently being shed, so that a server can reject one before reading it. */
+  /** @internal @deprecated For servers: throws `RAFT_BUSY` if such requests are being shed, before one is read. */
   admit(kind: 'read' | 'write'): void
-  /** Whether a reader thread is running. The first read starts one, which costs time and memory. */
+  /** @internal @deprecated For servers: whether a reader thread is running. The first read starts one, which is costly. */
   readonly hasReaders: boolean
   /** Resolves even if statements fail: see above. {@link NodeDatabase.transaction} rejects instead. */
   execute(

@@ -74,6 +74,7 @@ export interface IdentityService {
   /**
    * A counter in shared memory. It changes before `authenticate` or `decide` can return a different result, other than
    * by expiry. Other threads use it to invalidate cached results.
+   * @internal @deprecated Only for the node's own servers.
    */
   readonly revision: Int32Array
   /**
@@ -100,9 +101,10 @@ export interface IdentityService {
   /**
    * Call this when a caller switches credentials while its work is in progress. When the earlier credential ends, the
    * work continues as `next`, as far as the rights of `next` allow.
+   * @internal @deprecated Only for the node's own servers.
    */
   succeed(principal: Principal, next: Principal): void
-  /** Whose fair share of the node's connections the caller uses. Internal. */
+  /** @internal @deprecated For servers: whose fair share of the node's connections the caller uses. */
   holderOf?(principal: Principal): Holder
   /** Creates a key. Needs `admin` in the whole namespace. Also rejects with `KEY_INVALID` and `KEY_LIMIT_REACHED`. */
   issue(init?: KeyInit, options?: CallOptions): Promise<IssuedKey>

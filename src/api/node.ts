@@ -42,6 +42,7 @@ export interface NodeServices {
   readonly id: string
   readonly database: GuardedDatabase
   readonly batches: GuardedBatches
+  /** @internal @deprecated Only for the node's own servers. */
   readonly lookups: LookupService
   readonly queuedWrites: GuardedWriteQueue
   /** Offline sync. */
@@ -54,8 +55,9 @@ export interface NodeServices {
   readonly namespaces: Guarded<NamespaceService>
   readonly pubsub: GuardedPubSub<NodePubSub>
   readonly peers: PeerService
+  /** @internal @deprecated Only for the node's own console. */
   readonly activity: ActivityService
-  /** Only for the node's own gateway. */
+  /** @internal @deprecated Only for the node's own gateway. */
   readonly openTunnel?: OpenTunnel
   /** Counters since the process started. */
   readonly counters: Counters
@@ -77,6 +79,8 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly apps: AppService
   readonly namespaces: NamespaceService
   readonly pubsub: NodePubSub
+  /** @internal @deprecated Rejects with `REQUEST_INVALID`: the encoding was private to the servers. Use `database`. */
+  readonly encodedWrites: { execute(write: object, options: object): Promise<DatabaseResponse> }
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other nodes reach it. */
   readonly raftAddress: string

@@ -113,7 +113,8 @@ export interface NetworkClient extends AsyncDisposable {
   config(): ResolvedClientConfig
 }
 
-export interface ClientServices extends Pick<NodeServices, 'apps' | 'peers'> {
+export interface ClientServices extends Pick<NodeServices, 'peers'> {
+  readonly apps: AppService
   readonly login: LoginService
   readonly storage: StorageService
   readonly pubsub: PubSubService

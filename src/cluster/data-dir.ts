@@ -81,16 +81,25 @@ export interface DataDir {
 
 /** A data directory in memory. Pass the same object to the next node to restart with its data. */
 export class MemoryDataDir {
+  /** @internal @deprecated */
   readonly disk = new MemoryDisk()
+  /** @internal @deprecated */
   readonly snapshots = new MemorySnapshotDisk()
+  /** @internal @deprecated */
   readonly kv = new MemoryKvDatabase()
+  /** @internal @deprecated */
   identity: PeerIdentity | undefined
+  /** @internal @deprecated */
   applied: LogPosition | undefined
+  /** @internal @deprecated */
   seenNodes: string | undefined
+  /** @internal @deprecated */
   requestAges: string | undefined
+  /** @internal @deprecated */
   olderSettings: string | undefined
+  /** @internal @deprecated */
   clusterSecret: string | undefined
-  /** How slow a disk to report; for tests. */
+  /** @internal @deprecated How slow a disk to report; for tests. */
   diskMs = 0
 }
 

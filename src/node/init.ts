@@ -70,7 +70,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly servers?: readonly CreateServer[]
   /** Started after them, and stopped before. Its URL is the node's `gatewayUrl`. @default none */
   readonly gateway?: CreateServer
-  /** Threads of `src/server/workers`, which also accept connections of clients. `threads`: see `http.threads`. @default none */
+  /** @internal @deprecated For servers: threads that also accept clients. `threads`: see `http.threads`. @default none */
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
   /** Shown in `/nodes`. @default 'unknown' */
   readonly version?: string

@@ -89,7 +89,7 @@ export interface GatewayInit
   readonly socksProxy?: string
   /** Finds the IP addresses of a host for these requests. @default this machine's resolver */
   readonly resolveName?: ResolveName
-  /** Served next to the gateway's API. @default none */
+  /** @internal @deprecated The node's own console, served next to the gateway's API. @default none */
   readonly console?: HttpPart
   /** Like the option of the HTTP API. @default as that */
   readonly threads?: number | undefined
