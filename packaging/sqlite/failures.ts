@@ -31,7 +31,7 @@ const KEPT_CHANGES: readonly Change[] = [
   after('struct PagerSavepoint {', 'i64 changedAt;'),
   after(
     'struct Pager {',
-    'i64 changedAt, committedAt;\n#define MAIN_PAGER(db) sqlite3BtreePager((db)->aDb[0].pBt)',
+    'i64 changedAt, committedAt; int commitsNothing;\n#define MAIN_PAGER(db) sqlite3BtreePager((db)->aDb[0].pBt)',
   ),
   start('sqlite3PagerWrite', 'pPg->pPager->changedAt = ++changeClock;'),
   after('    aNew[ii].nOrig = pPager->dbSize;', 'aNew[ii].changedAt = pPager->changedAt;'),
@@ -40,9 +40,15 @@ const KEPT_CHANGES: readonly Change[] = [
     'if( op==SAVEPOINT_ROLLBACK ) pPager->changedAt = nNew ? pPager->aSavepoint[nNew-1].changedAt : pPager->committedAt;',
   ),
   start('sqlite3PagerRollback', 'pPager->changedAt = pPager->committedAt;'),
+  // A commit writes the first page even if all changes were rolled back to a savepoint.
+  start(
+    'vdbeCommit',
+    'MAIN_PAGER(db)->commitsNothing = MAIN_PAGER(db)->changedAt==MAIN_PAGER(db)->committedAt;',
+  ),
   start(
     'sqlite3PagerCommitPhaseTwo',
-    'if( pPager->changedAt>pPager->committedAt ) pPager->changedAt = pPager->committedAt = ++changeClock;',
+    `if( !pPager->commitsNothing ) pPager->committedAt = ++changeClock;
+    pPager->changedAt = pPager->committedAt;`,
   ),
   // Full-text tables buffer their changes, and write them when the next statement opens its savepoint. They still
   // belong to the statement that made them.

@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: 'f1f2b4d393a8e702d02824f5cc24cfb38a2f6bd7d87d0ff5791db11870bd5edd',
+    sha256: '12bf7f3d4f75f4ab92cfd3e952f463cd81ca1b384cb49e4adee76eedb5565645',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

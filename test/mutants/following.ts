@@ -213,15 +213,12 @@ export const FOLLOWING: readonly Bug[] = [
         edits: [
           edit(
             'src/sql/statements/statement-runner.ts',
-            'const known = error instanceof StatementError ? error.keepsChanges : undefined',
-            'const known = error === undefined ? false : undefined',
+            'connection.tracksChanges ? connection.hasChangedSince(this.#segmentBegun) : guess()',
+            'guess()',
           ),
         ],
         caughtBy: [
-          unit(
-            'unit/sql/changes/change-hook',
-            'include what a BEFORE trigger did before an error that keeps it',
-          ),
+          unit('unit/sql/failures', 'include the rows that a failed statement leaves in a transaction'),
         ],
       },
       {

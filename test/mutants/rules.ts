@@ -12,8 +12,11 @@ const QUEUE_TESTS = 'unit/services/queue/queued-writes'
 const SENDER = 'src/feeds/cdc/change-sender.ts'
 const SENDER_TESTS = 'unit/feeds/cdc/change-sender'
 const CAPTURE_TESTS = 'unit/sql/changes/changes'
+const OLD_FAILURES = unit(
+  'unit/sql/legacy/released-failures',
+  'the logs of 0.2.0 - replay on a warm replica as on one of 0.2.0 that has just started',
+)
 const RUNNER = 'src/sql/statements/statement-runner.ts'
-const TRANSACTION = 'src/sql/statements/transaction.ts'
 const LIMIT_TESTS = 'unit/sql/sqlite/execution-limit'
 const MEMORY_TESTS = 'unit/sql/out-of-memory'
 const PRINCIPAL = 'src/api/access/principal.ts'
@@ -339,20 +342,15 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'the changes of a failed statement are reported',
-        edits: [
-          edit(RUNNER, 'if (!(known ?? this.#connection.sticky.changes !== 0n)) recorder.undo(mark)', ''),
-        ],
+        edits: [edit(RUNNER, 'connection.hasChangedSince(this.#segmentBegun) : guess()', 'true : true')],
         caughtBy: [unit(CAPTURE_TESTS, 'changes - undone changes are not reported')],
       },
       {
         what: 'a limited statement counts as done though its commit fails',
-        edits: [edit(TRANSACTION, '  connection.sticky = { ...connection.sticky, changes: 0n }\n', '')],
-        caughtBy: [
-          unit(
-            CAPTURE_TESTS,
-            'changes - a limit that ends a statement leaves nothing of it, and one that does not has no effect',
-          ),
+        edits: [
+          edit('src/sql/sqlite/connection.ts', '    this.sticky = { ...this.sticky, changes: 0n }\n', ''),
         ],
+        caughtBy: [OLD_FAILURES],
       },
       {
         what: 'undelivered changes are missing from snapshots',
@@ -414,12 +412,12 @@ export const RULES: readonly Bug[] = [
         what: 'the partial changes of an ended statement stay',
         edits: [
           edit(
-            TRANSACTION,
-            'if (error instanceof Interrupted) rollback(connection)',
+            'src/sql/legacy/stand-alone.ts',
+            'if (error instanceof Interrupted) connection.rollBack()',
             'if (error instanceof Interrupted) commit(connection, undefined)',
           ),
         ],
-        caughtBy: [unit(LIMIT_TESTS, 'are never both ended and done, whatever the limit')],
+        caughtBy: [OLD_FAILURES],
       },
       {
         what: 'a statement starts although no time is left',
@@ -439,7 +437,13 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'an entry runs again on top of its own changes',
-        edits: [edit('src/sql/engine/database.ts', '      this.file.revert()\n', '')],
+        edits: [
+          edit(
+            'src/sql/engine/database.ts',
+            'this.#putBack(before, kept !== undefined)',
+            'this.discardSession(before)',
+          ),
+        ],
         caughtBy: [unit(LIMIT_TESTS, 'end statements that exceed them, and only those')],
       },
       {
@@ -450,6 +454,33 @@ export const RULES: readonly Bug[] = [
         caughtBy: [
           unit(MEMORY_TESTS, 'the system refuses memory - is fatal, as another replica may have it'),
         ],
+      },
+      {
+        what: 'a failed statement whose budget is counted exactly keeps its earlier rows',
+        edits: [
+          edit(
+            RUNNER,
+            "if (this.#connection.tracksChanges || segment.effect === 'read'",
+            "if (segment.effect === 'read'",
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'property/sql-failures',
+            'have the results, rows and captured changes of plain SQLite on every replica',
+          ),
+        ],
+      },
+      {
+        what: 'the caches of a replica decide what a failed statement of an old entry keeps',
+        edits: [
+          edit(
+            'src/sql/engine/database.ts',
+            'if (mayDependOnWarmth(command, this.session?.connection, results))',
+            'if (false)',
+          ),
+        ],
+        caughtBy: [OLD_FAILURES],
       },
     ],
   },

@@ -57,8 +57,8 @@ export const SHARES: readonly Bug[] = [
         edits: [
           edit(
             'src/sql/engine/database.ts',
-            'const isStopped = command.isTrial === true && results.some(isTimeout)',
-            'const isStopped = false\nif (command.isTrial && results.some(isTimeout)) results = TRIAL_STOPPED',
+            'const isStopped = command.isTrial === true && results.some((result) => isTimeout(result, command))',
+            'const isStopped = false\nif (command.isTrial && results.some((result) => isTimeout(result, command))) results = TRIAL_STOPPED',
           ),
         ],
         caughtBy: [

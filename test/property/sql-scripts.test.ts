@@ -7,9 +7,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import initSqlJs, { type SqlJsStatic } from 'sql.js'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { NEWEST_LEVEL } from '../../src/base/index.ts'
+import { KEPT, NEWEST_LEVEL } from '../../src/base/index.ts'
 import { type SqlApplyItem, type SqlCommand, SqlEngine, type SqlResult } from '../../src/sql/index.ts'
-import { KEPT } from '../../src/sql/portable/index.ts'
 import type { SqliteBinary } from '../../src/sql/sqlite/sqlite-binary.ts'
 import { runs } from '../runs.ts'
 import { binary, restoreInto, resultsOf, snapshotOf, stmt } from '../unit/sql/support.ts'
@@ -87,8 +86,6 @@ function otherReplica(
   foreignKeys: boolean,
 ): SqlEngine {
   const items = itemsOf(requests)
-  // With foreign keys, large instances count differently: see the test below that is expected to fail.
-  const careful = foreignKeys || /foreign_keys = ON/.test(JSON.stringify(requests)) ? binary : large
   const start = (from: SqliteBinary = binary): SqlEngine => new SqlEngine({ binary: from }, { foreignKeys })
   let engine = start()
   for (let at = 0, batch = 0; at < items.length; batch++) {
@@ -97,7 +94,7 @@ function otherReplica(
     at += size
     if (size === 2) engine.dropSessions()
     if (size < 3 || size > 4) continue
-    const restored = start(size === 4 ? careful : binary)
+    const restored = start(size === 4 ? large : binary)
     restoreInto(restored, snapshotOf(engine))
     engine = restored
   }
@@ -152,8 +149,7 @@ describe('sql scripts', () => {
     )
   })
 
-  // A known bug: in a large instance, total_changes() also counts what a failed commit has undone.
-  it.fails('count the same changes on every replica when a commit fails', () => {
+  it('count the same changes on every replica when a commit fails', () => {
     const items = itemsOf([SET_UP, { ...ALONE, script: [['DELETE FROM p']], stepsMax: 400_000_000 }])
     const counts = [binary, large].map((from) => {
       const engine = new SqlEngine({ binary: from }, { foreignKeys: true })

@@ -5,6 +5,7 @@ import { REPLACE } from '../legacy/change-triggers.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
 import { deviceStatementSeed, statementSeed } from '../sqlite/random.ts'
 import type { AnalysisCache, Texts } from '../text/analysis-cache.ts'
+import { reportsOnConnection } from '../text/sql-filter.ts'
 import type { SqlCommand, SqlStatement } from '../types.ts'
 
 type Inspected = Pick<SqlCommand, 'statements' | 'batch' | 'caller' | 'featureLevel'>
@@ -18,6 +19,8 @@ export interface CommandTraits {
   /** A batch that begins transactions or savepoints, which needs no connection of its own. */
   readonly usesTransactions: boolean
   readonly reshapes: boolean
+  /** Its results would show what the connection has done before. */
+  readonly inspectsConnection: boolean
   /** May change the rules of row-level security. */
   readonly writesRules: boolean
 }
@@ -29,6 +32,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
   let usesSession = hasSettings(command)
   let usesTransactions = false
   let reshapes = false
+  let inspectsConnection = false
   let writesRules = false
   for (const { sql } of command.statements) {
     const text = analyses.get(sql)
@@ -38,9 +42,18 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
     else usesSession ||= text.usesSession
     // In a batch, the step that adds the first rule creates their table.
     reshapes ||= text.segments.some((segment) => segment.reshapes) || (isBatch && text.writesRules)
+    inspectsConnection ||= !text.isPlainWrite && text.segments.some(reportsOnConnection)
     writesRules ||= text.writesRules
   }
-  const traits = { command, refusal, usesSession, usesTransactions, reshapes, writesRules }
+  const traits = {
+    command,
+    refusal,
+    usesSession,
+    usesTransactions,
+    reshapes,
+    inspectsConnection,
+    writesRules,
+  }
   // Restricted callers cannot use the session, nor change tables.
   if (command.caller !== undefined)
     return { ...traits, usesSession: false, reshapes: false, writesRules: false }

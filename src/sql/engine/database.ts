@@ -1,5 +1,11 @@
 /** One namespace: applies commands to it, and loads what replaces or adds to it. */
-import { detailsOf, FIRST_LEVEL, RESTRICTED_CALLERS_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
+import {
+  detailsOf,
+  FAILURES_LEVEL,
+  FIRST_LEVEL,
+  RESTRICTED_CALLERS_LEVEL,
+  SQLITE_BUILD_LEVEL,
+} from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
@@ -11,6 +17,7 @@ import {
   replicatedDetails,
   StepsInDoubt,
 } from '../errors.ts'
+import { mayDependOnWarmth } from '../legacy/stand-alone.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
@@ -108,25 +115,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const { databaseBytesMax } = command
     const bytesMax =
       databaseBytesMax === undefined ? undefined : Math.max(databaseBytesMax, usedBytes(this.file))
-    this.file.begin()
-    let results = this.#applyOnce(command, keeper, recorder)
-    const used = results === undefined && command.countsWork ? this.session : undefined
-    // A new connection is enough for the meter, and takes much less time than a new instance.
-    if (used?.guard.isEstimate === true && !used.isLarge && !used.connection.ranOutOfMemory) {
-      explained(used, () => used.connection.rollBack())
-      this.#putBack(before, true)
-      recorder?.rewind(mark)
-      keeper.again()
-      this.file.begin()
-      results = this.#applyOnce(command, keeper, recorder, true)
-    }
-    if (results === undefined) {
-      this.file.revert()
-      this.discardSession(before)
-      recorder?.rewind(mark)
-      keeper.again()
-      results = this.#applyCarefully(command, keeper, recorder)
-    }
+    let results = this.#attempt(command, keeper, recorder)
     const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
     const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
     const isUndone = command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
@@ -149,6 +138,46 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return results
   }
 
+  /**
+   * Tries the cheapest way first. Each way runs the same code, and has the result of the last one or none. So what this
+   * replica has cached only decides how many attempts are thrown away.
+   */
+  #attempt(command: SqlCommand, keeper: RowKeeper, recorder: ChangeRecorder | undefined): SqlResult[] {
+    const before = this.sticky
+    const mark = recorder?.mark ?? 0
+    const throwAway = (kept: SqliteSession | undefined): void => {
+      if (kept !== undefined) explained(kept, () => kept.connection.rollBack())
+      this.#putBack(before, kept !== undefined)
+      recorder?.rewind(mark)
+      keeper.again()
+      this.file.begin()
+    }
+    const inThisInstance = (): SqlResult[] | undefined => {
+      const results = this.#applyOnce(command, keeper, recorder)
+      const session = results === undefined && command.countsWork ? this.#soundSession : undefined
+      if (session?.guard.isEstimate !== true) return results
+      // A new connection is enough for the meter, and takes much less time than a new instance.
+      throwAway(session)
+      return this.#applyOnce(command, keeper, recorder, true)
+    }
+    this.file.begin()
+    let results = inThisInstance()
+    if (mayDependOnWarmth(command, this.session?.connection, results)) {
+      throwAway(this.#soundSession)
+      this.session?.reopen(before)
+      results = inThisInstance()
+    }
+    if (results !== undefined) return results
+    throwAway(undefined)
+    return this.#applyCarefully(command, keeper, recorder)
+  }
+
+  /** The current session, unless its memory could affect a result. */
+  get #soundSession(): SqliteSession | undefined {
+    const { session } = this
+    return session?.isLarge === false && !session.connection.ranOutOfMemory ? session : undefined
+  }
+
   /** Inspects the texts once per command. */
   #traitsOf(command: SqlCommand): CommandTraits {
     if (this.#traits?.command !== command) this.#traits = traitsOf(command, this.components.analyses)
@@ -167,8 +196,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   ): SqlResult[] | undefined {
     try {
       const session = this.open({ access: accessOf(command), foreignKeys: foreignKeysOf(command) })
-      const { reshapes, usesSession, usesTransactions } = this.#traitsOf(command)
-      if (usesSession) session.reopen(session.connection.sticky)
+      const { inspectsConnection, reshapes, usesSession, usesTransactions } = this.#traitsOf(command)
+      if (usesSession || inspectsConnection) session.reopen(session.connection.sticky)
       session.vfs.begin(command.timeMs, 'write')
       const guard = this.#guardFor(session, command, isExact)
       const running = { keeper, recorder, guard, budget: new ResultBudget() }
@@ -198,7 +227,9 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #applyCarefully(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
     const isLimited = countsWork === true || command.databaseBytesMax !== undefined
-    const isSession = command.batch !== undefined || this.#traitsOf(command).usesSession
+    // The counters of a restricted caller last for one run.
+    const isApart = command.caller !== undefined && this.components.analyses.featureLevel >= FAILURES_LEVEL
+    const isSession = isApart || command.batch !== undefined || this.#traitsOf(command).usesSession
     const isWhole = isLimited || command.transaction || isSession
     const budget = new ResultBudget()
     let stepsLeft = stepsMax

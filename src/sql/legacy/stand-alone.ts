@@ -6,7 +6,27 @@
  */
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
 import type { Connection } from '../sqlite/connection.ts'
-import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
+import { type ExecutionGuard, isEstimated } from '../sqlite/execution-guard.ts'
+import type { SqlCommand, SqlResult } from '../types.ts'
+
+/**
+ * Whether this replica's caches may have decided if {@link standAlone} is used: they affect whether an estimate of the
+ * budget is enough. The command must then start again on a new connection, which is alike on all replicas. Commands
+ * without errors have the same result either way, and no estimate is enough for one that exceeds its budget.
+ */
+export function mayDependOnWarmth(
+  { countsWork, stepsMax = 0, transaction }: SqlCommand,
+  connection: Connection | undefined,
+  results: readonly SqlResult[] | undefined,
+): boolean {
+  if (connection?.tracksChanges !== false || stepsMax === 0 || transaction) return false
+  if (!countsWork && !isEstimated({ stepsMax })) return false
+  const errors = results?.filter((result) => result.kind === 'error')
+  return (
+    errors === undefined ||
+    (errors.length > 0 && errors.every(({ details }) => details?.reason !== 'timeout'))
+  )
+}
 
 export function standAlone<T>(connection: Connection, meter: ExecutionGuard | undefined, run: () => T): T {
   connection.control('BEGIN')

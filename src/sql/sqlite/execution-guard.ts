@@ -13,8 +13,8 @@
  *
  * An exact count must be the same on every replica, so it must not depend on earlier use of a statement: statements
  * are compiled afresh, and a connection with virtual tables, which keep statements of their own, is reopened. Nor may
- * the last call come after the statement has committed, so a statement that stands alone runs in a transaction.
- * VACUUM cannot, and is never ended.
+ * a statement be stopped after it has committed: see packaging/sqlite/failures.ts, and for older builds `standAlone`.
+ * The callback never ends VACUUM.
  *
  * An estimate counts each run of a statement as at least 16 instructions, and misses only the ends of runs inside it.
  * Budgets below a million are counted from the start. An entry also runs again, in a new instance, if SQLite ran out

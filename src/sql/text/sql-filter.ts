@@ -72,6 +72,11 @@ export interface SqlText {
   readonly writesRules: boolean
 }
 
+/** EXPLAIN and PRAGMAs such as `database_list` report on the connection, not on the data. */
+export function reportsOnConnection({ effect, explain, pragma = '' }: SqlSegment): boolean {
+  return explain || (effect === 'read' && pragmaTableUse(pragma) === 'refused')
+}
+
 export const RULES_TABLE = 'debros_rules'
 /** Also matches longer names, strings and comments. */
 const RULES = new RegExp(RULES_TABLE, 'i')

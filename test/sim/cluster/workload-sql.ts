@@ -1,7 +1,8 @@
 /**
  * Three objects in SQL: a counter whose additions must count exactly once, lists that transactions append to and read,
  * and a set whose rows also contain values that would reveal non-deterministic machines. The counter is repeated on many
- * pages, so that a stale one shows. A branch shares its pages, and grows and shrinks so that space is returned.
+ * pages, so that a stale one shows. A branch shares its pages, and grows and shrinks so that space is returned. Some
+ * requests begin with a statement that fails under a budget, and must change nothing.
  */
 import { NEWEST_LEVEL, type Prng } from '../../../src/base/index.ts'
 import type { SqlResult, SqlStatement, SqlValue } from '../../../src/sql/index.ts'
@@ -45,6 +46,7 @@ export class SqlWorkload implements Workload {
         'CREATE TABLE IF NOT EXISTS elements (element TEXT PRIMARY KEY, at TEXT DEFAULT CURRENT_TIMESTAMP, draw INTEGER, padding)',
       ),
       statement(DEVICE_TABLE),
+      statement('CREATE TABLE IF NOT EXISTS strict (n INTEGER) STRICT'),
     ],
     'execute',
   )
@@ -134,11 +136,13 @@ export class SqlWorkload implements Workload {
     const element = `${client}.${++this.#values}`
     const insert = (value: string): SqlStatement =>
       statement('INSERT INTO elements (element, draw, padding) VALUES (?, random(), zeroblob(3000))', value)
+    const open = this.#set.invoke(client, { type: 'add', element })
+    if (this.#values % 3 === 1) return afterFailure(open, insert(element), this.#values)
     const body =
       this.#values % 3 === 0
         ? sessionBody([insert(`${element} rolled back`), insert(element)])
         : writeBody([insert(element)], 'execute')
-    return write(this.#set.invoke(client, { type: 'add', element }), body, () => null)
+    return write(open, body, () => null)
   }
 
   #readSet(client: string): ReadOperation {
@@ -181,6 +185,32 @@ function sessionBody([undone, done]: readonly [SqlStatement, SqlStatement]): Wri
     featureLevel: NEWEST_LEVEL,
   } as const
   return { kind: 'sql', sql }
+}
+
+/** Counted exactly, estimated, and metered so that the estimate is enough for only some of the sizes. */
+const BUDGETS = [{ stepsMax: 800_000 }, { stepsMax: 400_000_000 }, { stepsMax: 80_000, countsWork: true }]
+
+/** SQLite has no statement journal for the statement that fails. Nodes that were restarted apply it on a cold connection. */
+function afterFailure(open: OpenOperation<SetOutput>, insert: SqlStatement, variant: number): WriteOperation {
+  const failing = statement(`INSERT INTO strict VALUES ${'(1), '.repeat(50 + ((variant * 37) % 200))}('x')`)
+  const statements = [failing, statement('SELECT count(*) FROM strict'), insert]
+  const budget = BUDGETS[Math.floor(variant / 3) % BUDGETS.length]
+  const sql = {
+    ...sqlBody(NAMESPACE, statements).sql,
+    ...budget,
+    mode: 'request',
+    transaction: false,
+  } as const
+  const operation = write(open, { kind: 'sql', sql }, ([count]) =>
+    rowsOf(count)[0]?.[0] === 0 ? null : unexpected(count),
+  )
+  return {
+    ...operation,
+    ok: (answer, ...rest) => {
+      const hasFailed = answer.kind === 'sql' && answer.results[0]?.kind === 'error'
+      operation.ok(hasFailed ? { ...answer, results: answer.results.slice(1) } : answer, ...rest)
+    },
+  }
 }
 
 function write<Output>(

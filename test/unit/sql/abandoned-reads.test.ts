@@ -47,7 +47,7 @@ describe('engine', () => {
     const soon = Number(process.hrtime.bigint()) / 1e6 + 20
     const options = { isAbandoned: () => false, deadlineMs: soon }
     expect(engine.query(NAMESPACE, [stmt(ENDLESS)], options)).toEqual([
-      { kind: 'error', message: 'query timeout' },
+      { kind: 'error', message: 'query timeout', details: { reason: 'timeout', keptChanges: false } },
     ])
   })
 })

@@ -212,6 +212,8 @@ describe('sql reads', () => {
       engine.engine.query(namespace, [stmt('SELECT name FROM sqlite_schema')])
     expect(names('a')).toMatchObject([{ values: [['secret']] }])
     expect(names('b')).toMatchObject([{ values: [['own']] }])
-    expect(engine.engine.query('b', [stmt('SELECT * FROM secret')])).toEqual([error('no such table: secret')])
+    expect(engine.engine.query('b', [stmt('SELECT * FROM secret')])).toMatchObject([
+      error('no such table: secret'),
+    ])
   })
 })

@@ -155,7 +155,7 @@ describe('read engine', () => {
     expect(reader.query(NAMESPACE, [stmt('SELECT 1')])).toMatchObject([{ values: [[1]] }])
     const deadlineMs = Number(process.hrtime.bigint()) / 1e6 + 10
     expect(reader.query(NAMESPACE, [stmt(ENDLESS)], { deadlineMs })).toEqual([
-      { kind: 'error', message: 'query timeout' },
+      { kind: 'error', message: 'query timeout', details: { reason: 'timeout', keptChanges: false } },
     ])
   })
 })

@@ -132,7 +132,11 @@ describe('sql machine', () => {
       'INSERT INTO c VALUES (1)',
     ]
     const [outcome] = await machine.apply([item(1, ...sql)])
-    expect(resultsOf(outcome)[2]).toEqual({ kind: 'error', message: 'FOREIGN KEY constraint failed' })
+    expect(resultsOf(outcome)[2]).toEqual({
+      kind: 'error',
+      message: 'FOREIGN KEY constraint failed',
+      details: { extendedCode: 787, keptChanges: false },
+    })
   })
 
   it('refuses what is too large, before it is sent', async () => {

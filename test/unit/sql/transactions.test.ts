@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { KEPT } from '../../../src/sql/portable/index.ts'
+import { KEPT } from '../../../src/base/index.ts'
 import { error, resultsOf, type Statement, stmt, TestEngine, write } from './support.ts'
 
 function engineWith(...statements: string[]): TestEngine {

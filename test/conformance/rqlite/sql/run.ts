@@ -1,5 +1,5 @@
 /** Runs one seed: sends the same requests to the cluster, over HTTP and through any node, and to the oracle. */
-import { KEPT } from '../../../../src/sql/portable/index.ts'
+import { KEPT } from '../../../../src/base/index.ts'
 import type { ApiCluster } from '../harness/cluster.ts'
 import type { Answer } from '../harness/http.ts'
 import { type GeneratedRequest, RequestGenerator } from './generator.ts'

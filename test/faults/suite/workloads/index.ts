@@ -1,6 +1,7 @@
 /** All workloads, by name. */
 import { bank } from './bank.ts'
 import { counter } from './counter.ts'
+import { failures } from './failures.ts'
 import { feeds } from './feeds.ts'
 import { gatewaySet } from './gateway-set.ts'
 import { keysAndValues } from './keys-and-values.ts'
@@ -20,6 +21,6 @@ import type { WorkloadKind } from './workload.ts'
 export const WORKLOADS: readonly WorkloadKind[] = [
   ...[listAppend, registers, bank, counter, schema, queued, levels],
   ...[gatewaySet, keysAndValues, leases, feeds, rows, revokedKeys, pages],
-  ...[interactiveLists, interactiveBank, tenant, offlineSync],
+  ...[interactiveLists, interactiveBank, tenant, offlineSync, failures],
 ]
 export { type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'

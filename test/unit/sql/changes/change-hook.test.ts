@@ -1,7 +1,7 @@
 /** What change capture and followers get of rows that a statement does not name. */
 import { describe, expect, it } from 'vitest'
+import { KEPT } from '../../../../src/base/index.ts'
 import { rowEvents } from '../../../../src/sql/index.ts'
-import { KEPT } from '../../../../src/sql/portable/index.ts'
 import { error, NAMESPACE, type Statement, TestEngine } from '../support.ts'
 
 const SETTINGS = { serviceId: '', rowIdsOnly: false, tableFilter: '' }
