@@ -12,13 +12,15 @@ it('the logs of 0.2.0 - have entries on which its replicas diverged', () => {
   expect(logs[0]?.entries.filter(({ cold, warm }) => cold !== warm).length).toBeGreaterThan(1)
 })
 
-it.each(['cold', 'warm'] as const)(
-  'the logs of 0.2.0 - replay on a %s replica as on one of 0.2.0 that has just started',
-  (state) => {
-    for (const log of logs) {
-      const replica = replicaOf(log)
-      const digests = log.entries.map(({ entry }, i) => applyEntry(replica, entry, i, state))
-      expect(digests).toEqual(log.entries.map(({ cold }) => cold))
-    }
-  },
-)
+function expectReplay(state: 'cold' | 'warm'): void {
+  for (const log of logs) {
+    const replica = replicaOf(log)
+    const digests = log.entries.map(({ entry }, i) => applyEntry(replica, entry, i, state))
+    expect(digests).toEqual(log.entries.map(({ cold }) => cold))
+  }
+}
+
+it('the logs of 0.2.0 - replay on a cold replica as they did', () => expectReplay('cold'))
+
+it('the logs of 0.2.0 - replay on a warm replica as on one of 0.2.0 that has just started', () =>
+  expectReplay('warm'))
