@@ -138,7 +138,14 @@ export {
   type S3Config,
   type StorageConfig,
 } from './backup/index.ts'
-export { DebrosError, type Logger, type Outcome, type SqlCode } from './base/index.ts'
+export {
+  DebrosError,
+  type Logger,
+  type Outcome,
+  type SqlCode,
+  type SqlErrorDetails,
+  type SqlReason,
+} from './base/index.ts'
 export { MemoryDataDir } from './cluster/index.ts'
 export { type ChangeCaptureConfig, type ChangeCaptureTls, createChangeCaptureConfig } from './feeds/index.ts'
 export type { KvEntry, KvListOptions, KvPage, KvResult } from './kv/index.ts'

@@ -1,7 +1,7 @@
 /** Convenient SQL calls: a failed statement rejects, because an error among results is easily overlooked. */
-import { DebrosError } from '../base/index.ts'
+import { detailsOf, type SqlFailure, sqlFailed } from '../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
-import { outcomeOfFailure, SEMICOLON, SqlTokens, type StepResult } from '../sql/portable/index.ts'
+import { SEMICOLON, SqlTokens, type StepResult } from '../sql/portable/index.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
 import { ownValue, rowIdFromWire } from './feed-codec.ts'
 import { statementOf, toStatements } from './statements.ts'
@@ -34,7 +34,7 @@ export interface SqlBackend<Options> {
     options: Options & { readonly transaction?: boolean },
   ): Promise<{ readonly results: readonly SqlResult[] }>
   /** The error for a failed statement. @default `SQL_FAILED` */
-  readonly failure?: (message: string, outcome: 'not-applied' | 'unknown') => Error
+  readonly failure?: (failed: SqlFailure, outcome: 'not-applied' | 'unknown') => Error
 }
 
 /** `query` and `transaction` of the embedded node, the client library and the HTTP client. */
@@ -76,17 +76,16 @@ export async function* rowsOfParts<Row>(
   }
 }
 
-/** Throws for the first error. `text`: see {@link outcomeOfFailure}. `statements` are needed if they may write. */
+/** Throws for the first error. `text`: the request, if it was no transaction. `statements` are needed if they may write. */
 export function queryResultsOf(
   results: readonly SqlResult[],
   text: string | undefined,
   statements: readonly SqlStatement[] = [],
-  failure?: SqlBackend<unknown>['failure'],
+  failure: SqlBackend<unknown>['failure'] = sqlFailed,
 ): QueryResult[] {
   const failed = results.find((result) => result.kind === 'error')
   if (failed === undefined) return results.map((result, i) => queryResultOf(result, statements[i]?.sql))
-  if (failure !== undefined) throw failure(failed.message, outcomeOfFailure(text, failed.message))
-  throw new DebrosError('SQL_FAILED', failed.message, { outcome: outcomeOfFailure(text, failed.message) })
+  throw failure(failed, detailsOf(failed, text).keptChanges ? 'unknown' : 'not-applied')
 }
 
 function queryResultOf(result: SqlResult, sql = ''): QueryResult {

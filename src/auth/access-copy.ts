@@ -4,6 +4,7 @@
  * another one, and only once, which it remembers. In its own backups, every key that it no longer has was ended since.
  */
 
+import { detailsOf } from '../base/index.ts'
 import type { CallLimits } from '../cluster/index.ts'
 import type { SqlParameter } from '../sql/index.ts'
 import {
@@ -148,7 +149,7 @@ export class AccessCopy {
   async #rows(sql: string, named: Readonly<Record<string, SqlParameter>> = {}) {
     const [result] = (await this.#system.read([{ sql, named }])) ?? []
     // A table that does not exist has no rows.
-    if (result === undefined || (result.kind === 'error' && result.message.includes('no such table')))
+    if (result === undefined || (result.kind === 'error' && detailsOf(result).reason === 'no-such-table'))
       return []
     if (result.kind !== 'rows') throw new Error('the database of API keys cannot be read')
     return namedRows(result)

@@ -126,7 +126,8 @@ export class SystemDatabase {
       await consensus.readIndex(left()).catch(() => {})
     }
     const failure = results.find((result) => result.kind === 'error')
-    if (failure?.message.includes('NAMESPACE_DELETED')) throw namespaceDeleted()
+    // The only thing that a trigger can pass on is its message, and callers cannot add triggers here.
+    if (failure?.message === 'NAMESPACE_DELETED') throw namespaceDeleted()
     if (failure !== undefined) throw new Error(`the API key database rejected a write: ${failure.message}`)
     return results
   }

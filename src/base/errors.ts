@@ -1,5 +1,5 @@
 import { legacyDetails } from './legacy/sql-messages.ts'
-import type { SqlErrorDetails } from './sql-errors.ts'
+import type { SqlErrorDetails, SqlFailure } from './sql-errors.ts'
 
 export type SqlCode = 'denied' | 'rule-broken' | 'unique' | 'not-null' | 'check' | 'foreign-key' | 'other'
 
@@ -35,7 +35,7 @@ export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExten
 
 /** The fields that describe a failed statement. Undefined for other errors. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  if (code !== 'SQL_FAILED' && code !== 'SQL_ERROR' && code !== 'SQL_REFUSED') return undefined
+  if (!details && code !== 'SQL_FAILED' && code !== 'SQL_ERROR' && code !== 'SQL_REFUSED') return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   // SQLite enforces ON DELETE RESTRICT with a trigger, and only the message tells it from others.
   const isRestrict = extendedCode === TRIGGER && legacyDetails(message).extendedCode === FOREIGN_KEY
@@ -94,6 +94,11 @@ export class DebrosError extends Error {
     const { details } = options
     Object.assign(this, details && { details }, sqlCodesFor(code, message, details))
   }
+}
+
+/** The error for a failed statement. */
+export function sqlFailed({ message, details }: SqlFailure, outcome: Outcome = 'not-applied'): DebrosError {
+  return new DebrosError('SQL_FAILED', message, { details, outcome })
 }
 
 /** The message of any thrown value, for messages and logs. */

@@ -36,6 +36,7 @@ export {
   type SqlCode,
   type SqlCodes,
   sqlCodesFor,
+  sqlFailed,
   toError,
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'
@@ -86,7 +87,7 @@ export { checkNamespace, DEFAULT_NAMESPACE, isNamespace, SYSTEM_NAMESPACE } from
 export { paced } from './paced.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { expandEnvironment, withDefaults } from './settings.ts'
-export type { SqlErrorDetails, SqlReason } from './sql-errors.ts'
+export type { SqlErrorDetails, SqlFailure, SqlReason } from './sql-errors.ts'
 export { editDistance, suggest } from './suggest.ts'
 export { syncDirectory, syncDirectorySync } from './sync-directory.ts'
 export { Linked, LinkedList, TransitMap } from './transit-collections.ts'

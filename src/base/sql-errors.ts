@@ -28,6 +28,12 @@ export type SqlReason =
   /** The request ended inside a transaction, which was rolled back. */
   | 'left-open'
 
+/** An error result, or a `DebrosError`. */
+export interface SqlFailure {
+  readonly message: string
+  readonly details?: SqlErrorDetails | undefined
+}
+
 export interface SqlErrorDetails {
   /** SQLite's extended result code, such as 2067 for SQLITE_CONSTRAINT_UNIQUE. Its low byte is the primary code. */
   readonly extendedCode?: number | undefined

@@ -53,7 +53,13 @@ export {
   type TransactionOptions,
   type WalletProof,
 } from '../api/index.ts'
-export { DebrosError, type Outcome, type SqlCode } from '../base/index.ts'
+export {
+  DebrosError,
+  type Outcome,
+  type SqlCode,
+  type SqlErrorDetails,
+  type SqlReason,
+} from '../base/index.ts'
 export type { RowCaller } from '../sql/portable/index.ts'
 export {
   type ClientConfig,

@@ -45,7 +45,7 @@ describe.each(Object.entries(DATABASES))('SQL through %s', (name, open) => {
     await expect(database.query(failing)).rejects.toMatchObject(FAILED)
     expect(await valuesIn()).toEqual([])
     const long = `${failing} -- ${'-'.repeat(70_000)}`
-    await expect(database.query(`${insert(1)} ${long}`)).rejects.toMatchObject({ outcome: 'unknown' })
+    await expect(database.query(`${insert(1)} ${long}`)).rejects.toMatchObject(FAILED)
     expect(await valuesIn()).toEqual([])
     const partly = { ...FAILED, outcome: 'unknown' }
     await expect(database.query(`BEGIN; ${insert(2)} COMMIT; ${failing}`)).rejects.toMatchObject(partly)

@@ -56,7 +56,7 @@ test('sessions - a transaction that would need another request is an error, whoe
         ]),
       ]
       for (const { results } of await Promise.all(answers)) {
-        expect(results).toEqual([{ kind: 'error', message: expect.stringMatching(unfinished) }])
+        expect(results).toMatchObject([{ kind: 'error', message: expect.stringMatching(unfinished) }])
       }
       for (const path of ['execute', 'query', 'request']) {
         const response = await fetch(`${apiUrl}/db/${path}`, {

@@ -13,6 +13,7 @@ const LIMITED = { ...ANNA, namespace: 'hurried' }
 const exceeding = (name: string) => ({
   kind: 'error',
   message: expect.stringMatching(`the limit ${name} .* can raise it`),
+  details: expect.objectContaining({ keptChanges: false }),
 })
 
 let cluster: TestCluster

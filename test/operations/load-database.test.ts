@@ -265,7 +265,7 @@ describe('a text', () => {
     await replicas(target)
 
     const failed = await follower.load(bytes(dump))
-    expect(failed.results).toEqual([{ kind: 'error', message: 'line 3: table b already exists' }])
+    expect(failed.results).toMatchObject([{ kind: 'error', message: 'line 3: table b already exists' }])
     expect(await rows(follower, 'SELECT count(*) FROM zoo')).toEqual([[3]])
     const empty = await follower.load(bytes(Buffer.alloc(0)))
     expect(empty.results).toEqual([])

@@ -3,7 +3,7 @@
  * remembered ones of entries before that level. Replicas replay old entries with this, so the reasons that it
  * returns must not change, nor which messages have the code 18.
  */
-import type { SqlErrorDetails, SqlReason } from '../sql-errors.ts'
+import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
 
 /**
  * Ends the error of a statement that keeps what it did before, because of a conflict clause FAIL: its own, that of a
@@ -42,20 +42,21 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
-export function legacyDetails(message: string): SqlErrorDetails {
+/** Several statements, of which the first may stay, or OR FAIL, whose error did not always say so. Errs on the safe side. */
+const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
+
+/** `text`: the SQL that failed, unless it was rolled back as a whole. */
+export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
   return {
     ...(extendedCode && { extendedCode }),
     ...(reason && { reason }),
-    keptChanges: message.endsWith(KEPT),
+    keptChanges: message.endsWith(KEPT) || MAY_APPLY_IN_PART.test(text),
   }
 }
 
 /** The details of an error, whichever version or feature level it is from. */
-export function detailsOf(error: {
-  readonly message: string
-  readonly details?: SqlErrorDetails | undefined
-}): SqlErrorDetails {
-  return error.details ?? legacyDetails(error.message)
+export function detailsOf(error: SqlFailure, text?: string): SqlErrorDetails {
+  return error.details ?? legacyDetails(error.message, text)
 }

@@ -1,6 +1,6 @@
 /** The common part of commands that connect as clients. Each command adds its arguments and its action. */
 import type { Command } from 'commander'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, detailsOf, errorMessage } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
@@ -97,7 +97,8 @@ function explain(
   error: DebrosError,
   { bootstrapPeers: peers, namespace }: ReturnType<NetworkClient['config']>,
 ): string {
-  if (/^no such (?:table|view|column)/.test(error.message)) {
+  const { reason } = detailsOf(error)
+  if (reason === 'no-such-table' || reason === 'no-such-column') {
     return `${error.message}\nThis is the database of the namespace ${namespace}; use --namespace to select another.`
   }
   if (error.outcome === 'unknown') {

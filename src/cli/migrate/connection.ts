@@ -55,7 +55,7 @@ export class MigrationConnection {
       if (!(cause instanceof DebrosError)) throw cause
       // Nothing can have been applied, even if a response was lost.
       if (!RERUN.has(cause.code) || attempt === ATTEMPTS_MAX)
-        throw new DebrosError(cause.code, cause.message, { cause })
+        throw new DebrosError(cause.code, cause.message, { details: cause.details, cause })
     } finally {
       const { transaction } = this.#last
       this.#last = { state: this.#initial }

@@ -1,9 +1,9 @@
 /** `debros query` and `debros exec`: run one SQL request from a script. `debros shell` can do more. */
 import { Readable } from 'node:stream'
 import { Option } from 'commander'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, detailsOf } from '../../base/index.ts'
 import type { Feed, LiveChange, NetworkQueryOptions, NetworkRow, NetworkRows } from '../../client/index.ts'
-import { countsRows, StatementCollector, tokensOf } from '../../sql/portable/index.ts'
+import { countsRows, StatementCollector, tokensOf, transactionStepOf } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { withRequestId } from '../connect/client-options.ts'
@@ -91,10 +91,10 @@ async function query(
   const output = new BufferedOutput(streams.output)
   using progress = new ItemProgress(isTerminal ? streams.output : streams.error, 'rows')
   const { text, statements } = await readSql(sql, parameters, streams.input)
-  if (statements > 1) {
+  if (statements.length > 1) {
     throw new DebrosError(
       'CONFIG_INVALID',
-      `"query" runs one statement, not ${statements}; "debros shell" runs several`,
+      `"query" runs one statement, not ${statements.length}; "debros shell" runs several`,
     )
   }
   if (options.live === true) {
@@ -141,16 +141,17 @@ async function* inTables(parts: AsyncIterable<NetworkRows>): AsyncGenerator<Netw
 }
 
 function rejectedWrite(error: unknown): unknown {
-  if (!(error instanceof DebrosError && error.message.startsWith('attempt to change database'))) return error
+  if (!(error instanceof DebrosError && detailsOf(error).reason === 'write-in-query')) return error
   return new DebrosError('SQL_FAILED', 'this statement writes; "debros exec" runs it', { cause: error })
 }
 
-/** SQLite's error for a script that has its own BEGIN and COMMIT, such as a dump. */
-const IN_TRANSACTION =
-  /within a transaction|no effect in a transaction|transaction is that of the whole request/
-
-function ownTransaction(error: unknown): unknown {
-  if (!(error instanceof DebrosError && IN_TRANSACTION.test(error.message))) return error
+/** A script that has its own BEGIN and COMMIT, such as a dump, cannot succeed, whichever statement fails first. */
+function ownTransaction(error: unknown, statements: readonly string[]): unknown {
+  if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
+  const isOwn = statements.some((sql) =>
+    ['begin', 'commit', 'rollback'].includes(transactionStepOf(sql).kind),
+  )
+  if (!isOwn && detailsOf(error).reason !== 'late-foreign-keys') return error
   const message =
     '"debros exec" runs all statements as one transaction, without BEGIN, COMMIT, ROLLBACK and PRAGMA foreign_keys. ' +
     '"debros shell" runs scripts that have them, such as dumps, and "debros migrate" applies migrations atomically'
@@ -168,7 +169,7 @@ async function exec(
     .database()
     .transaction([statement], options)
     .catch((error: unknown) => {
-      throw ownTransaction(error)
+      throw ownTransaction(error, statements)
     })
   const { columns = [], values = [], rowsAffected = 0, lastInsertId = null } = result ?? {}
   const rows = { columns, rows: values.map((row) => row.map(sqlValueToJson)) }
@@ -178,7 +179,7 @@ async function exec(
   } else if (columns.length > 0) {
     const style = styleOf(io, streams.output.isTTY === true)
     io.out([...renderRows(rows, 'column', style)].join('').trimEnd())
-  } else if (statements === 1 && countsRows(text)) {
+  } else if (statements.length === 1 && countsRows(text)) {
     io.out(`${formatCount(rowsAffected, 'row')} changed`)
   } else {
     // SQLite would return the number of an earlier statement.
@@ -253,8 +254,8 @@ async function readSql(sql: string, parameters: readonly string[], input: Readab
   const lines: string[] = []
   for await (const line of readLines(Readable.from([bytes]))) lines.push(line)
   const text = lines.join('\n')
-  const statements = countStatements(lines)
-  if (statements === 0) throw new DebrosError('CONFIG_INVALID', 'there is no SQL statement to run')
+  const statements = statementsIn(lines)
+  if (statements.length === 0) throw new DebrosError('CONFIG_INVALID', 'there is no SQL statement to run')
   const places = parameters.length === 0 ? 0 : placeholdersAtMost(text)
   if (parameters.length > places) {
     const why = `the SQL has fewer placeholders (${places}) than there are parameters (${parameters.length}); quote a parameter that contains spaces`
@@ -263,11 +264,11 @@ async function readSql(sql: string, parameters: readonly string[], input: Readab
   return { text, statements }
 }
 
-function countStatements(lines: readonly string[]): number {
+function statementsIn(lines: readonly string[]): string[] {
   const collector = new StatementCollector()
   for (const line of lines) collector.push(line)
   collector.end()
-  return collector.take().length
+  return collector.take().map(({ sql = '' }) => sql)
 }
 
 /** A name that occurs several times takes one parameter. `?5` takes five. */

@@ -16,6 +16,7 @@ import {
   Failover,
   randomRequestId,
   type SqlCode,
+  type SqlErrorDetails,
   sqlCodesFor,
 } from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
@@ -83,6 +84,7 @@ export class DatabaseClientError extends Error {
   /** Why a statement failed, as in `DebrosError`. */
   declare readonly sqlCode?: SqlCode
   declare readonly sqliteCode?: string
+  declare readonly sqliteExtendedCode?: number
 
   constructor(message: string, outcome: 'not-applied' | 'unknown', status?: number, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
@@ -130,7 +132,7 @@ const NOTHING_HAPPENED = new Set([
 ])
 
 /** Flags that make results like those of the client protocol. rqlite only knows the first. */
-const EXACT_RESULTS = ['blob_array', 'own_counts', 'whole_text']
+const EXACT_RESULTS = ['blob_array', 'own_counts', 'whole_text', 'error_details']
 
 interface Call {
   /** Including its query. */
@@ -155,8 +157,11 @@ class HttpDatabaseClient implements DatabaseClient {
       const results = await this.#statements('/db/request', statements, options, false, EXACT_RESULTS)
       return { results: results.map(sqlResultOf) }
     },
-    failure: (message, outcome) =>
-      Object.assign(new DatabaseClientError(message, outcome, 200), sqlCodesFor('SQL_FAILED', message)),
+    failure: ({ message, details }, outcome) =>
+      Object.assign(
+        new DatabaseClientError(message, outcome, 200),
+        sqlCodesFor('SQL_FAILED', message, details),
+      ),
   })
 
   constructor(init: DatabaseClientInit) {
@@ -267,8 +272,8 @@ class HttpDatabaseClient implements DatabaseClient {
   }
 }
 
-function sqlResultOf(result: StatementResult): SqlResult {
-  if ('error' in result) return { kind: 'error', message: result.error }
+function sqlResultOf(result: StatementResult & { readonly error_details?: SqlErrorDetails }): SqlResult {
+  if ('error' in result) return { kind: 'error', message: result.error, details: result.error_details }
   if (!('columns' in result)) {
     const { rows_affected: rowsAffected = 0, last_insert_id: lastInsertId } = result
     return { kind: 'write', rowsAffected, lastInsertId, time: 0 } as SqlResult // the ID stays undefined if omitted

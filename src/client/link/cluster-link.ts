@@ -403,8 +403,8 @@ export function changed(
   error: DebrosError,
   facts: Partial<Pick<DebrosError, 'outcome' | 'retryable'>>,
 ): DebrosError {
-  const { code, message, outcome, retryable } = error
-  return new DebrosError(code, message, { outcome, retryable, ...facts, cause: error })
+  const { code, message, outcome, retryable, details } = error
+  return new DebrosError(code, message, { outcome, retryable, details, ...facts, cause: error })
 }
 
 /** After this time without a byte, the client pings the node. */

@@ -473,6 +473,8 @@ function undecided(cause: unknown): never {
   throw new DebrosError(code, message, { retryable, outcome: 'unknown', cause })
 }
 
+/** For rejections that were recorded without details. */
 function withSqlCode<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {
-  return outcome.kind === 'refused' ? { ...outcome, ...sqlCodesFor(outcome.code, outcome.message) } : outcome
+  if (outcome.kind !== 'refused' || outcome.sqlCode !== undefined) return outcome
+  return { ...outcome, ...sqlCodesFor(outcome.code, outcome.message) }
 }

@@ -13,7 +13,7 @@ import {
   toStatements,
   type WriteOptions,
 } from '../../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type SqlReason } from '../../base/index.ts'
 import type { StreamCommand } from '../../kv/index.ts'
 import {
   checkSqlSize,
@@ -96,8 +96,12 @@ export function checkRestricted(caller: RowCaller, statements: readonly SqlState
     )
   }
   const { refusal } = inspectCallerRequest(statements)
-  if (refusal !== undefined)
-    throw new DebrosError('SQL_REFUSED', `${refusal}; nothing of the request was run`)
+  if (refusal !== undefined) throw refused(refusal, 'denied')
+}
+
+function refused(why: string, reason: SqlReason): DebrosError {
+  const details = { reason, keptChanges: false }
+  return new DebrosError('SQL_REFUSED', `${why}; nothing of the request was run`, { details })
 }
 
 function isWhole(
@@ -114,8 +118,7 @@ export function inspect(statements: readonly SqlStatement[]): RequestInspection 
   if (disallowedPragma !== undefined) {
     throw new DebrosError('SQL_DISALLOWED_PRAGMA', `disallowed pragma: ${disallowedPragma}`)
   }
-  if (refusal !== undefined)
-    throw new DebrosError('SQL_REFUSED', `${refusal}; nothing of the request was run`)
+  if (refusal !== undefined) throw refused(refusal, 'refused')
   return inspection
 }
 

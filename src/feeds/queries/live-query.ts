@@ -19,7 +19,7 @@ import {
   rowListOf,
   stateEvent,
 } from '../../api/index.ts'
-import { assert, DebrosError, toError } from '../../base/index.ts'
+import { assert, DebrosError, type SqlErrorDetails, toError } from '../../base/index.ts'
 import {
   monotonicMs,
   RULED_QUESTIONS,
@@ -249,7 +249,7 @@ function ended(): DebrosError {
 
 /** Throws `FEED_QUERY_FAILED`. */
 function listOf(result: SqlResult | undefined): RowList {
-  if (result?.kind === 'error') throw failed(result.message)
+  if (result?.kind === 'error') throw failed(result.message, result.details)
   if (result?.kind !== 'rows') throw failed('it returns no rows')
   const { columns, values } = result
   if (values.length > rowsMax) throw failed(`it returns more than ${rowsMax} rows: add a LIMIT`)
@@ -260,8 +260,8 @@ function listOf(result: SqlResult | undefined): RowList {
   return list
 }
 
-function failed(why: string): DebrosError {
-  return new DebrosError('FEED_QUERY_FAILED', `cannot subscribe to the query: ${why}`)
+function failed(why: string, details?: SqlErrorDetails): DebrosError {
+  return new DebrosError('FEED_QUERY_FAILED', `cannot subscribe to the query: ${why}`, { details })
 }
 
 type Event = FeedEvent<RowValues, LiveChange>

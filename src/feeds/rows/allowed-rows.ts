@@ -4,7 +4,7 @@
  * changes can be filtered.
  */
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, detailsOf } from '../../base/index.ts'
 import { byColumn, type CopiedEvent, monotonicMs, type SqlResult, type SqlValue } from '../../sql/index.ts'
 import { invalidFilter, quoteIdentifier } from '../../sql/portable/index.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
@@ -105,7 +105,7 @@ export async function allowedRows(
 
 /** Before the first rule, there is no such table, and nothing can be read. */
 function rulesIn(result: SqlResult | undefined): ReturnType<typeof valuesOf> {
-  return result?.kind === 'error' && result.message.startsWith('no such table') ? [] : valuesOf(result)
+  return result?.kind === 'error' && detailsOf(result).reason === 'no-such-table' ? [] : valuesOf(result)
 }
 
 function keyQuestions({ name }: DescribedTable): string[] {

@@ -2,7 +2,7 @@
 import type { Claims } from '../../api/access/index.ts'
 import type { DatabaseService, ReadOptions } from '../../api/index.ts'
 import { parseWallet } from '../../auth/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { sqlFailed } from '../../base/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { quoteIdentifier, type RowCaller, tryRules } from '../../sql/portable/index.ts'
 import type { TableAccess } from './contract.ts'
@@ -64,7 +64,7 @@ function asLoggedIn(caller: RowCaller): RowCaller {
 }
 
 function rowsOf(result: SqlResult | undefined) {
-  if (result?.kind === 'error') throw new DebrosError('SQL_FAILED', result.message)
+  if (result?.kind === 'error') throw sqlFailed(result)
   return valuesOf(result)
 }
 

@@ -18,6 +18,7 @@ import type {
   SlowStatement,
   TopicEvent,
 } from '../../api/index.ts'
+import type { SqlFailure } from '../../base/index.ts'
 import type { ApplyingEntry } from '../../sql/index.ts'
 import type { Cell } from '../gateway/index.ts'
 import type { OpenConnection } from '../http/index.ts'
@@ -113,7 +114,7 @@ export type Result =
       readonly ms: number
     }
   | { readonly kind: 'empty' }
-  | { readonly kind: 'error'; readonly message: string }
+  | ({ readonly kind: 'error' } & SqlFailure)
 
 export interface Failure {
   readonly error: string

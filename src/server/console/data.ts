@@ -194,7 +194,7 @@ function toResult(result: SqlResult, cutAt: number | undefined): Result {
     case 'empty':
       return { kind: 'empty' }
     case 'error':
-      return { kind: 'error', message: result.message }
+      return { kind: 'error', message: result.message, details: result.details }
   }
 }
 

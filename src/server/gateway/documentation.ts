@@ -3,7 +3,14 @@ import { z } from 'zod'
 import { escapeHtml, type HttpReply } from '../http/index.ts'
 import { get, type JsonBody, json, type Route } from './route.ts'
 
-const ERROR = z.object({ error: z.string(), code: z.string(), sql_code: z.string().optional() })
+const ERROR = z.object({
+  error: z.string(),
+  code: z.string(),
+  sql_code: z.string().optional(),
+  sqlite_code: z.string().optional(),
+  sqlite_extended_code: z.int().optional(),
+  outcome: z.string().optional(),
+})
 
 /** Any of them will do. */
 const CREDENTIALS = [{ key: [] }, { bearer: [] }, { user: [] }]

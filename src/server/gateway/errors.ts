@@ -1,5 +1,5 @@
-/** Errors of the gateway, and the response to every error: `{ error, code }`, with `sql_code` for a failed statement. */
-import { DebrosError, type DebrosErrorOptions, sqlCodesFor } from '../../base/index.ts'
+/** Errors of the gateway, and the response to every error: `{ error, code }`, and more for a failed statement. */
+import { DebrosError, type DebrosErrorOptions } from '../../base/index.ts'
 import { HttpError, type ShortReply } from '../http/index.ts'
 
 interface GatewayErrorOptions extends DebrosErrorOptions {
@@ -17,6 +17,12 @@ export class GatewayError extends DebrosError {
     this.status = status
     this.headers = options.headers ?? {}
   }
+}
+
+/** Reports SQLite's errors as a 400, because a retry would not help. Other errors stay as they are. */
+export function asSqlError(error: unknown): unknown {
+  if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
+  return new GatewayError('SQL_ERROR', 400, error.message, { details: error.details, outcome: error.outcome })
 }
 
 export function invalidRequest(message: string): GatewayError {
@@ -71,20 +77,20 @@ const TOO_LARGE = /_TOO_(?:LARGE|LONG)$/
 
 /** Rethrows unexpected errors. */
 export function gatewayErrorReply(error: unknown): ShortReply {
-  if (error instanceof HttpError) {
-    return reply(error.status, error.message, codeOf(error.status), error.headers)
+  if (error instanceof HttpError || error instanceof GatewayError) {
+    return reply(error.status, describeError(error), error.headers)
   }
   if (!(error instanceof DebrosError)) throw error
+  const body = describeError(error)
   const { code, message, outcome, retryable } = error
-  if (error instanceof GatewayError) return reply(error.status, message, code, error.headers)
-  if (outcome !== 'not-applied') return reply(OUTCOME_UNKNOWN, message, code)
+  if (outcome !== 'not-applied') return reply(OUTCOME_UNKNOWN, body)
   // Callers must not learn the addresses of nodes. The log contains them.
-  if (code === 'PEER_UNREACHABLE') return reply(503, 'no node is responding', code)
-  if (code === 'LIMIT_EXCEEDED') return reply(retryable ? 429 : 422, message, code)
+  if (code === 'PEER_UNREACHABLE') return reply(503, { error: 'no node is responding', code })
+  if (code === 'LIMIT_EXCEEDED') return reply(retryable ? 429 : 422, body)
   const known = STATUS[code] ?? (TOO_LARGE.test(code) ? 413 : undefined)
   const isInput = /^(?:FEED|KV|PUBSUB)_/.test(code) && !retryable
   const shown = code === 'NOT_AUTHORIZED' ? `forbidden: ${message}` : message
-  return reply(known ?? (retryable ? 503 : isInput ? 400 : 500), shown, code)
+  return reply(known ?? (retryable ? 503 : isInput ? 400 : 500), { ...body, error: shown })
 }
 
 export function notConnected(message = 'client not initialized'): GatewayError {
@@ -97,22 +103,20 @@ export function connected<Services>(services: Services | undefined): Services {
   return services
 }
 
-/** For WebSockets, whose callers get no status, and for metrics. */
+/** The body of a response. Also for WebSockets, whose callers get no status, and for metrics. */
 export function describeError(error: unknown): { readonly error: string; readonly code: string } {
-  if (error instanceof DebrosError) return { error: error.message, code: error.code }
+  if (error instanceof DebrosError) {
+    const { message, code, sqlCode, sqliteCode, sqliteExtendedCode, outcome } = error
+    const codes = { sql_code: sqlCode, sqlite_code: sqliteCode, sqlite_extended_code: sqliteExtendedCode }
+    return { error: message, code, ...(sqlCode && { ...codes, outcome }) }
+  }
   if (error instanceof HttpError) return { error: error.message, code: codeOf(error.status) }
   return { error: 'internal error', code: 'HTTP_INTERNAL' }
 }
 
-function reply(
-  status: number,
-  message: string,
-  code: string,
-  headers: Readonly<Record<string, string>> = {},
-): ShortReply {
+function reply(status: number, body: object, headers: Readonly<Record<string, string>> = {}): ShortReply {
   const retry: Record<string, string> = status === 503 || status === 429 ? { 'retry-after': '1' } : {}
-  const body = JSON.stringify({ error: message, code, sql_code: sqlCodesFor(code, message)?.sqlCode })
-  return { status, type: 'json', body, headers: { ...retry, ...headers } }
+  return { status, type: 'json', body: JSON.stringify(body), headers: { ...retry, ...headers } }
 }
 
 /** For errors that the HTTP server detects itself, on any route. libSQL's clients read `message`. */

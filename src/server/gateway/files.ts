@@ -1,8 +1,7 @@
 /** Serves a row's file, with conditional and range requests (RFC 9110). Every response follows a read as the caller. */
 import { type FileRef, safeMediaType } from '../../api/index.ts'
-import { errorMessage, hasErrorCode } from '../../base/index.ts'
 import type { HttpReply } from '../http/index.ts'
-import { GatewayError, invalidRequest } from './errors.ts'
+import { asSqlError, GatewayError, invalidRequest } from './errors.ts'
 import { type Call, get, type Route } from './route.ts'
 
 const HEADERS = {
@@ -26,7 +25,7 @@ async function serveFile({ parts, query, request, services, options }: Call): Pr
   const { 'if-none-match': cached = '', 'if-match': expected = '*', 'if-range': partial } = request.headers
   const wanted = { table, column, key: keyIn(query), known: /"(\w+)"/.exec(cached)?.[1] }
   const file = await services.database.readFile(wanted, options).catch((error: unknown) => {
-    throw hasErrorCode(error, 'SQL_FAILED') ? new GatewayError('SQL_ERROR', 400, errorMessage(error)) : error
+    throw asSqlError(error)
   })
   if (file === undefined)
     throw new GatewayError('GATEWAY_ROW_MISSING', 404, 'not found', { headers: HEADERS })

@@ -10,7 +10,7 @@ import {
   selectFile,
   selectPrimaryKey,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { sqlFailed } from '../../base/index.ts'
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 
 /** Restricted callers cannot query the catalog themselves, although column names are not secret. */
@@ -26,6 +26,6 @@ export async function readFile(request: FileRequest, reads: Reads): Promise<File
 }
 
 function rowsOf({ results: [result] }: DatabaseResponse): readonly (readonly SqlValue[])[] {
-  if (result?.kind === 'error') throw new DebrosError('SQL_FAILED', result.message)
+  if (result?.kind === 'error') throw sqlFailed(result)
   return result?.kind === 'rows' ? result.values : []
 }

@@ -6,7 +6,7 @@
 import { NODE } from '../../api/access/index.ts'
 import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
 import type { Identity, Tenant } from '../../auth/index.ts'
-import { detailsOf, SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
+import { detailsOf, type SqlFailure, SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
 import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
 import {
   LATE_FOREIGN_KEYS,
@@ -83,7 +83,7 @@ export class TimeLimits {
   }
 
   /** Also counts the rejection. The errors of all routes pass through here, so outdated wording is replaced here, too. */
-  explain(request: Target, error: Parameters<typeof detailsOf>[0]): string {
+  explain(request: Target, error: SqlFailure): string {
     const { message } = error
     const { reason, extendedCode } = detailsOf(error)
     if (reason === 'late-foreign-keys') return message.replace(LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE)

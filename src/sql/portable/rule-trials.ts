@@ -1,11 +1,11 @@
 /** Finds out which actions the rules allow, and which rules are broken, by compiling a statement for each. Reads no rows. */
-import { detailsOf, type SqlErrorDetails } from '../../base/index.ts'
+import { detailsOf, type SqlFailure } from '../../base/index.ts'
 import { quoteIdentifier } from './quote.ts'
 import type { RowCaller } from './row-caller.ts'
 
 type SqlResult =
   | { readonly kind: 'rows'; readonly values: readonly (readonly unknown[])[] }
-  | { readonly kind: 'error'; readonly message: string; readonly details?: SqlErrorDetails | undefined }
+  | ({ readonly kind: 'error' } & SqlFailure)
   | { readonly kind: 'write' | 'empty' }
 
 /** Fails if there are no rules yet. */

@@ -2,10 +2,8 @@
  * Classifies statements for clients, by a coarser split than `SqlTokens`. It also has to cope with other dialects and with
  * pasted text, so it knows dollar quotes and Unicode spaces, and leaves numbers and placeholders in pieces.
  */
-import { KEPT, type Outcome } from '../../base/index.ts'
 import { unquote } from './quote.ts'
 import { commentCloser, dollarQuote, quoteCloser, skipEnclosed } from './scanner.ts'
-import { StatementCollector } from './statement-end.ts'
 
 /** Spaces, a word, or any other single character. */
 const PLAIN_PIECE = /\s+|[\p{L}_][\p{L}\p{M}\p{N}_$]*|./suy
@@ -77,47 +75,4 @@ export function transactionStepOf(sql: string): TransactionStep {
     default:
       return { kind: 'none' }
   }
-}
-
-const CHANGES = new Set([...WRITES, 'WITH', 'CREATE', 'DROP', 'ALTER'])
-/** A text with one of these cannot run as one transaction. */
-const OWN_SESSION = new Set([
-  'BEGIN',
-  'COMMIT',
-  'END',
-  'ROLLBACK',
-  'SAVEPOINT',
-  'RELEASE',
-  'PRAGMA',
-  'VACUUM',
-])
-const TEMPORARY = new Set(['TEMP', 'TEMPORARY'])
-/** Longer texts may not run as one transaction, either. */
-const INSPECTED_MAX = 64 * 1024
-
-/**
- * Whether a failed request may have changed something. `text`: the request, if it was a single text and no transaction.
- * `message`: its error.
- */
-export function outcomeOfFailure(text: string | undefined, message: string): Exclude<Outcome, 'applied'> {
-  const isPartial = message.endsWith(KEPT) || (text !== undefined && mayApplyInPart(text))
-  return isPartial ? 'unknown' : 'not-applied'
-}
-
-/**
- * Statements before the one that fails stay if the text cannot run as one transaction, and rows before the one that
- * fails stay with OR FAIL. (Entries of older feature levels do not say so in their error.)
- */
-function mayApplyInPart(text: string): boolean {
-  if (/\bor\s+fail\b/i.test(text)) return true
-  if (!/;\s*\S/.test(text)) return false
-  const collector = new StatementCollector()
-  for (const line of text.split('\n')) collector.push(line)
-  collector.end()
-  const heads = collector.take().map(({ sql = '' }) => headOf(sql, 2))
-  if (heads.length < 2 || !heads.some(([verb = '']) => CHANGES.has(verb))) return false
-  return (
-    text.length > INSPECTED_MAX ||
-    heads.some(([verb = '', next = '']) => OWN_SESSION.has(verb) || TEMPORARY.has(next))
-  )
 }

@@ -1,6 +1,6 @@
 /** A thread for reads, as seen by the pool. It runs its reads in order. */
 import type { Worker } from 'node:worker_threads'
-import { assert, DebrosError, type Holder, toError } from '../../base/index.ts'
+import { assert, type Holder, sqlFailed, toError } from '../../base/index.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlResult, SqlRows, SqlValue } from '../types.ts'
 import {
@@ -361,8 +361,7 @@ export class PieceStream<Piece> {
 
 /** The rows that come with the end of a result. `isBegun`: there were others before. */
 export function* lastRows(result: SqlResult, isBegun: boolean): Generator<SqlRows> {
-  if (result.kind === 'error')
-    throw new DebrosError('SQL_FAILED', result.message, { details: result.details })
+  if (result.kind === 'error') throw sqlFailed(result)
   const { columns, types, values } = result.kind === 'rows' ? result : { columns: [], types: [], values: [] }
   if (values.length > 0 || !isBegun) yield { columns, types, values }
 }

@@ -85,8 +85,8 @@ export class LocalQuery {
     const beganMs = performance.now()
     const [result, ...answers] = this.#init.read([this.#statement, ...questions])
     if (result?.kind !== 'rows') {
-      const reason = result?.kind === 'error' ? result.message : 'it returns no rows'
-      throw new DebrosError('FEED_QUERY_FAILED', `cannot subscribe to the query: ${reason}`)
+      const { message, details } = result?.kind === 'error' ? result : { message: 'it returns no rows' }
+      throw new DebrosError('FEED_QUERY_FAILED', `cannot subscribe to the query: ${message}`, { details })
     }
     if (answers.length > 0) {
       const { names, isSilent } = tablesRead(this.#statement.sql, answers)

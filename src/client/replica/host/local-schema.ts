@@ -5,7 +5,7 @@
  * views and indexes, and the triggers that maintain full-text indexes and foreign-key actions.
  */
 import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
-import { DebrosError } from '../../../base/index.ts'
+import { DebrosError, sqlFailed } from '../../../base/index.ts'
 import { AnalysisCache, type LocalDatabase, type LocalTransaction } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import { namesIn, quoteIdentifier as quote, quoteString, wordsOf } from '../../../sql/portable/index.ts'
@@ -111,7 +111,7 @@ export class LocalSchema {
     const fits = (definitions: readonly string[]): boolean =>
       this.#inEmpty(definitions, (database) =>
         database.read(parts.map(({ sql }) => statement(`EXPLAIN ${sql}`))),
-      ).every((result) => result.kind !== 'error' || !result.message.startsWith('no such table'))
+      ).every((result) => result.kind !== 'error' || result.details?.reason !== 'no-such-table')
     if (fits(synced.flatMap(({ sql }) => sql))) return false
     if (fits(this.#tables.map(({ sql }) => sql))) return true
     const message =
@@ -135,7 +135,7 @@ export function writeLocally(
   else if (known.values.length > 0) return []
   const results = database.apply({ ...write, statements: [...write.statements, ...note] })
   const failed = results.find((result) => result.kind === 'error')
-  if (failed !== undefined) throw new DebrosError('SQL_FAILED', failed.message)
+  if (failed !== undefined) throw sqlFailed(failed)
   return results.slice(0, -note.length)
 }
 

@@ -21,7 +21,7 @@ import type {
   DeviceState,
   FileRef,
 } from '../../../api/index.ts'
-import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, type SqlFailure, sqlFailed } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import type { RowCaller, RowPartsInit } from '../../../sql/portable/index.ts'
@@ -222,7 +222,7 @@ export class ReplicaState {
     const results = this.#checked(() =>
       this.#view.read(this.#confirmed.database, this.queue.waiting, statements, this.#context),
     )
-    for (const result of results) if (result.kind === 'error') this.#checkTable(result.message)
+    for (const result of results) if (result.kind === 'error') this.#checkTable(result)
     return results
   }
 
@@ -271,8 +271,10 @@ export class ReplicaState {
   }
 
   /** Throws the reason if SQLite's error is about a table that the replica should have. */
-  #checkTable(message: string): void {
-    const name = /^no such table: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
+  #checkTable({ message, details }: SqlFailure): void {
+    if (details?.reason !== 'no-such-table') return
+    // Only the message has the name.
+    const name = /: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
     if (this.#missing.some((table) => table.toLowerCase() === name)) throw notComplete(`the rows of ${name}`)
     const closed = this.#closed.find(({ table }) => table.toLowerCase() === name)
     if (closed) throw new DebrosError('SQL_FAILED', `${closed.table} is not synced: ${closed.reason}`)
@@ -321,8 +323,8 @@ export class ReplicaState {
     )
     const failed = results.find((result) => result.kind === 'error')
     if (failed !== undefined) {
-      this.#checkTable(failed.message)
-      throw new DebrosError('SQL_FAILED', failed.message)
+      this.#checkTable(failed)
+      throw sqlFailed(failed)
     }
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
     const { write, stored } = this.queue.add({ id, ...pending, effects })

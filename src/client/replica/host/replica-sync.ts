@@ -3,7 +3,7 @@
  * replica is closed, whatever fails.
  */
 import type { ClusterSide, DeviceWrite } from '../../../api/index.ts'
-import { DebrosError, errorMessage, hasErrorCode, toError } from '../../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, sqlCodesFor, toError } from '../../../base/index.ts'
 import { threadEnded } from '../channel-calls.ts'
 import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
@@ -202,8 +202,9 @@ export class ReplicaSync {
         if (hasErrorCode(error, 'DEVICE_GAP'))
           this.#subscription.abort() // `live` will say what the cluster has
         else if (isUnapplied(error) && !error.retryable && isOfWrite(error.code) && last > REGISTRATION) {
-          const { code, message } = error
-          if (batch.length === 1) onUpdate(copy.refuse(last, { kind: 'refused', code, message }))
+          const { code, message, details } = error
+          const codes = sqlCodesFor(code, message, details)
+          if (batch.length === 1) onUpdate(copy.refuse(last, { kind: 'refused', code, message, ...codes }))
           else alone = batch.length
           continue
         }

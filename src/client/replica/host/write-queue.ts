@@ -11,7 +11,7 @@
 
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
-import { DebrosError, type SqlCodes } from '../../../base/index.ts'
+import { DebrosError, type SqlCodes, type SqlReason, sqlCodesFor } from '../../../base/index.ts'
 import { tagOf } from '../../../sql/embedded.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
@@ -238,8 +238,10 @@ export class ReplicaWriteQueue {
   decide({ last, refused, counts = [] }: DeviceState): void {
     const outcomes = new Map<number, WriteOutcome>()
     for (const one of counts) outcomes.set(one.number, { kind: 'done', counts: one.counts })
-    for (const { number, code, message } of refused) {
-      if (number <= last) outcomes.set(number, { kind: 'refused', code, message })
+    for (const { number, code, message, extendedCode, reason } of refused) {
+      const details = { extendedCode, reason: reason as SqlReason, keptChanges: false }
+      const codes = extendedCode === undefined ? {} : sqlCodesFor(code, message, details)
+      if (number <= last) outcomes.set(number, { kind: 'refused', code, message, ...codes })
     }
     // A write that was resent after a restore is `done` again if the device crashed before it had stored the refusal.
     this.#decided = this.#decided.map((write) => {

@@ -2,11 +2,10 @@
 
 import { z } from 'zod'
 import type { MessageOptions } from '../../../api/index.ts'
-import { DebrosError, KEPT } from '../../../base/index.ts'
+import { detailsOf, KEPT, sqlFailed } from '../../../base/index.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
-import { outcomeOfFailure } from '../../../sql/portable/index.ts'
 import type { HttpReply } from '../../http/index.ts'
-import { GatewayError, invalidRequest } from '../errors.ts'
+import { asSqlError, GatewayError, invalidRequest } from '../errors.ts'
 import { BASE64, fromBase64 } from '../parameters.ts'
 import { type Call, get, json, OK, type Route, route } from '../route.ts'
 import { ARGS, criteriaOf, PARTS, quoted, selectOf, VALUE, WHERE, whereOf } from './build.ts'
@@ -204,7 +203,6 @@ interface RunOptions extends MessageOptions {
   readonly mustWrite?: boolean
 }
 
-/** Reports SQLite's errors as a 400, because a retry would not help. */
 async function runAll(
   call: Call,
   statements: readonly SqlStatement[],
@@ -217,15 +215,13 @@ async function runAll(
     const failed = results.find((result) => result.kind === 'error')
     if (failed === undefined) return results
     const text = transaction ? undefined : statements[0]?.sql
-    const isKnown = failed.message.endsWith(KEPT) || outcomeOfFailure(text, failed.message) === 'not-applied'
-    throw sqlError(isKnown ? failed.message : `${failed.message}; earlier statements may have been applied`)
+    if (!detailsOf(failed, text).keptChanges) throw sqlFailed(failed)
+    // The message says so, too, but only once.
+    const note = failed.message.endsWith(KEPT) ? '' : '; earlier statements may have been applied'
+    throw sqlFailed({ ...failed, message: failed.message + note }, 'unknown')
   } catch (error) {
-    throw error instanceof DebrosError && error.code === 'SQL_FAILED' ? sqlError(error.message) : error
+    throw asSqlError(error)
   }
-}
-
-function sqlError(message: string): GatewayError {
-  return new GatewayError('SQL_ERROR', 400, message)
 }
 
 async function runTransaction(call: Call<z.output<typeof TRANSACTION>>): Promise<HttpReply> {

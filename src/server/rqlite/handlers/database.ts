@@ -98,6 +98,7 @@ export function documentReply(
     associative: parameters.has('associative'),
     timings: parameters.has('timings'),
     blobArray: parameters.has('blob_array'),
+    errorDetails: parameters.has('error_details'),
     raftIndex: parameters.has('raft_index') ? response.raftIndex : undefined,
     time: (performance.now() - receivedAt) / 1_000,
   })
@@ -187,19 +188,20 @@ async function handleStream(context: RequestContext): Promise<HttpReply> {
   try {
     const parts = node.database.parts(statement, undefined, readOptions(context))[Symbol.asyncIterator]()
     const first = await parts.next()
-    const body = linesOf(first, parts, context.parameters.has('blob_array'))
+    const body = linesOf(first, parts, context)
     return { status: 200, type: 'ndjson', body, headers: STREAM_HEADERS }
   } catch (error) {
     if (!isStatementError(error)) return failureReply(error, 'read')
-    return { status: 200, type: 'ndjson', body: line({ error: error.message }) }
+    return { status: 200, type: 'ndjson', body: errorLine(context, error) }
   }
 }
 
 async function* linesOf(
   first: IteratorResult<SqlRows>,
   parts: AsyncIterator<SqlRows>,
-  blobArray: boolean,
+  context: RequestContext,
 ): AsyncGenerator<Uint8Array> {
+  const blobArray = context.parameters.has('blob_array')
   let count = 0
   try {
     for (let next = first; next.done !== true; next = await parts.next()) {
@@ -213,7 +215,7 @@ async function* linesOf(
     yield Buffer.from(line({ rows: count }))
   } catch (error) {
     if (!isStatementError(error)) throw error // cuts off the response
-    yield Buffer.from(line({ error: error.message }))
+    yield Buffer.from(errorLine(context, error))
   } finally {
     await parts.return?.()
   }
@@ -221,6 +223,10 @@ async function* linesOf(
 
 function isStatementError(error: unknown): error is DebrosError {
   return error instanceof DebrosError && error.code === 'SQL_FAILED'
+}
+
+function errorLine({ parameters }: RequestContext, { message, details }: DebrosError): string {
+  return line({ error: message, ...(parameters.has('error_details') && { error_details: details }) })
 }
 
 function line(value: object): string {

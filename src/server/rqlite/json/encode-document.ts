@@ -11,6 +11,7 @@ export interface DocumentOptions {
   readonly associative: boolean
   readonly timings: boolean
   readonly blobArray: boolean
+  readonly errorDetails?: boolean
   /** Left out when undefined or 0. */
   readonly raftIndex: number | undefined
   /** Seconds, shown with `timings`. */
@@ -171,6 +172,7 @@ function other(result: Exclude<SqlResult, Rows>, options: DocumentOptions): stri
   if (result.kind === 'error') {
     if (associative && mode === 'query') members.add('rows', '[]')
     members.add('error', JSON.stringify(result.message))
+    if (options.errorDetails && result.details) members.add('error_details', JSON.stringify(result.details))
     return members.end()
   }
   if (result.kind === 'write') {

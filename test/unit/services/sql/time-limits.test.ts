@@ -39,6 +39,7 @@ describe('a trusted caller in a namespace without limits', () => {
   test('reads and other results - are unchanged', () => {
     const results: SqlResult[] = [
       { kind: 'error', message: 'no such table: execute timeout' },
+      { kind: 'error', message: 'execute timeout', details: { extendedCode: 1811, keptChanges: false } },
       { kind: 'empty', time: 0 },
     ]
     expect(timeLimits().explained(WRITE, results)).toEqual(results)
