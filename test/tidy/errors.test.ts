@@ -18,6 +18,7 @@ const documented = documentedErrors(documentText('docs/reference/errors.md'))
  */
 const EXPLAINED_BY_MESSAGE = [
   'APP_INVALID',
+  'ARGS_INVALID',
   'APP_LIMIT_REACHED',
   'ARCHIVE_DAMAGED',
   'ARCHIVE_MOMENT_MISSING',
@@ -128,6 +129,7 @@ const EXPLAINED_BY_MESSAGE = [
   'SERVICE_CONFIG_INVALID',
   'SHELL_FILE_INVALID',
   'SHELL_INPUT_INVALID',
+  'SQLITE_CONSTRAINT',
   'SQL_DISALLOWED_PRAGMA',
   'SQL_IMAGE_INVALID',
   'SQL_REFUSED',
