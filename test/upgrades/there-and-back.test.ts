@@ -48,7 +48,8 @@ test.for(RECENT)(
       const { raft_index: index } = (await response.json()) as { raft_index: number }
       await cluster.until(60_000, 'the off-site archive to be current', async () => {
         const text = await readFile(join(sub.dir, 'db.archive/catalog.json'), 'utf8').catch(() => '{}')
-        return JSON.parse(text).logs?.at(-1)?.to >= index
+        const { logs, tail } = JSON.parse(text)
+        return (commit === '0719c321' ? logs?.at(-1) : tail)?.to >= index
       })
     }
 
