@@ -10,7 +10,14 @@ import {
 } from '../sql/portable/index.ts'
 import { BatchCall, BatchReply, type BatchResult, type BatchSession, decodeFrame } from '../wire/index.ts'
 import type { BatchResponse, InTransaction } from './batches.ts'
-import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
+import {
+  errorDetailsFromWire,
+  errorDetailsToWire,
+  parameterFromWire,
+  parameterToWire,
+  statementsFromWire,
+  statementToWire,
+} from './sql-codec.ts'
 
 export function encodeBatchCall({ steps, state, transaction }: SqlBatch & InTransaction): Uint8Array {
   const wire = steps.map((step, i) => ({
@@ -58,12 +65,18 @@ function stateFromWire(wire: BatchSession | undefined): SessionState {
 }
 
 function resultToWire(result: StepResult): BatchResult {
-  if (result.kind !== 'done') return result.kind === 'error' ? { error: result } : {}
+  if (result.kind === 'skipped') return {}
+  if (result.kind === 'error')
+    return { error: { ...result, details: result.details && errorDetailsToWire(result.details) } }
   return { done: { ...result, rows: result.values.map((row) => ({ values: row.map(parameterToWire) })) } }
 }
 
 function resultFromWire({ error, done }: BatchResult): StepResult {
-  if (done === undefined) return error === undefined ? { kind: 'skipped' } : { kind: 'error', ...error }
+  if (error !== undefined) {
+    const { code, message, details } = error
+    return { kind: 'error', code, message, ...(details && { details: errorDetailsFromWire(details) }) }
+  }
+  if (done === undefined) return { kind: 'skipped' }
   const { rows, rowsAffected, lastInsertId } = done
   const columns = done.columns.map(({ name, declaredType }) => ({ name, declaredType }))
   const values = rows.map((row) => row.values.map(parameterFromWire))

@@ -1,7 +1,9 @@
 /** Converts SQL statements and results to and from their wire form. */
 import { assertNever, type SqlErrorDetails, type SqlReason } from '../base/index.ts'
 import type {
+  AnySqlResult,
   DeviceBatch,
+  EncodedPlan,
   SqlMode,
   SqlParameter,
   SqlResult,
@@ -36,7 +38,7 @@ export interface SqlRequest extends SqlWriteLimits {
   /** See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined
   /** See `SqlCommand`. */
-  readonly batch?: string | undefined
+  readonly batch?: EncodedPlan | undefined
   /** See `SqlCommand`. Set by the leader. */
   readonly featureLevel?: number
 }
@@ -57,12 +59,15 @@ export function sqlRequestToWire(request: SqlRequest): WireRequest {
     ...(request.device !== undefined && {
       device: { ...request.device, writes: [...request.device.writes] },
     }),
-    ...(request.batch !== undefined && { batch: request.batch }),
+    ...(typeof request.batch === 'string'
+      ? { batch: request.batch }
+      : request.batch && { plan: request.batch }),
     ...writeLimitsIn(request),
   }
 }
 
 export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
+  const batch = wire.plan ?? wire.batch
   return {
     namespace: wire.namespace,
     mode: modeFromWire(wire.mode),
@@ -72,7 +77,7 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
     statements: statementsFromWire(wire.statements),
     ...(wire.caller !== undefined && { caller: rowCallerFromWire(wire.caller) }),
     ...(wire.device !== undefined && { device: wire.device }),
-    ...(wire.batch !== undefined && { batch: wire.batch }),
+    ...(batch !== undefined && { batch }),
     ...writeLimitsIn(wire),
   }
 }
@@ -152,7 +157,7 @@ function integerOrOther(wire: WireValue): Exclude<SqlValue, never> {
   return wire.text ?? wire.blob ?? null
 }
 
-export function sqlResultToWire(result: SqlResult): WireResult {
+export function sqlResultToWire(result: AnySqlResult): WireResult {
   switch (result.kind) {
     case 'write': {
       const { lastInsertId, rowsAffected, time } = result
@@ -169,6 +174,8 @@ export function sqlResultToWire(result: SqlResult): WireResult {
       }
     case 'empty':
       return { empty: { time: result.time } }
+    case 'batch':
+      return { batch: result }
     case 'error':
       return { error: result.message, errorDetails: result.details && errorDetailsToWire(result.details) }
     default:
@@ -209,6 +216,8 @@ export function sqlResultFromWire(wire: WireResult): SqlResult {
     const values = rows.map((row) => row.values.map((value) => value.real ?? integerOrOther(value)))
     return { kind: 'rows', columns, types, values, time }
   }
+  // See `SqlBatchResult`.
+  if (wire.batch !== undefined) return { kind: 'batch', ...wire.batch } as AnySqlResult as SqlResult
   const details = wire.errorDetails && errorDetailsFromWire(wire.errorDetails)
   if (wire.error !== undefined) return { kind: 'error', message: wire.error, ...(details && { details }) }
   return { kind: 'empty', time: wire.empty?.time ?? 0 }

@@ -194,7 +194,8 @@ class Scope implements SqlTransaction {
 
 /** The link calls the outcome of every lost request unknown, even if its retry then finds the transaction expired. */
 function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
-  if (!isCommit) return new DebrosError(cause.code, cause.message, { retryable: cause.retryable, cause })
+  const { retryable, details } = cause
+  if (!isCommit) return new DebrosError(cause.code, cause.message, { retryable, details, cause })
   return cause.outcome === 'unknown' ? commitUnknown(cause) : cause
 }
 
@@ -203,10 +204,11 @@ function commitUnknown(cause?: DebrosError): DebrosError {
   return new DebrosError('COMMIT_UNKNOWN', message, { outcome: 'unknown', cause })
 }
 
-function errorOf({ code, message }: StepError): DebrosError {
-  if (code === 'SQLITE_BUSY') return new DebrosError('TRANSACTION_CONFLICT', message, { retryable: true })
+function errorOf({ code, message, details }: StepError): DebrosError {
+  if (code === 'SQLITE_BUSY')
+    return new DebrosError('TRANSACTION_CONFLICT', message, { retryable: true, details })
   const isOfStatement = /^(?:SQLITE_|SQL_PARSE_|SQL_NO_|SQL_MANY_|ARGS_)/.test(code)
-  return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message)
+  return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message, { details })
 }
 
 function misuse(message: string): DebrosError {

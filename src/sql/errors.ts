@@ -16,7 +16,6 @@ export const DATABASE_FULL =
 
 export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
-export const TIMEOUT = /^(?:execute|query) timeout/
 
 /** Replicated state, so it cannot change, although it misleads about the last line of a table rebuild. */
 export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'

@@ -1,5 +1,5 @@
 export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
-export { batchRequest, describeRequest } from './batches/plan.ts'
+export { batchRequest, checkedPlan, describeRequest } from './batches/plan.ts'
 export { beginningOf, onlyReads } from './batches/step-text.ts'
 export {
   byColumn,
@@ -66,8 +66,10 @@ export { createSqlScratch, type SqlScratch } from './threads/scratch-thread.ts'
 export { createSqlMachine } from './threads/sql-machine.ts'
 export type { VersionUpdate } from './threads/version-feed.ts'
 export type {
+  AnySqlResult,
   ApplyingEntry,
   DeviceBatch,
+  EncodedPlan,
   PublishedSchemas,
   SqlApplyItem,
   SqlCommand,

@@ -11,11 +11,11 @@ import type {
 } from './changes/types.ts'
 import type { Draft, DraftInit } from './drafts/types.ts'
 import type { ScrubStep } from './pages/scrub.ts'
-import type { RowCaller, SqlStatement, SqlValue } from './portable/index.ts'
+import type { EncodedPlan, RowCaller, SqlStatement, SqlValue } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
-export type { SqlParameter, SqlStatement, SqlValue } from './portable/index.ts'
+export type { EncodedPlan, SqlParameter, SqlStatement, SqlValue } from './portable/index.ts'
 
 export type SqlResult =
   /** `lastInsertId` and `rowsAffected` are SQLite's, sticky across statements of one database. */
@@ -40,6 +40,19 @@ export type SqlResult =
   /** A statement that ran and has neither rows nor counts, such as a comment. */
   | { readonly kind: 'empty'; readonly time: number }
   | SqlErrorResult
+
+/**
+ * The first result of a request with a plan, see `batches/outcome.ts`. No other request has one, and applications switch
+ * over the kinds of `SqlResult`. So it is not among them, and is cast to one where it is created.
+ */
+export interface SqlBatchResult {
+  readonly kind: 'batch'
+  /** An `AppliedSteps` of `proto/steps.proto`. */
+  readonly outcome: Uint8Array
+  readonly time: number
+}
+
+export type AnySqlResult = SqlResult | SqlBatchResult
 
 export interface SqlErrorResult {
   readonly kind: 'error'
@@ -101,7 +114,7 @@ export interface SqlCommand extends SqlWriteLimits {
   /** Its statements are writes of a device, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
   readonly device?: DeviceBatch
   /** The statements are the steps of a batch with this plan, see `batches/plan.ts`. Needs BATCH_LEVEL. */
-  readonly batch?: string | undefined
+  readonly batch?: EncodedPlan | undefined
   /** Internal SQL that runs at the end of the transaction. Not in entries: it is added while they are applied. */
   readonly closing?: () => string
   /** For one write of a sync client. Not in entries either. */

@@ -68,6 +68,29 @@ async function database() {
 }
 
 describe('batches', () => {
+  test('a step needs only its text', async () => {
+    const { namespace } = await database()
+    const run = (steps) => nodeAt(0).batches.run({ steps, state: NEW_SESSION }, { namespace })
+    expect(brief(await run([{ sql: 'SELECT 1' }, { sql: 'SELECT ?', positional: [2] }]))).toEqual([[1], [2]])
+    for (const steps of [[{}], [null], undefined])
+      await expect(run(steps)).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+  })
+
+  test('errors have their details at every node, and in transactions', async () => {
+    const { namespace } = await database()
+    const duplicate = 'INSERT INTO t VALUES (1, 1)'
+    const details = { extendedCode: 1555, keptChanges: false }
+    for (const { batches, database } of [0, 1, 2].map(nodeAt)) {
+      const { results } = await batches.run(
+        { steps: stepsOf([duplicate]), state: NEW_SESSION },
+        { namespace },
+      )
+      expect(results).toMatchObject([{ code: 'SQLITE_CONSTRAINT', details }])
+      const failing = database.transaction((tx) => tx.query(duplicate), { namespace })
+      await expect(failing).rejects.toMatchObject({ code: 'SQL_FAILED', sqliteExtendedCode: 1555, details })
+    }
+  })
+
   test('steps before, between and after transactions see the results of earlier ones', async () => {
     const { namespace, rows } = await database()
     const one = connect({ namespace })

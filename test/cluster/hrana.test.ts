@@ -212,7 +212,11 @@ describe('hrana over HTTP', () => {
       { type: 'step_begin', step: 0, cols: [{ name: 'a', decltype: null }] },
       { type: 'row', row: [integer(1)] },
       { type: 'step_end', affected_row_count: 0, last_insert_rowid: null },
-      { type: 'step_error', step: 1, error: { code: 'SQL_PARSE_ERROR' } },
+      {
+        type: 'step_error',
+        step: 1,
+        error: { code: 'SQL_PARSE_ERROR', sqlite_extended_code: 1, reason: 'syntax', kept_changes: false },
+      },
     ])
   })
 

@@ -276,6 +276,16 @@ export const MACHINES: readonly Bug[] = [
         ],
       },
       {
+        what: 'the digest of a step leaves out the details of its error',
+        edits: [edit('src/sql/batches/recording.ts', '!this.#isLegacy && result.details', 'undefined')],
+        caughtBy: [
+          unit(
+            'unit/sql/batches/recording',
+            'a commit is rolled back if only the details of an error differ',
+          ),
+        ],
+      },
+      {
         what: 'a commit that reports a conflict keeps what it has committed',
         edits: [edit('src/sql/engine/database.ts', 'isStopped || isUndone', 'isStopped')],
         caughtBy: [

@@ -66,6 +66,7 @@ const entry: fc.Arbitrary<SqlEntry> = fc
     featureLevel: fc.integer({ min: FIRST_LEVEL, max: NEWEST_LEVEL }),
     caller: fc.option(caller, { nil: undefined }),
     device: fc.option(device, { nil: undefined }),
+    batch: fc.option(fc.oneof(text, fc.uint8Array({ maxLength: 200 })), { nil: undefined }),
   })
   .map(({ id, since, timeMs, ...command }) => ({
     request: { id: Buffer.from(id).toString('latin1'), since, timeMs },

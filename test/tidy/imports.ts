@@ -31,6 +31,7 @@ export const LAYERS: readonly string[] = [
 const SEPARATE = [
   'base/system',
   'wire/rpc',
+  'wire/steps',
   'raft/dedup',
   'sql/portable',
   'kv/operations',

@@ -10,6 +10,7 @@ import {
   encodeDescription,
   type GuardedBatches,
   hasDraft,
+  toStatement,
 } from '../../api/index.ts'
 import { BATCH_LEVEL, DEFAULT_NAMESPACE, hasErrorCode, withinLimits } from '../../base/index.ts'
 import {
@@ -28,7 +29,8 @@ import {
   principalToWire,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
-import { batchRequest, describeRequest, descriptionOf } from '../../sql/index.ts'
+import { checkedPlan, describeRequest, descriptionOf } from '../../sql/index.ts'
+import { NEW_SESSION } from '../../sql/portable/index.ts'
 import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
@@ -53,11 +55,20 @@ export class Batches implements GuardedBatches {
     components.rpc.handle(METHOD, 'member', (bytes) => this.#receive(TransactionCall.decode(bytes)))
   }
 
-  run: GuardedBatches['run'] = async (batch, options) => {
-    const { transaction } = batch
-    const caller = this.#components.database.authorizeBatch(batch.steps, options)
+  run: GuardedBatches['run'] = async ({ steps, state = NEW_SESSION, transaction }, options) => {
+    const caller = this.#components.database.authorizeBatch(steps, options)
+    // The statements as they were authorized, with their defaults.
+    const batch = {
+      steps: steps.map((step) => ({
+        ...toStatement(step),
+        condition: step.condition,
+        wantsRows: step.wantsRows,
+      })),
+      state,
+      transaction,
+    }
     // Validates the state and all conditions before any part runs.
-    batchRequest(batch)
+    checkedPlan(batch)
     const limits = limitsOf(options)
     if (transaction !== undefined && hasDraft(transaction))
       return decodeBatchResponse(
@@ -70,12 +81,12 @@ export class Batches implements GuardedBatches {
   }
 
   describe: GuardedBatches['describe'] = async ({ sql, transaction }, options) => {
-    const { database } = this.#components
+    const { database, featureLevel } = this.#components
     const caller = database.authorizeBatch([{ sql }], options)
     const limits = limitsOf(options)
     if (transaction !== undefined && hasDraft(transaction))
       return decodeDescription(await this.#send({ transaction, describe: sql }, caller, limits))
-    const read = { ...describeRequest(sql), mode: 'query' } as const
+    const read = { ...describeRequest(sql, featureLevel.inForce), mode: 'query' } as const
     return (
       abortOf(transaction) ?? descriptionOf(await database.runBatch(read, caller, freshRequestId(), limits))
     )

@@ -37,9 +37,15 @@ interface Progress {
   opensAt: number
   /** Why no further step can run. */
   failure?: StepError
+  /** Of the error that has rolled the transaction back, because its handle has none. */
+  details?: StepError['details']
 }
 
-const READ_ONLY = stepErrorOf({ code: 'SQLITE_READONLY', message: 'attempt to write a readonly database' })
+const READ_ONLY = stepErrorOf({
+  code: 'SQLITE_READONLY',
+  message: 'attempt to write a readonly database',
+  details: { extendedCode: 8, reason: 'write-in-query', keptChanges: false },
+})
 /** Why a transaction could not begin. These are results of its first step, as in SQLite. */
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
@@ -78,6 +84,7 @@ export class BatchConnection {
         if (isKnown && (!isFirst || BEGIN_ERRORS.has(error.code))) {
           // Earlier steps may have been applied, so their results must reach the caller.
           if (this.open === undefined) progress.failure = stepErrorOf(error)
+          progress.details = error.details
           this.abort(error)
           continue
         }
@@ -109,7 +116,7 @@ export class BatchConnection {
 
   /** Runs `step`, which is the next one, and the steps that can run with it. */
   async #advance(step: BatchStep, progress: Progress): Promise<void> {
-    const { results, failure } = progress
+    const { results, failure, details } = progress
     const { open, ended } = this
     if (open !== undefined) return await this.#runOnDraft(open, progress)
     const aborted = abortOf(ended)
@@ -120,7 +127,7 @@ export class BatchConnection {
       results.push(ROLLED_BACK)
       this.#transaction = undefined
     } else if (aborted !== undefined) {
-      results.push(aborted)
+      results.push(stepErrorOf({ ...aborted, details }))
       // Knex sends no ROLLBACK after a failed COMMIT, and returns the connection to its pool.
       if (kind === 'commit') this.#transaction = COMMIT_FAILED
     } else {
@@ -225,8 +232,8 @@ function remaining({ steps, results }: Progress, end?: number): BatchStep[] {
     .map((step) => (step.condition ? { ...step, condition: rebased(step.condition) } : step))
 }
 
-function stepErrorOf({ code, message }: Pick<StepError, 'code' | 'message'>): StepError {
-  return { kind: 'error', code, message }
+function stepErrorOf({ code, message, details }: Omit<StepError, 'kind'>): StepError {
+  return { kind: 'error', code, message, ...(details && { details }) }
 }
 
 function abortedBy(cause: StepError): TransactionHandle {

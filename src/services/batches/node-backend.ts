@@ -3,15 +3,7 @@ import { ownerName } from '../../api/access/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
 import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
 import { type FeatureLevel, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
-import {
-  type AppliedBatch,
-  batchOutcomeOf,
-  batchRequest,
-  onlyReads,
-  type SqlMachine,
-  type SqlResult,
-} from '../../sql/index.ts'
-import type { SqlBatch } from '../../sql/portable/index.ts'
+import { batchOutcomeOf, batchRequest, onlyReads, type SqlMachine } from '../../sql/index.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
 import type { BatchBackend } from './backend.ts'
@@ -35,8 +27,8 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     readIndex: (...read) => database.readIndex(...read),
     async run(batch, call, requestId) {
       const mode = call.mayWrite && !onlyReads(batch.steps) ? 'request' : 'query'
-      const results = await database.runBatch({ ...batchRequest(batch), mode }, call, requestId, call.left())
-      return outcomeOf(results, batch)
+      const request = { ...batchRequest(batch, featureLevel.inForce), mode } as const
+      return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
     },
     async admit({ principal, namespace, restricted, left }) {
       if ((restricted ?? identity.logins.publicCaller(principal, namespace)) !== undefined) {
@@ -56,19 +48,7 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     },
     async commit(entry, batch, call, requestId) {
       const commit = { ...entry, mode: 'request', isCommit: true } as const
-      return outcomeOf(await database.runBatch(commit, call, requestId, call.left()), batch)
+      return batchOutcomeOf(await database.runBatch(commit, call, requestId, call.left()), batch)
     },
   }
-}
-
-/** The SQL service has added to the copy of the last error which limit was exceeded. */
-function outcomeOf(results: readonly SqlResult[], batch: SqlBatch): AppliedBatch {
-  const outcome = batchOutcomeOf(results, batch)
-  const [, last] = results
-  if (last?.kind !== 'error') return outcome
-  const { message } = last
-  const explained = outcome.results.map((result) =>
-    result.kind === 'error' && message.startsWith(`${result.message}: `) ? { ...result, message } : result,
-  )
-  return { ...outcome, results: explained }
 }

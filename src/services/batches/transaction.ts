@@ -117,5 +117,7 @@ export class OpenTransaction {
 
 function tooSlow(): DebrosError {
   const message = 'the transaction was rolled back, because a statement took longer than its request may'
-  return new DebrosError('TRANSACTION_TIMEOUT', message)
+  return new DebrosError('TRANSACTION_TIMEOUT', message, {
+    details: { reason: 'timeout', keptChanges: false },
+  })
 }

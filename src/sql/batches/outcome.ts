@@ -1,24 +1,26 @@
 /**
- * The results of a request with a batch: one BLOB with the outcome, followed by the last error of a step, if any. So they are
- * forwarded, deduplicated and checked for timeouts like others. A request that was undone as a whole has only its error.
+ * The results of a request with a batch: its outcome, followed by the errors of its steps as ordinary results. So those are
+ * explained and checked for timeouts like others. A request that was undone as a whole has only its error.
  */
-import { createHash } from 'node:crypto'
+import { detailsOf, type SqlReason } from '../../base/index.ts'
+import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import { readResultValue, writeResultValue } from '../bytes/values.ts'
-import { CONFLICT, DATABASE_FULL, TIMEOUT } from '../errors.ts'
+import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
+import { errorResult } from '../errors.ts'
+import { decodeLegacyOutcome } from '../legacy/batch-format.ts'
 import {
   type BatchOutcome,
   parseDescription,
+  type ResultColumn,
   type SqlBatch,
   type StatementDescription,
   type StepError,
   type StepResult,
   type TypedValue,
 } from '../portable/index.ts'
-
-import { RESULTS_TOO_LARGE } from '../statements/statement-runner.ts'
-import type { SqlResult } from '../types.ts'
+import type { AnySqlResult, SqlErrorResult, SqlResult } from '../types.ts'
+import { stateFromWire, stateToWire } from './plan.ts'
 
 export interface AppliedBatch extends BatchOutcome {
   /**
@@ -28,108 +30,95 @@ export interface AppliedBatch extends BatchOutcome {
   readonly openAt?: number | undefined
 }
 
-const KINDS = ['skipped', 'error', 'done'] as const
-const DIGEST_BYTES = 16
-/** Not the first byte of a step. */
-const ROW = Uint8Array.of(KINDS.length)
+/** The field of a `BatchRow`, with its wire type. */
+const VALUE = 0x0a
 /** Of the errors that undo a whole request. */
-const CODES = [
-  [DATABASE_FULL, 'SQLITE_FULL'],
-  [CONFLICT, 'SQLITE_BUSY'],
-  [RESULTS_TOO_LARGE, 'RESPONSE_TOO_LARGE'],
-] as const
+const CODES: Partial<Record<SqlReason, string>> = {
+  'database-full': 'SQLITE_FULL',
+  conflict: 'SQLITE_BUSY',
+  'results-too-large': 'RESPONSE_TOO_LARGE',
+  timeout: 'SQL_TIMEOUT',
+}
 
 const writer = new ByteWriter()
 
-/** `failure`: the message of the last error, including those of steps from `openAt` on. */
-export function packBatchOutcome(
-  outcome: AppliedBatch,
+/** `errors`: those of the results, in order, and then those of steps that have no result. */
+export function packOutcome(
+  { results, state, openAt }: AppliedBatch,
+  errors: readonly StepError[],
   time: number,
-  failure: string | undefined,
 ): SqlResult[] {
-  const { lastInsertId, changes, totalChanges, settings } = outcome.state
-  writer.begin()
-  writer.byte(Number(outcome.openAt !== undefined))
-  for (const counter of [lastInsertId, changes, totalChanges]) writeInteger(counter)
-  writer.text(JSON.stringify(settings))
-  writer.count(outcome.results.length)
-  for (const result of outcome.results) writeStep(result)
-  const rows: SqlResult = { kind: 'rows', columns: [''], types: [''], values: [[writer.take()]], time }
-  return failure === undefined ? [rows] : [rows, { kind: 'error', message: failure }]
+  const isOpen = openAt !== undefined
+  return pack({ results: results.map(stepToWire), state: stateToWire(state), isOpen }, errors, time)
+}
+
+export function packDescription(found: StatementDescription | StepError): SqlResult[] {
+  if (found.kind === 'error') return pack({ results: [stepToWire(found)] }, [found], 0)
+  return pack({ description: { ...found, parameters: found.parameters.map((name) => name ?? '') } }, [], 0)
+}
+
+function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
+  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // out of the buffer pool, see `requestOf`
+  return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
+}
+
+export function withoutCode({ message, details }: StepError): SqlErrorResult {
+  return { kind: 'error', message, details }
 }
 
 /** If the request was undone as a whole, every step has its error. */
-export function batchOutcomeOf([result]: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
-  if (result?.kind !== 'rows') return { results: steps.map(() => errorOf(result)), state }
-  const reader = new ByteReader(result.values[0]?.[0] as Uint8Array) // see `packBatchOutcome`
-  const isOpen = reader.byte() === 1
-  const integer = (): bigint => BigInt(readResultValue(reader) as number | bigint)
-  const counters = { lastInsertId: integer(), changes: integer(), totalChanges: integer() }
-  const settings = JSON.parse(reader.text())
-  const results = reader.list(() => readStep(reader))
-  return { results, state: { ...counters, settings }, ...(isOpen && { openAt: results.length }) }
+export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
+  const [first] = all as readonly AnySqlResult[]
+  if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])
+  if (first?.kind !== 'batch') return { results: Array(steps.length).fill(errorOf(all[0])), state }
+  const wire = AppliedSteps.decode(first.outcome)
+  let failed = 0
+  const results = wire.results.map((step) =>
+    step.errorCode ? errorOf(all[++failed], step.errorCode) : stepFromWire(step),
+  )
+  return { results, state: stateFromWire(wire.state), ...(wire.isOpen && { openAt: results.length }) }
 }
 
 /** For the results of a `describeRequest`. */
-export function descriptionOf([result]: readonly SqlResult[]): StatementDescription | StepError {
-  return result?.kind === 'rows' ? parseDescription(result.values[0]?.[0] as string) : errorOf(result)
+export function descriptionOf(all: readonly SqlResult[]): StatementDescription | StepError {
+  const [first] = all as readonly AnySqlResult[]
+  if (first?.kind === 'rows') return parseDescription(first.values[0]?.[0] as string) // see `legacyRow`
+  if (first?.kind !== 'batch') return errorOf(all[0])
+  const { description, results } = AppliedSteps.decode(first.outcome)
+  if (description === undefined) return errorOf(all[1], results[0]?.errorCode)
+  const parameters = description.parameters.map((name) => name || undefined)
+  return { kind: 'description', ...description, parameters, columns: description.columns.map(columnOf) }
 }
 
-function errorOf(result: SqlResult | undefined): StepError {
-  const message = result?.kind === 'error' ? result.message : 'the batch has no result'
-  const code = CODES.find(([start]) => message.startsWith(start))?.[1] ?? 'SQL_FAILED'
-  return { kind: 'error', code: TIMEOUT.test(message) ? 'SQL_TIMEOUT' : code, message }
+function errorOf(result: SqlResult | undefined, code?: string): StepError {
+  const error = result?.kind === 'error' ? result : errorResult('the batch has no result')
+  const details = detailsOf(error)
+  return { ...error, code: code ?? (details.reason && CODES[details.reason]) ?? 'SQL_FAILED', details }
 }
 
-/** Covers everything that a caller can learn from the result of a step. Takes its rows one by one, so none is kept. */
-export class StepDigest {
-  #hash = createHash('sha256')
-
-  add(row: readonly TypedValue[]): void {
-    writer.begin()
-    for (const value of row) writeResultValue(writer, value)
-    this.#hash.update(ROW).update(writer.take())
-  }
-
-  /** Starts the next step. */
-  end(result: StepResult): string {
-    const hash = result.kind === 'done' ? this.#hash : createHash('sha256') // nobody sees the rows before an error
-    this.#hash = createHash('sha256')
-    writer.begin()
-    writeStep(result.kind === 'done' ? { ...result, values: [] } : result)
-    return hash.update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
-  }
+function stepToWire(result: StepResult): AppliedStep {
+  if (result.kind !== 'done') return result.kind === 'error' ? { errorCode: result.code } : {}
+  const { columns, rowsAffected, lastInsertId } = result
+  writer.begin()
+  for (const row of result.values) for (const value of row) writeParameter(writer, VALUE, value)
+  return { done: { columns, packedRows: writer.take(), rowsAffected, lastInsertId } }
 }
 
-function writeStep(result: StepResult): void {
-  writer.byte(KINDS.indexOf(result.kind))
-  if (result.kind === 'error') for (const text of [result.code, result.message]) writer.text(text)
-  if (result.kind !== 'done') return
-  writer.count(result.columns.length)
-  for (const { name, declaredType } of result.columns) {
-    writer.text(name)
-    writeResultValue(writer, declaredType ?? null)
-  }
-  writer.count(result.values.length)
-  for (const row of result.values) for (const value of row) writeResultValue(writer, value)
-  writer.count(result.rowsAffected)
-  writeInteger(result.lastInsertId)
+function stepFromWire({ done }: AppliedStep): StepResult {
+  if (done === undefined) return { kind: 'skipped' }
+  const { rowsAffected, lastInsertId } = done
+  const columns = done.columns.map(columnOf)
+  const values: TypedValue[][] = []
+  const reader = new ByteReader(done.packedRows)
+  while (!reader.isAtEnd) values.push(columns.map(() => readValue(reader)))
+  return { kind: 'done', columns, values, rowsAffected, lastInsertId }
 }
 
-/** Small numbers take fewer bytes. */
-function writeInteger(integer: bigint | undefined): void {
-  writeResultValue(writer, Number.isSafeInteger(Number(integer)) ? Number(integer) : (integer ?? null))
+function readValue(reader: ByteReader): TypedValue {
+  reader.skip(1) // the field
+  return readParameter(reader)
 }
 
-function readStep(reader: ByteReader): StepResult {
-  const kind = KINDS[reader.byte()]
-  if (kind === 'error') return { kind, code: reader.text(), message: reader.text() }
-  if (kind !== 'done') return { kind: 'skipped' }
-  const optional = <T extends TypedValue>(): T | undefined =>
-    (readResultValue(reader) ?? undefined) as T | undefined
-  const columns = reader.list(() => ({ name: reader.text(), declaredType: optional<string>() }))
-  const values = reader.list(() => columns.map(() => readResultValue(reader)))
-  const rowsAffected = reader.count()
-  const id = optional<number | bigint>()
-  return { kind, columns, values, rowsAffected, lastInsertId: id === undefined ? id : BigInt(id) }
+function columnOf({ name, declaredType }: StepColumn): ResultColumn {
+  return { name, declaredType }
 }

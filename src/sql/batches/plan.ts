@@ -1,11 +1,22 @@
 /**
- * A batch travels as an ordinary request: its statements, and a plan with everything else, as JSON. So it is forwarded,
- * logged and split into pieces like any other. Only these functions create plans, and replicas trust them.
+ * A batch travels as an ordinary request: its statements, and a plan with everything else. So it is forwarded, logged and
+ * split into pieces like any other. Only these functions create plans, and replicas trust them.
+ *
+ * A plan keeps the encoding of the feature level at which it was made, and its encoding decides about that of the outcome
+ * and of digests. So whoever sends a batch can read its results, and a transaction can commit after the level was raised.
  */
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
+import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'
+import { decodeLegacyPlan, encodeLegacyPlan } from '../legacy/batch-format.ts'
 import { CONDITION_DEPTH_MAX } from '../limits.ts'
-import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
-import type { SqlCommand, SqlStatement } from '../types.ts'
+import {
+  type BatchStep,
+  NEW_SESSION,
+  type SessionState,
+  type SqlBatch,
+  type StepCondition,
+} from '../portable/index.ts'
+import type { EncodedPlan, SqlCommand, SqlStatement } from '../types.ts'
 
 /** The settings that outlast a batch, with their defaults. All are 0 or 1. */
 export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
@@ -36,7 +47,7 @@ export interface RecordedTransaction {
 export interface BatchPlan {
   readonly state: SessionState
   /** By position. Absent if no step has a condition or drops its rows. */
-  readonly steps?: readonly { readonly condition?: StepCondition; readonly wantsRows?: boolean }[]
+  readonly steps?: readonly Pick<BatchStep, 'condition' | 'wantsRows'>[]
   readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
   /** The only statement is compiled, but does not run. */
   readonly describes?: boolean
@@ -44,35 +55,45 @@ export interface BatchPlan {
 
 export interface BatchRequest {
   readonly statements: readonly SqlStatement[]
-  readonly batch: string
+  readonly batch: EncodedPlan
+}
+
+/** `featureLevel` must be in force, unless the request stays on this node. Throws `REQUEST_INVALID`. */
+export function batchRequest(batch: SqlBatch, featureLevel: number): BatchRequest {
+  return requestOf(batch.steps, checkedPlan(batch), featureLevel)
 }
 
 /** Throws `REQUEST_INVALID`. */
-export function batchRequest({ steps, state }: SqlBatch): BatchRequest {
+export function checkedPlan({ steps, state }: SqlBatch): BatchPlan {
+  checkState(state)
   if (steps.every(({ condition, wantsRows }) => condition === undefined && wantsRows !== false))
-    return requestOf(steps, state, {})
+    return { state }
   const planned = steps.map(({ condition, wantsRows }) => ({
     condition: condition === undefined ? undefined : checked(condition, 0),
     wantsRows: wantsRows === false ? false : undefined,
   }))
-  return requestOf(steps, state, { steps: planned })
+  return { state, steps: planned }
 }
 
-/** Its outcome has only the result of the last step, which commits. */
-export function commitRequest({ state, seed, salt, steps }: RecordedTransaction): BatchRequest {
-  return requestOf(steps, state, { replay: { seed, salt, records: steps.map(({ record }) => record) } })
+/** Its outcome has only the result of the last step, which commits. `featureLevel`: that of the recording. */
+export function commitRequest({ state, seed, salt, steps }: RecordedTransaction, featureLevel: number) {
+  const replay = { seed, salt, records: steps.map(({ record }) => record) }
+  return requestOf(steps, { state, replay }, featureLevel)
 }
 
-export function describeRequest(sql: string): BatchRequest {
-  return requestOf([{ sql, positional: [], named: {} }], NEW_SESSION, { describes: true })
+export function describeRequest(sql: string, featureLevel: number): BatchRequest {
+  return requestOf(
+    [{ sql, positional: [], named: {} }],
+    { state: NEW_SESSION, describes: true },
+    featureLevel,
+  )
 }
 
-function requestOf(steps: readonly SqlStatement[], state: SessionState, rest: object): BatchRequest {
-  checkState(state)
-  const counters = `${state.lastInsertId} ${state.changes} ${state.totalChanges}`
+function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel: number): BatchRequest {
   return {
     statements: steps.map(({ sql, positional, named }) => ({ sql, positional, named })),
-    batch: JSON.stringify({ counters, settings: { ...state.settings }, ...rest }),
+    // Copied out of the buffer pool, all of which would be cloned for another thread.
+    batch: featureLevel < FAILURES_LEVEL ? encodeLegacyPlan(plan) : new Uint8Array(encodePlan(plan)),
   }
 }
 
@@ -108,14 +129,68 @@ function invalid(message: string): DebrosError {
 }
 
 /** A plan is needed several times in a row, and those of new sessions are equal. */
-let last: { readonly batch: string; readonly plan: BatchPlan } | undefined
+let last: { readonly batch: EncodedPlan; readonly plan: BatchPlan } | undefined
 
-export function planOf(batch: string): BatchPlan {
-  if (last?.batch === batch) return last.plan
-  const { counters, settings, ...rest } = JSON.parse(batch)
-  const [lastInsertId, changes, totalChanges] = counters.split(' ').map(BigInt)
-  last = { batch, plan: { ...rest, state: { lastInsertId, changes, totalChanges, settings } } }
+export function planOf(batch: EncodedPlan): BatchPlan {
+  if (last === undefined || !isSame(last.batch, batch))
+    last = { batch, plan: typeof batch === 'string' ? decodeLegacyPlan(batch) : decodePlan(batch) }
   return last.plan
+}
+
+function isSame(a: EncodedPlan, b: EncodedPlan): boolean {
+  return a === b || (typeof a !== 'string' && typeof b !== 'string' && Buffer.compare(a, b) === 0)
+}
+
+function encodePlan({ state, steps = [], replay, describes = false }: BatchPlan): Uint8Array {
+  return StepsPlan.encode({
+    state: stateToWire(state),
+    steps: steps.map(({ condition, wantsRows }) => ({
+      condition: condition ? conditionToWire(condition, []) : [],
+      omitsRows: wantsRows === false,
+    })),
+    replay: replay && { ...replay, records: replay.records.map(([timeMs, digest]) => ({ timeMs, digest })) },
+    describes,
+  })
+}
+
+function decodePlan(bytes: Uint8Array): BatchPlan {
+  const { state, steps, replay, describes } = StepsPlan.decode(bytes)
+  const records = replay?.records.map(({ timeMs, digest }) => [timeMs, digest] as const) ?? []
+  return {
+    state: stateFromWire(state),
+    steps: steps.map(({ condition, omitsRows }) => ({
+      condition: condition.length > 0 ? conditionFromWire(condition.values()) : undefined,
+      wantsRows: !omitsRows,
+    })),
+    ...(replay && { replay: { ...replay, records } }),
+    describes,
+  }
+}
+
+function conditionToWire(condition: StepCondition, wire: BatchCondition[]): BatchCondition[] {
+  const conds = 'cond' in condition ? [condition.cond] : 'conds' in condition ? condition.conds : []
+  const type = condition.type.toUpperCase() as BatchCondition['type'] // the same names
+  wire.push({ type, value: 'step' in condition ? condition.step : conds.length })
+  for (const one of conds) conditionToWire(one, wire)
+  return wire
+}
+
+function conditionFromWire(wire: Iterator<BatchCondition>): StepCondition {
+  const { type: name, value } = wire.next().value as BatchCondition // no operand is missing
+  const type = name.toLowerCase() as StepCondition['type']
+  const operand = () => conditionFromWire(wire)
+  if (type === 'not') return { type, cond: operand() }
+  if (type === 'and' || type === 'or') return { type, conds: Array.from({ length: value }, operand) }
+  return type === 'is_autocommit' ? { type } : { type, step: value }
+}
+
+export function stateToWire(state: SessionState): BatchState {
+  return { ...state, settings: Object.entries(state.settings).map(([name, value]) => ({ name, value })) }
+}
+
+export function stateFromWire(wire: BatchState | undefined): SessionState {
+  if (wire === undefined) return NEW_SESSION
+  return { ...wire, settings: Object.fromEntries(wire.settings.map(({ name, value }) => [name, value])) }
 }
 
 /** The settings that only a connection of its own can have. */

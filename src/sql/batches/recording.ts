@@ -3,18 +3,30 @@
  * first. Its commit repeats the steps on every replica: if all digests are equal, the caller has seen exactly what it would
  * have seen at that point of the log.
  */
-import type { BatchStep, StepResult } from '../portable/index.ts'
+import { createHash } from 'node:crypto'
+import { ByteWriter } from '../bytes/byte-writer.ts'
+import { STEP_KINDS, writeStep } from '../bytes/step-result.ts'
+import { writeResultValue } from '../bytes/values.ts'
+import type { BatchStep, StepResult, TypedValue } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { pragmaTableUse } from '../text/pragmas.ts'
-import { StepDigest } from './outcome.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
 
 type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
-  Partial<Omit<StepRunnerInit, 'seed'>>
+  Partial<Omit<StepRunnerInit, 'seed'>> & {
+    /** The plan is one of feature level 5, whose digests do not cover the details of errors. */
+    readonly isLegacy: boolean
+  }
+
+const DIGEST_BYTES = 16
+/** Not the first byte of a step. */
+const ROW = Uint8Array.of(STEP_KINDS.length)
+
+const writer = new ByteWriter()
 
 export class Recording extends StepRunner {
   readonly #session: SqliteSession
@@ -23,9 +35,9 @@ export class Recording extends StepRunner {
   readonly #steps: RecordedStep[] = []
 
   /** Throws `REQUEST_INVALID` for an invalid state. */
-  constructor(session: SqliteSession, { state, seed, salt, ...init }: RecordingInit) {
+  constructor(session: SqliteSession, { state, seed, salt, isLegacy, ...init }: RecordingInit) {
     checkState(state)
-    const digest = new StepDigest()
+    const digest = new StepDigest(isLegacy)
     super(session, state, {
       keepStatements: false,
       ...init,
@@ -73,5 +85,32 @@ export class Recording extends StepRunner {
   #run(step: BatchStep, timeMs: number, wantsRows?: boolean): StepResult {
     this.#session.vfs.timeMs = timeMs
     return this.runAt(step, this.#steps.length, wantsRows)
+  }
+}
+
+/** Covers everything that a caller can learn from the result of a step. Takes its rows one by one, so none is kept. */
+class StepDigest {
+  readonly #isLegacy: boolean
+  #hash = createHash('sha256')
+
+  constructor(isLegacy: boolean) {
+    this.#isLegacy = isLegacy
+  }
+
+  add(row: readonly TypedValue[]): void {
+    writer.begin()
+    for (const value of row) writeResultValue(writer, value)
+    this.#hash.update(ROW).update(writer.take())
+  }
+
+  /** Starts the next step. */
+  end(result: StepResult): string {
+    const hash = result.kind === 'done' ? this.#hash : createHash('sha256') // nobody sees the rows before an error
+    this.#hash = createHash('sha256')
+    writer.begin()
+    writeStep(writer, result.kind === 'done' ? { ...result, values: [] } : result)
+    const details = result.kind === 'error' && !this.#isLegacy && result.details
+    if (details) writer.text(`${details.extendedCode ?? 0} ${details.reason ?? ''} ${details.keptChanges}`)
+    return hash.update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)
   }
 }

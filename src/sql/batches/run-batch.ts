@@ -1,9 +1,10 @@
 /** Runs the batch of an entry or a read. It leaves no transaction open, and the connection's counters as they were. */
-import { CONFLICT } from '../errors.ts'
+import { CONFLICT, errorResult } from '../errors.ts'
+import { encodeLegacyOutcome, legacyRow } from '../legacy/batch-format.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
-import type { SqlResult, SqlStatement } from '../types.ts'
-import { type AppliedBatch, packBatchOutcome } from './outcome.ts'
+import type { SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
+import { type AppliedBatch, packDescription, packOutcome, withoutCode } from './outcome.ts'
 import { type BatchPlan, type BatchRequest, planOf, type StepRecord } from './plan.ts'
 import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
@@ -18,16 +19,17 @@ export function runBatch(
   init: StepRunnerInit,
 ): SqlResult[] {
   const { state, steps, replay, describes } = planOf(batch)
+  const isLegacy = typeof batch === 'string'
   const { connection } = session
   const { sticky } = connection
   const startedMs = init.elapsedMs()
   const runner = replay
-    ? new Recording(session, { ...init, ...replay, state })
+    ? new Recording(session, { ...init, ...replay, state, isLegacy })
     : new StepRunner(session, state, init)
   if (describes) {
     // This is always a read, which restores the counters itself.
-    const description = JSON.stringify(runner.describe(statements[0]?.sql ?? ''))
-    return [{ kind: 'rows', columns: [''], types: [''], values: [[description]], time: 0 }]
+    const description = runner.describe(statements[0]?.sql ?? '')
+    return isLegacy ? [legacyRow(JSON.stringify(description))] : packDescription(description)
   }
   const outcome =
     runner instanceof Recording
@@ -35,8 +37,14 @@ export function runBatch(
       : runSteps(runner, statements, steps)
   if (runner.isInTransaction && !connection.ranOutOfMemory) runner.rollBack()
   connection.sticky = sticky
-  if (typeof outcome === 'string') return [{ kind: 'error', message: outcome }]
-  return packBatchOutcome(outcome, (init.elapsedMs() - startedMs) / 1000, runner.failure)
+  if ('message' in outcome) {
+    const details = { ...outcome.details, keptChanges: false }
+    return [{ kind: 'error', message: outcome.message, details }]
+  }
+  const time = (init.elapsedMs() - startedMs) / 1000
+  if (!isLegacy) return packOutcome(outcome, runner.errors, time)
+  const row = legacyRow(encodeLegacyOutcome(outcome), time)
+  return runner.failure === undefined ? [row] : [row, withoutCode(runner.failure)]
 }
 
 /** Returns the outcome, or why the whole batch must be undone. */
@@ -44,7 +52,7 @@ function runSteps(
   runner: StepRunner,
   statements: readonly SqlStatement[],
   steps: BatchPlan['steps'],
-): AppliedBatch | string {
+): AppliedBatch | SqlErrorResult {
   const results: StepResult[] = []
   let before = { openAt: 0, state: runner.state }
   for (const [at, statement] of statements.entries()) {
@@ -63,5 +71,5 @@ function commit(runner: Recording, statements: readonly SqlStatement[], records:
     return { sql, positional, named, record: records[at] as StepRecord } // one for each
   })
   if (runner.repeat(recorded) && !runner.isInTransaction) return { results: [NO_ROWS], state: runner.state }
-  return runner.timeout ?? CONFLICT // a retry would exceed the budget again
+  return runner.timeout ?? errorResult(CONFLICT, 'conflict') // a retry would exceed the budget again
 }

@@ -2,9 +2,10 @@
  * Runs the steps of batches on a connection, for entries, reads and drafts alike. `StatementRunner` filters, seeds, limits
  * and records each statement. This adds strict arguments, typed results, error codes, and the state of the caller's session.
  */
+import type { SqlReason } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
-import { StatementError } from '../errors.ts'
+import { errorResult, resultOfError, StatementError } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type {
   ResultColumn,
@@ -28,7 +29,7 @@ import {
 } from '../statements/statement-runner.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
-import type { SqlMode, SqlParameter, SqlStatement } from '../types.ts'
+import type { SqlErrorResult, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
 import { pragmasOf, SESSION_SETTINGS } from './plan.ts'
 import { beginningOf, withBackticks } from './step-text.ts'
 
@@ -50,9 +51,10 @@ const NO_ARGUMENTS = { positional: [], named: {} }
 const DATA_VERBS = new Set(['select', 'values', 'insert', 'replace', 'update', 'delete', 'with'])
 
 export class StepRunner {
-  /** The message of the step that has spent the budget. */
-  timeout: string | undefined
-  #lastError: string | undefined
+  /** The error of the step that has spent the budget. */
+  timeout: StepError | undefined
+  /** Of all steps so far. Their messages count as results, which bounds them. */
+  readonly errors: StepError[] = []
   readonly #connection: Connection
   protected readonly init: StepRunnerInit
   readonly #runner: StatementRunner
@@ -86,15 +88,15 @@ export class StepRunner {
     this.#runner = new StatementRunner(connection, { get: (sql) => this.#textOf(sql) }, this.#options)
   }
 
-  /** The message of the last error, or of a timeout, which decides about trials. */
-  get failure(): string | undefined {
-    return this.timeout ?? this.#lastError
+  /** The last error, or a timeout, which decides about trials. */
+  get failure(): StepError | undefined {
+    return this.timeout ?? this.errors.at(-1)
   }
 
   /** Why no further step may run, and all must be undone. */
-  get fatal(): string | undefined {
+  get fatal(): SqlErrorResult | undefined {
     // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
-    if (this.#resultBytes > this.#resultBytesMax) return RESULTS_TOO_LARGE
+    if (this.#resultBytes > this.#resultBytesMax) return errorResult(RESULTS_TOO_LARGE, 'results-too-large')
     // An error may have ended a shared transaction, and the next step would commit by itself.
     return this.init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
   }
@@ -114,7 +116,7 @@ export class StepRunner {
     this.#wantsRows = wantsRows
     const result = problemOf(text) ?? this.#run(step, at, text)
     if (result.kind === 'error') {
-      this.#lastError = result.message
+      this.errors.push(result)
       this.#resultBytes += result.message.length
     }
     if (!this.isInTransaction) this.#options.mode = this.init.mode
@@ -141,7 +143,7 @@ export class StepRunner {
       const [parameters, columns] = [compiled.parameterNames(), columnsOf(segment, compiled)]
       return { ...bare, parameters, columns, isReadOnly: isReadOnly(segment, compiled) }
     } catch (error) {
-      if (error instanceof StatementError) return errorOf(error)
+      if (error instanceof StatementError) return errorOf(error, resultOfError(error))
       throw error
     } finally {
       compiled?.release()
@@ -171,11 +173,12 @@ export class StepRunner {
     this.#error = undefined
     const result = this.#runner.run(statement, at)
     if (result?.kind !== 'error') return undefined
-    if (this.#error !== undefined) return errorOf(this.#error)
+    if (this.#error !== undefined) return errorOf(this.#error, result)
     // The budget is spent, so no later step could end the transaction.
-    if (this.isInTransaction) this.rollBack()
-    this.timeout = result.message
-    return { kind: 'error', code: 'SQL_TIMEOUT', message: result.message }
+    const isUndone = this.isInTransaction
+    if (isUndone) this.rollBack()
+    this.timeout = { ...(isUndone ? errorResult(result.message, 'timeout') : result), code: 'SQL_TIMEOUT' }
+    return this.timeout
   }
 
   /** In a batch, restricted callers may also send what libSQL's clients put around their statements. */
@@ -227,18 +230,21 @@ export class StepRunner {
 }
 
 function problemOf({ segments, refusal }: SqlText): StepError | undefined {
-  const error = (code: string, message: string): StepError => ({ kind: 'error', code, message })
+  const error = (code: string, text: string, why?: SqlReason): StepError => ({
+    ...errorResult(text, why),
+    code,
+  })
   if (segments.length > 1) return error('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
-  if (refusal !== undefined) return error('SQL_REFUSED', refusal)
+  if (refusal !== undefined) return error('SQL_REFUSED', refusal, 'refused')
   return segments.length === 0 ? error('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
 }
 
-function errorOf(error: Error): StepError {
+function errorOf(error: Error, { details }: SqlErrorResult): StepError {
   const code = error instanceof StatementError ? error.code : 'SQLITE_CORRUPT'
   const message = code === 'SQLITE_READONLY' ? 'attempt to write a readonly database' : error.message
   // SQLite has no code for syntax errors.
   const isSyntax = error instanceof StatementError && error.reason === 'syntax'
-  return { kind: 'error', code: isSyntax ? 'SQL_PARSE_ERROR' : code, message }
+  return { kind: 'error', code: isSyntax ? 'SQL_PARSE_ERROR' : code, message, details }
 }
 
 function columnsOf({ explain }: SqlSegment, compiled: Statement): ResultColumn[] {

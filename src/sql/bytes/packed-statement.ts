@@ -2,12 +2,16 @@
  * Parameters as they are in log entries: the message `SqlValue` of `proto/command.proto`. SQLite can take texts from
  * there. In a large import, turning each into a string and back took as long as inserting the rows.
  */
+import type { TypedValue } from '../portable/index.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
 import { type ByteReader, checkEnd, messageEnd, skipField } from './byte-reader.ts'
+import type { ByteWriter } from './byte-writer.ts'
 
 /** A field's number and its wire type, see entry-codec.ts. NULL has none. */
 export const VALUE_FIELD = { integer: 0x08, real: 0x11, text: 0x1a, blob: 0x22 } as const
 
+/** The largest number whose zigzag form is a safe integer. */
+const SMALL_INTEGER_MAX = 2 ** 51
 const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 
 /** A statement whose parameters are decoded only if somebody asks for them. */
@@ -55,8 +59,8 @@ export class PackedStatement implements SqlStatement {
   }
 }
 
-export function readParameter(reader: ByteReader): SqlParameter {
-  let parameter: SqlParameter = null
+export function readParameter(reader: ByteReader): TypedValue {
+  let parameter: TypedValue = null
   const end = messageEnd(reader)
   while (reader.at < end) {
     const field = reader.byte()
@@ -92,4 +96,53 @@ function readInteger(reader: ByteReader): number | bigint {
   const integer = exact & 1n ? -(exact >> 1n) - 1n : exact >> 1n
   const number = Number(integer)
   return Number.isSafeInteger(number) ? number : integer
+}
+
+/** NULL has no field. */
+export function writeParameter(writer: ByteWriter, field: number, parameter: SqlParameter): void {
+  writer.byte(field)
+  const from = writer.open()
+  switch (typeof parameter) {
+    case 'string':
+      writer.byte(VALUE_FIELD.text)
+      writer.text(parameter)
+      break
+    case 'number':
+      // Whole numbers become INTEGER only if they fit in 64 bits; 1e300 is whole, too.
+      if (Number.isSafeInteger(parameter)) writeInteger(writer, parameter)
+      else writeReal(writer, parameter)
+      break
+    case 'bigint':
+      writeBigInteger(writer, parameter)
+      break
+    case 'boolean':
+      writeInteger(writer, parameter ? 1 : 0)
+      break
+    default:
+      if (parameter instanceof Uint8Array) {
+        writer.byte(VALUE_FIELD.blob)
+        writer.bytes(parameter)
+      } else if (parameter !== null) writeReal(writer, parameter.real)
+  }
+  writer.close(from)
+}
+
+/** Zigzag encoding: 0, -1, 1, -2 become 0, 1, 2, 3. */
+function writeInteger(writer: ByteWriter, integer: number): void {
+  if (Math.abs(integer) > SMALL_INTEGER_MAX) {
+    writeBigInteger(writer, BigInt(integer))
+    return
+  }
+  writer.byte(VALUE_FIELD.integer)
+  writer.count(integer < 0 ? -2 * integer - 1 : 2 * integer)
+}
+
+function writeBigInteger(writer: ByteWriter, integer: bigint): void {
+  writer.byte(VALUE_FIELD.integer)
+  writer.bigCount(BigInt.asUintN(64, (integer << 1n) ^ (integer >> 63n)))
+}
+
+function writeReal(writer: ByteWriter, real: number): void {
+  writer.byte(VALUE_FIELD.real)
+  writer.doubleLE(real)
 }

@@ -2,7 +2,7 @@
  * The connection of a draft, without any threads. It can be rebuilt from the recorded steps: on the same version to
  * continue in another thread, or on a newer one to rebase.
  */
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
 import { commitRequest, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
@@ -39,12 +39,16 @@ export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
 
 export function draftConflict(reason: string): DebrosError {
   const message = `database is locked: ${reason}. Nothing was applied; retry the transaction`
-  return new DebrosError('SQLITE_BUSY', message, { retryable: true })
+  return new DebrosError('SQLITE_BUSY', message, { retryable: true, ...undone('conflict') })
 }
 
-function tooLarge(limit: string): DebrosError {
+function tooLarge(limit: string, reason?: SqlReason): DebrosError {
   const message = `the transaction exceeds the limit of ${limit}, and was rolled back; split it into smaller ones`
-  return new DebrosError('SQL_TOO_LARGE', message)
+  return new DebrosError('SQL_TOO_LARGE', message, reason && undone(reason))
+}
+
+function undone(reason: SqlReason) {
+  return { details: { reason, keptChanges: false } }
 }
 
 /** After it has thrown, or its transaction has ended, it can only be closed. */
@@ -73,7 +77,9 @@ export class DraftSession {
     this.#session.vfs.begin(components.now(), 'write')
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
-    this.#recording = new Recording(this.#session, { ...replay, analyses: components.analyses, guard })
+    const { analyses } = components
+    const isLegacy = analyses.featureLevel < FAILURES_LEVEL
+    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, isLegacy })
     if (this.#limited(() => this.#recording.repeat(replay.steps))) return
     this.close()
     throw draftConflict('another transaction has changed what this one has read')
@@ -132,11 +138,13 @@ export class DraftSession {
 
   #end(results: readonly StepResult[]): DraftOutcome {
     const { replay, state } = this.#recording
-    const [last] = this.#components.analyses.get(replay.steps.at(-1)?.sql ?? '').segments
+    const { analyses } = this.#components
+    const [last] = analyses.get(replay.steps.at(-1)?.sql ?? '').segments
     const hasCommitted = results.at(-1)?.kind === 'done' && last?.verb !== 'rollback'
-    const commit = hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay) : undefined
+    const commit =
+      hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay, analyses.featureLevel) : undefined
     if (commit && usedBytes(this.#file) > this.#databaseBytesMax)
-      throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
+      throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL, undone('database-full'))
     return { results, state, isOpen: false, commit }
   }
 
@@ -150,10 +158,14 @@ export class DraftSession {
       result = run()
     } catch (error) {
       this.#isReusable = false
-      throw vfs.failure ?? (error instanceof OutOfMemory ? tooLarge("SQLite's memory") : error)
+      throw (
+        vfs.failure ?? (error instanceof OutOfMemory ? tooLarge("SQLite's memory", 'out-of-memory') : error)
+      )
     }
-    if (limits.stepsMax && guard.isSpent) throw tooLarge('its time (database.write_timeout, or writeTimeMs)')
-    if (this.#recording.fatal !== undefined) throw tooLarge(`${SQL_RESULT_BYTES_MAX} bytes of results`)
+    if (limits.stepsMax && guard.isSpent)
+      throw tooLarge('its time (database.write_timeout, or writeTimeMs)', 'timeout')
+    if (this.#recording.fatal !== undefined)
+      throw tooLarge(`${SQL_RESULT_BYTES_MAX} bytes of results`, 'results-too-large')
     for (const step of this.recorded.slice(known)) this.#recordedBytes += bytesOf(step)
     if (this.recorded.length > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
     if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)

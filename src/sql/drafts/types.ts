@@ -5,6 +5,7 @@
 import type {
   BatchOutcome,
   BatchStep,
+  EncodedPlan,
   SessionState,
   StatementDescription,
   StepError,
@@ -23,7 +24,7 @@ export interface DraftOutcome extends BatchOutcome {
   /** False if the transaction has ended, with the last of `results`. The draft is then closed. */
   readonly isOpen: boolean
   /** The fields of the command to propose. Undefined unless the transaction has committed, and has written. */
-  readonly commit?: { readonly statements: readonly BatchStep[]; readonly batch: string } | undefined
+  readonly commit?: { readonly statements: readonly BatchStep[]; readonly batch: EncodedPlan } | undefined
 }
 
 /**

@@ -7,7 +7,7 @@ import { assert } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import type { SqlApplyItem, SqlEntryItem, SqlResult } from '../types.ts'
+import type { AnySqlResult, SqlApplyItem, SqlEntryItem, SqlResult } from '../types.ts'
 import type { SqlEntryDecoder } from './entry-codec.ts'
 import { readResults, writeResults } from './result-codec.ts'
 
@@ -121,8 +121,9 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
   for (const result of outcome.result) if (result.kind !== 'error') writer.doubleLE(result.time)
 }
 
-/** Any rows, except for the outcome of a small batch. */
-function hasManyBytes(result: SqlResult): boolean {
+/** The outcome of a large batch, and any rows but a small BLOB, which is the outcome of a batch at feature level 5. */
+function hasManyBytes(result: AnySqlResult): boolean {
+  if (result.kind === 'batch') return result.outcome.length > PACKED_BLOB_BYTES_MAX
   if (result.kind !== 'rows') return false
   const value = result.values.length === 1 && result.columns.length === 1 && result.values[0]?.[0]
   return !(value instanceof Uint8Array && value.length <= PACKED_BLOB_BYTES_MAX)

@@ -8,7 +8,7 @@ import { checkLevel, FIRST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../bas
 import { REQUEST_ID_BYTES, type RequestTag } from '../../raft/dedup/index.ts'
 import { ByteReader, checkEnd, messageEnd, skipField, unreadableCommand } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
-import { PackedStatement, readParameter, VALUE_FIELD } from '../bytes/packed-statement.ts'
+import { PackedStatement, readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
 import { readDeviceBatch, writeDeviceBatch } from '../sync/batch-codec.ts'
 import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
@@ -49,7 +49,8 @@ const REQUEST = {
   countsWork: 0x48,
   valueBytesMax: 0x50,
   databaseBytesMax: 0x58,
-  batch: 0x62,
+  legacyPlan: 0x62,
+  plan: 0x6a,
   isTrial: 0x78,
 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
@@ -65,8 +66,6 @@ const SYSTEM_FIELD = Uint8Array.of(
 
 /** The modes by their number. */
 const MODES: readonly SqlMode[] = ['execute', 'query', 'request']
-/** The largest number whose zigzag form is a safe integer. */
-const SMALL_INTEGER_MAX = 2 ** 51
 /** The longest text that is cached. */
 const KEPT_TEXT_BYTES_MAX = 4096
 const NO_NAMES: SqlStatement['named'] = Object.freeze({})
@@ -97,7 +96,11 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   putCount(REQUEST.countsWork, Number(command.countsWork ?? false))
   putOptional(REQUEST.valueBytesMax, command.valueBytesMax)
   putOptional(REQUEST.databaseBytesMax, command.databaseBytesMax)
-  if (command.batch !== undefined) putText(REQUEST.batch, command.batch)
+  if (typeof command.batch === 'string') putText(REQUEST.legacyPlan, command.batch)
+  else if (command.batch !== undefined) {
+    writer.byte(REQUEST.plan)
+    writer.bytes(command.batch)
+  }
   putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
   writer.close(from)
   return writer.take()
@@ -119,12 +122,12 @@ function putStatement({ sql, positional, named }: SqlStatement, before: string):
   const from = writer.open()
   const isSame = sql !== '' && sql === before
   if (sql !== '' && !isSame) putText(STATEMENT.sql, sql)
-  for (const parameter of positional) putParameter(STATEMENT.positional, parameter)
+  for (const parameter of positional) writeParameter(writer, STATEMENT.positional, parameter)
   for (const name in named) {
     writer.byte(STATEMENT.named)
     const namedFrom = writer.open()
     if (name !== '') putText(NAMED.name, name)
-    putParameter(NAMED.value, named[name] as SqlParameter) // it is one of its own names
+    writeParameter(writer, NAMED.value, named[name] as SqlParameter) // it is one of its own names
     writer.close(namedFrom)
   }
   putCount(STATEMENT.sameSql, Number(isSame))
@@ -138,54 +141,6 @@ function putCaller(caller: RowCaller): void {
   if (id !== '') putText(CALLER.id, id)
   if (claims !== '') putText(CALLER.claims, claims)
   writer.close(from)
-}
-
-/** NULL has no field. */
-function putParameter(field: number, parameter: SqlParameter): void {
-  writer.byte(field)
-  const from = writer.open()
-  switch (typeof parameter) {
-    case 'string':
-      putText(VALUE_FIELD.text, parameter)
-      break
-    case 'number':
-      // Whole numbers become INTEGER only if they fit in 64 bits; 1e300 is whole, too.
-      if (Number.isSafeInteger(parameter)) putInteger(parameter)
-      else putReal(parameter)
-      break
-    case 'bigint':
-      putBigInteger(parameter)
-      break
-    case 'boolean':
-      putInteger(parameter ? 1 : 0)
-      break
-    default:
-      if (parameter instanceof Uint8Array) {
-        writer.byte(VALUE_FIELD.blob)
-        writer.bytes(parameter)
-      } else if (parameter !== null) putReal(parameter.real)
-  }
-  writer.close(from)
-}
-
-/** Zigzag encoding: 0, -1, 1, -2 become 0, 1, 2, 3. */
-function putInteger(integer: number): void {
-  if (Math.abs(integer) > SMALL_INTEGER_MAX) {
-    putBigInteger(BigInt(integer))
-    return
-  }
-  writer.byte(VALUE_FIELD.integer)
-  writer.count(integer < 0 ? -2 * integer - 1 : 2 * integer)
-}
-
-function putBigInteger(integer: bigint): void {
-  writer.byte(VALUE_FIELD.integer)
-  writer.bigCount(BigInt.asUintN(64, (integer << 1n) ^ (integer >> 63n)))
-}
-
-function putReal(real: number): void {
-  writer.byte(VALUE_FIELD.real)
-  writer.doubleLE(real)
 }
 
 function putText(field: number, text: string): void {
@@ -364,8 +319,11 @@ export class SqlEntryDecoder {
         case REQUEST.countsWork:
           command.countsWork = reader.count() !== 0
           break
-        case REQUEST.batch:
+        case REQUEST.legacyPlan:
           command.batch = reader.text()
+          break
+        case REQUEST.plan:
+          command.batch = reader.bytes()
           break
         case REQUEST.isTrial:
           command.isTrial = reader.count() !== 0

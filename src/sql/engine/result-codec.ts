@@ -7,6 +7,7 @@
  *              empty   nothing
  *              write   two values: lastInsertId, rowsAffected
  *              rows    count of columns, their names, their types, count of rows, the values row by row
+ *              batch   count of bytes, those
  *              error   text
  *              error with details   text, count (extended code), text (reason), 1 byte (whether changes were kept)
  */
@@ -14,9 +15,9 @@ import { assert, assertNever, type SqlReason } from '../../base/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readResultValue, writeResultValue } from '../bytes/values.ts'
-import type { SqlResult, SqlValue } from '../types.ts'
+import type { AnySqlResult, SqlResult, SqlValue } from '../types.ts'
 
-const RESULT = { empty: 0, write: 1, rows: 2, error: 3, errorWithDetails: 4 } as const
+const RESULT = { empty: 0, write: 1, rows: 2, error: 3, errorWithDetails: 4, batch: 5 } as const
 
 export class ResultEncoder {
   readonly #writer = new ByteWriter()
@@ -46,7 +47,7 @@ export function writeResults(
   }
 }
 
-function writeResult(writer: ByteWriter, result: SqlResult): void {
+function writeResult(writer: ByteWriter, result: AnySqlResult): void {
   writer.byte(RESULT[result.kind === 'error' && result.details ? 'errorWithDetails' : result.kind])
   switch (result.kind) {
     case 'empty':
@@ -61,6 +62,9 @@ function writeResult(writer: ByteWriter, result: SqlResult): void {
       for (const type of result.types) writer.text(type)
       writer.count(result.values.length)
       for (const row of result.values) for (const value of row) writeResultValue(writer, value)
+      return
+    case 'batch':
+      writer.bytes(result.outcome)
       return
     case 'error':
       writer.text(result.message)
@@ -84,10 +88,10 @@ export function decodeResults(bytes: Uint8Array): SqlResult[] {
 
 /** The same, from the reader's current position. */
 export function readResults(reader: ByteReader): SqlResult[] {
-  return reader.list(() => readResult(reader))
+  return reader.list(() => readResult(reader) as SqlResult) // see `SqlBatchResult`
 }
 
-function readResult(reader: ByteReader): SqlResult {
+function readResult(reader: ByteReader): AnySqlResult {
   const kind = reader.byte()
   switch (kind) {
     case RESULT.empty:
@@ -103,6 +107,8 @@ function readResult(reader: ByteReader): SqlResult {
       const values = reader.list(() => columns.map(() => readResultValue(reader) as SqlValue))
       return { kind: 'rows', columns, types, values, time: 0 }
     }
+    case RESULT.batch:
+      return { kind: 'batch', outcome: reader.bytes(), time: 0 }
     case RESULT.errorWithDetails: {
       const [message, extendedCode, reason] = [reader.text(), reader.count(), reader.text() as SqlReason]
       const details = { ...(extendedCode && { extendedCode }), ...(reason && { reason }) }

@@ -40,10 +40,10 @@ export class ResultHistory {
     this.outcomes.record(tag, index, outcome)
   }
 
-  /** Rows and error messages can contain a caller's data. */
+  /** Rows, outcomes of batches and error messages can contain a caller's data. */
   redact(): void {
     this.outcomes.redact((outcome) =>
-      decodeResults(outcome).some(({ kind }) => kind === 'rows' || kind === 'error'),
+      decodeResults(outcome).some(({ kind }) => kind !== 'write' && kind !== 'empty'),
     )
   }
 

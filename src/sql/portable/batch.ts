@@ -2,6 +2,7 @@
  * A batch is a list of single statements with conditions, which runs as on a SQLite connection of its own. The caller
  * keeps that connection's state between batches. Interactive transactions and libSQL's protocol consist of batches.
  */
+import type { SqlErrorDetails } from '../../base/index.ts'
 import type { SqlParameter, SqlStatement } from './sql-parameters.ts'
 
 /** As in Hrana. `step` is the position of an earlier step. If that was skipped, both `ok` and `error` are false. */
@@ -40,6 +41,9 @@ export interface SqlBatch {
   readonly state: SessionState
 }
 
+/** A `StepsPlan` of `proto/steps.proto`, or JSON if it was made at feature level 5. See `../batches/plan.ts`. */
+export type EncodedPlan = Uint8Array | string
+
 /** Like `SqlValue`, but a REAL that is a whole number is `{ real }`. */
 export type TypedValue = Exclude<SqlParameter, boolean>
 
@@ -57,6 +61,8 @@ export interface StepError {
    */
   readonly code: string
   readonly message: string
+  /** Absent if the error is not about SQL. Until the cluster is at feature level 6, it may be absent in any case. */
+  readonly details?: SqlErrorDetails | undefined
 }
 
 export type StepResult =

@@ -4,7 +4,7 @@ import { type Callable, CallClient, type Remote } from '../../base/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
-import type { SqlOperations, SqlResult } from '../types.ts'
+import type { AnySqlResult, SqlOperations } from '../types.ts'
 import type { ReaderWorkerInit } from './reader-protocol.ts'
 
 /** The role of a worker. `scratch.ts` and `known-blocks.ts` describe the last two. */
@@ -79,8 +79,10 @@ function collect(part: unknown, buffers: ArrayBuffer[]): void {
     buffers.push(part.buffer as ArrayBuffer) // created here, not shared memory
   else if (Array.isArray(part)) for (const result of part) collect(result, buffers)
   else if (isObject(part)) {
-    const tagged = part as RequestOutcome<unknown> | SqlResult // other objects have neither kind
+    const tagged = part as RequestOutcome<unknown> | AnySqlResult // other objects have neither kind
     if (tagged.kind === 'done') collect(tagged.result, buffers)
+    if (tagged.kind === 'batch' && tagged.outcome.length >= TRANSFER_BYTES_MIN)
+      collect(tagged.outcome, buffers)
     if (tagged.kind !== 'rows') return
     for (const row of tagged.values) {
       for (const value of row) {

@@ -94,7 +94,7 @@ class SimBackend implements BatchBackend {
   }
 
   run: BatchBackend['run'] = async (batch, call, id) => {
-    const request = batchRequest(batch)
+    const request = batchRequest(batch, NEWEST_LEVEL)
     if (onlyReads(batch.steps)) {
       await this.readIndex(call.namespace, call.left())
       return batchOutcomeOf(await this.#sql.query(call.namespace, request.statements, request), batch)

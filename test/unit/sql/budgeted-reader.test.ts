@@ -1,5 +1,6 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
+import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { batchRequest, type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
 import { FileView } from '../../../src/sql/pages/file-view.ts'
@@ -183,7 +184,10 @@ it("late updates of a stopped engine do not unpin the next engine's version", ()
 it('gives up on a batch with large results', () => {
   const { feed, reader } = new TwoThreads()
   const batch = (...sql: string[]) =>
-    reader.query({ namespace: NAMESPACE, ...batchRequest({ steps: statementsOf(sql), state: NEW_SESSION }) })
+    reader.query({
+      namespace: NAMESPACE,
+      ...batchRequest({ steps: statementsOf(sql), state: NEW_SESSION }, NEWEST_LEVEL),
+    })
   reader.move(feed.next(), () => {
     expect(batch('SELECT filling FROM t')).toBeDefined()
     expect(batch('SELECT filling FROM t', 'SELECT filling FROM t')?.length).toBeUndefined()

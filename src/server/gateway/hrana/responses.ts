@@ -4,6 +4,7 @@ import { DebrosError, errorMessage, exactInteger } from '../../../base/index.ts'
 import type {
   ResultColumn,
   StatementDescription,
+  StepError,
   StepResult,
   TypedValue,
 } from '../../../sql/portable/index.ts'
@@ -22,15 +23,18 @@ const CODES: ReadonlyMap<string, string> = new Map([
   ['TRANSACTION_EXPIRED', 'STREAM_EXPIRED'],
 ])
 
-export function asThrown({ code, message }: HranaError): DebrosError {
-  return new DebrosError(code, message)
+export function asThrown({ code, message, details }: Omit<StepError, 'kind'>): DebrosError {
+  return new DebrosError(code, message, { details })
 }
 
-function errorToJson({ code, message }: HranaError): HranaError {
+function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): HranaError {
+  const { extendedCode, reason, keptChanges } = details ?? {}
   // Callers must not learn the addresses of nodes.
   return {
     message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : message,
     code: CODES.get(code) ?? code,
+    // Not in Hrana's specification. Its clients ignore unknown fields.
+    ...(details && { sqlite_extended_code: extendedCode, reason, kept_changes: keptChanges }),
   }
 }
 
@@ -78,7 +82,7 @@ export function responseOf(type: 'execute' | 'batch' | 'sequence', results: read
   const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
   const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
-  for (const error of errors) if (error !== null) throw asThrown(error)
+  for (const result of results) if (result.kind === 'error') throw asThrown(result)
   return type === 'execute' ? { type, result: done[0] } : { type }
 }
 

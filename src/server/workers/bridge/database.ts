@@ -23,7 +23,7 @@ import {
   type StatementInput,
   toStatements,
 } from '../../../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, NEWEST_LEVEL } from '../../../base/index.ts'
 import {
   type BudgetedRead,
   batchOutcomeOf,
@@ -95,7 +95,8 @@ export class WorkerDatabase {
       return await use('batches', 'run', [batch], options)
     const beganMs = performance.now()
     const linearizable = { ...options, level: 'linearizable' } as const
-    const { results, isCounted } = await this.#attempt('request', batchRequest(batch), linearizable)
+    const request = batchRequest(batch, NEWEST_LEVEL)
+    const { results, isCounted } = await this.#attempt('request', request, linearizable)
     const outcome = results && batchOutcomeOf(results, batch)
     if (outcome !== undefined && outcome.openAt === undefined) return outcome
     return await use('batches', 'run', [batch], again(options, beganMs, isCounted))

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
 import { commitRequest } from '../../../../src/sql/batches/plan.ts'
 import { Recording } from '../../../../src/sql/batches/recording.ts'
@@ -22,11 +23,11 @@ function commit(texts: readonly string[], ...meanwhile: string[]) {
   session.vfs.begin(0, 'write')
   for (const sql of SCHEMA) session.connection.run(sql)
   const start = { state: WITH_KEYS, seed: 7, salt: 'salt' }
-  const recording = new Recording(session, { ...start, analyses: new AnalysisCache() })
+  const recording = new Recording(session, { ...start, analyses: new AnalysisCache(), isLegacy: false })
   const results = ['BEGIN', ...texts, 'COMMIT'].map((sql, i) => recording.run(stmt(sql), 1000 * i))
   const db = new BatchEngine()
   db.execute(...SCHEMA, ...meanwhile)
-  const [outcome] = db.engine.apply([db.item(commitRequest(recording.replay))])
+  const [outcome] = db.engine.apply([db.item(commitRequest(recording.replay, NEWEST_LEVEL))])
   const committed = batchOutcomeOf(resultsOf(outcome), batchOf(['COMMIT'], WITH_KEYS))
   return { db, recording, seen: brief({ results }), committed }
 }
@@ -53,12 +54,21 @@ const CONFLICTS = [
   ['an error', 'SELECT * FROM missing', 'CREATE TABLE missing (a)'],
 ] as const
 
+test('a commit is rolled back if only the details of an error differ', () => {
+  const raise =
+    "CREATE TRIGGER r BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'UNIQUE constraint failed: t.id'); END"
+  const { committed } = commit(['INSERT INTO u VALUES (1)', 'INSERT INTO t VALUES (1, 0)'], raise)
+  expect(brief(committed)).toEqual(['SQLITE_BUSY'])
+})
+
 test('a commit is rolled back if a result differs', () => {
   for (const [what, sql, meanwhile] of CONFLICTS) {
     const { db, committed } = commit(['INSERT INTO u VALUES (1)', sql], meanwhile)
     const message = expect.stringContaining('database is locked')
     expect(committed, what).toEqual({
-      results: [{ kind: 'error', code: 'SQLITE_BUSY', message }],
+      results: [
+        { kind: 'error', code: 'SQLITE_BUSY', message, details: { reason: 'conflict', keptChanges: false } },
+      ],
       state: WITH_KEYS,
     })
     expect(db.rows('SELECT * FROM u')).toEqual([])

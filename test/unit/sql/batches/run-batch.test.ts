@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest'
+import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchOutcomeOf, descriptionOf } from '../../../../src/sql/batches/outcome.ts'
-import { batchRequest, describeRequest } from '../../../../src/sql/batches/plan.ts'
+import { describeRequest } from '../../../../src/sql/batches/plan.ts'
 import { onlyReads } from '../../../../src/sql/batches/step-text.ts'
 import { decodeSqlParts } from '../../../../src/sql/engine/request-codec.ts'
 import { SharedTransaction } from '../../../../src/sql/engine/shared-transaction.ts'
@@ -9,7 +10,7 @@ import { NEW_SESSION, type StepCondition } from '../../../../src/sql/portable/in
 import { SqliteSession } from '../../../../src/sql/session/session.ts'
 import { ANNA, rule } from '../rules-support.ts'
 import { NAMESPACE, resultsOf, stmt, TIME_MS, tag, write } from '../support.ts'
-import { atomically, BatchEngine, batchOf, brief, WITH_KEYS } from './support.ts'
+import { atomically, BatchEngine, batchOf, batchRequest, brief, WITH_KEYS } from './support.ts'
 
 const SCHEMA = [
   'CREATE TABLE t (id INTEGER PRIMARY KEY, v VarChar(9) UNIQUE)',
@@ -61,6 +62,30 @@ describe('steps', () => {
     expect(brief(db.batch([step, insert('a')]))).toEqual([code, 1])
   })
 
+  test('errors have their details, also when they are remembered', () => {
+    const steps = [
+      "INSERT INTO t (v) VALUES ('x'), ('x')",
+      "INSERT OR FAIL INTO t (v) VALUES ('x'), ('x')",
+      'SELECT * FROM missing',
+      "ATTACH 'other' AS other",
+      ENDLESS,
+    ]
+    const run = () => db.batch(steps, { id: 'same', stepsMax: 10_000 }).results.map(({ details }) => details)
+    const expected = [
+      { extendedCode: 2067, keptChanges: false },
+      { extendedCode: 2067, keptChanges: true },
+      { extendedCode: 1, reason: 'no-such-table', keptChanges: false },
+      { reason: 'refused', keptChanges: false },
+      { reason: 'timeout', keptChanges: false },
+    ]
+    expect([run(), run()]).toEqual([expected, expected])
+  })
+
+  test('the message of a trigger does not stop a trial', () => {
+    db.execute("CREATE TRIGGER r BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'execute timeout'); END")
+    expect(brief(db.batch([insert('a')], { isTrial: true, stepsMax: 10_000 }))).toEqual(['SQLITE_CONSTRAINT'])
+  })
+
   test('names work with and without their prefix', () => {
     const step = stmt('SELECT :a, @b, $1, ?, :a', [4], { a: 1, '@b': null, 1: 3 })
     expect(brief(db.batch([step]))).toEqual([[[1, null, 3, 4, 1]]])
@@ -68,7 +93,7 @@ describe('steps', () => {
 
   test('describe changes nothing', () => {
     const described = (sql: string) => {
-      const { statements, batch } = describeRequest(sql)
+      const { statements, batch } = describeRequest(sql, NEWEST_LEVEL)
       return descriptionOf(db.engine.query(NAMESPACE, statements, { batch }))
     }
     expect(described('SELECT v, ?, :b AS b FROM t')).toMatchObject({
@@ -281,7 +306,7 @@ describe('entries', () => {
   test('the plan survives pieces', () => {
     const large = stmt('SELECT ?', ['x'.repeat(600_000)])
     const item = db.item(batchRequest(batchOf([large, large], WITH_KEYS)))
-    expect(decodeSqlParts(Buffer.concat([...encodeSqlParts(item)])).command.batch).toBe(item.command.batch)
+    expect(decodeSqlParts(Buffer.concat([...encodeSqlParts(item)])).command.batch).toEqual(item.command.batch)
   })
 
   test.each(['', 'DEFERRABLE INITIALLY DEFERRED'])('sharing a transaction leaves no trace %s', (deferred) => {

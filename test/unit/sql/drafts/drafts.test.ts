@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { serialize } from 'node:v8'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { NEWEST_LEVEL, silentLogger } from '../../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
@@ -121,7 +122,7 @@ describe('a transaction', () => {
 
   it('proposes digests instead of the rows that it has read', async () => {
     const draft = await (await database(fill(200))).begin('SELECT * FROM t', 'DELETE FROM t')
-    expect(JSON.stringify((await run(draft, 'COMMIT')).commit).length).toBeLessThan(1000)
+    expect(serialize((await run(draft, 'COMMIT')).commit).length).toBeLessThan(1000)
   })
 })
 
