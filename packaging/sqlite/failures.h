@@ -22,6 +22,10 @@
 ** rollback sets that back together with the pages. So it tells what really remains, whatever the statement and its error.
 */
 static long long changeClock;
+
+struct Parse;
+struct Expr;
+static int raisedCode(struct Parse*, const struct Expr *pMessage);
 #else
 # define codeFor(reason) SQLITE_ERROR
 # define because(pParse, reason) ((void)0)

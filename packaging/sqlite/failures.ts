@@ -27,6 +27,15 @@ const REASONS: readonly Change[] = [
   ),
 ]
 
+/** SQLite gives these violations a more general code than the same ones elsewhere. */
+const CONSTRAINTS: readonly Change[] = [
+  ['pParse->pTriggerTab ? SQLITE_CONSTRAINT_TRIGGER : SQLITE_ERROR,', 'raisedCode(pParse, pExpr->pLeft),'],
+  [
+    '  sqlite3_finalize(pStmt);\n  return (rc==SQLITE_OK ? SQLITE_CONSTRAINT : rc);',
+    '  sqlite3_finalize(pStmt);\n  return rc!=SQLITE_OK ? rc : iCol==0 ? SQLITE_CONSTRAINT_PRIMARYKEY : SQLITE_CONSTRAINT;',
+  ],
+]
+
 const KEPT_CHANGES: readonly Change[] = [
   after('struct PagerSavepoint {', 'i64 changedAt;'),
   after(
@@ -70,4 +79,4 @@ const NO_LATE_INTERRUPT: Change = [
   '    if( db->xProgress(db->pProgressArg) && p->eVdbeState==VDBE_RUN_STATE ){\n      nProgressLimit = LARGEST_UINT64;\n      rc = SQLITE_INTERRUPT;\n      goto abort_due_to_error;\n    }\n  }\n#endif\n  p->aCounter',
 ]
 
-export const FAILURES: readonly Change[] = [...REASONS, ...KEPT_CHANGES, NO_LATE_INTERRUPT]
+export const FAILURES: readonly Change[] = [...REASONS, ...CONSTRAINTS, ...KEPT_CHANGES, NO_LATE_INTERRUPT]

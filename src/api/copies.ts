@@ -180,8 +180,8 @@ export interface DeviceState {
   readonly last: number
   /** The first 8 bytes of that write's seed, in hex. "" if there is none. A cloned client can have a different mark. */
   readonly mark: string
-  /** The last writes that were rejected. Those with details have an `extendedCode`, which may be 0. */
-  readonly refused: readonly (RefusalRecord & { readonly extendedCode?: number; readonly reason?: string })[]
+  /** The last writes that were rejected. */
+  readonly refused: readonly RefusalRecord[]
   /** The last applied writes whose statements changed other numbers of rows than on the device. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }

@@ -3,13 +3,10 @@ import type { SqlErrorDetails, SqlFailure } from './sql-errors.ts'
 
 export type SqlCode = 'denied' | 'rule-broken' | 'unique' | 'not-null' | 'check' | 'foreign-key' | 'other'
 
-const TRIGGER = 1811
-const FOREIGN_KEY = 787
-
 /** By SQLite's extended code. */
 const CONSTRAINTS: Readonly<Record<number, SqlCode>> = {
   275: 'check',
-  [FOREIGN_KEY]: 'foreign-key',
+  787: 'foreign-key',
   1299: 'not-null',
   1555: 'unique', // a primary key
   2067: 'unique',
@@ -37,9 +34,7 @@ export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExten
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
   if (!details && code !== 'SQL_FAILED' && code !== 'SQL_ERROR' && code !== 'SQL_REFUSED') return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
-  // SQLite enforces ON DELETE RESTRICT with a trigger, and only the message tells it from others.
-  const isRestrict = extendedCode === TRIGGER && legacyDetails(message).extendedCode === FOREIGN_KEY
-  const constraint = CONSTRAINTS[isRestrict ? FOREIGN_KEY : extendedCode]
+  const constraint = CONSTRAINTS[extendedCode]
   const sqliteCode = SQLITE_CODES[extendedCode & 0xff]
   return {
     sqlCode: reason === 'denied' || reason === 'rule-broken' ? reason : (constraint ?? 'other'),

@@ -8,7 +8,13 @@ import {
   type SqlErrorDetails,
   type SqlReason,
 } from '../base/index.ts'
-import type { SqlCommand, SqlErrorResult } from './types.ts'
+
+export interface SqlErrorResult {
+  readonly kind: 'error'
+  readonly message: string
+  /** Absent if it comes from a node up to 0.2.0, or was remembered before feature level 6. `detailsOf` covers that. */
+  readonly details?: SqlErrorDetails | undefined
+}
 
 /** The error of a command that exceeds its `databaseBytesMax`. */
 export const DATABASE_FULL =
@@ -39,7 +45,7 @@ export function resultOfError(error: Error, keptChanges = false, message = error
 /** For decisions about what an entry does. Before feature level 6, they were made by the message, even a misleading one. */
 export function replicatedDetails(
   error: SqlErrorResult,
-  { featureLevel = FIRST_LEVEL }: Pick<SqlCommand, 'featureLevel'>,
+  { featureLevel = FIRST_LEVEL }: { readonly featureLevel?: number },
 ): SqlErrorDetails {
   return featureLevel < FAILURES_LEVEL ? legacyDetails(error.message) : detailsOf(error)
 }

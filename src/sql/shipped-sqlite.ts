@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: '12bf7f3d4f75f4ab92cfd3e952f463cd81ca1b384cb49e4adee76eedb5565645',
+    sha256: '3ba62fd1de544e41a8e91e1b9d434eb18fca4128b6e967c06ee97fa552dbff1f',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

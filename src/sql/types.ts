@@ -1,5 +1,5 @@
 /** The interface of the SQL state machine, which is implemented by `engine.ts`. */
-import type { Holder, SqlErrorDetails } from '../base/index.ts'
+import type { Holder } from '../base/index.ts'
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceAction } from '../wire/index.ts'
 import type {
@@ -10,12 +10,14 @@ import type {
   RowHistoryReadLimits,
 } from './changes/types.ts'
 import type { Draft, DraftInit } from './drafts/types.ts'
+import type { SqlErrorResult } from './errors.ts'
 import type { ScrubStep } from './pages/scrub.ts'
 import type { EncodedPlan, RowCaller, SqlStatement, SqlValue } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
 export type { EncodedPlan, SqlParameter, SqlStatement, SqlValue } from './portable/index.ts'
+export type { SqlErrorResult }
 
 export type SqlResult =
   /** `lastInsertId` and `rowsAffected` are SQLite's, sticky across statements of one database. */
@@ -53,13 +55,6 @@ export interface SqlBatchResult {
 }
 
 export type AnySqlResult = SqlResult | SqlBatchResult
-
-export interface SqlErrorResult {
-  readonly kind: 'error'
-  readonly message: string
-  /** Absent if it comes from a node up to 0.2.0, or was remembered before feature level 6. `detailsOf` covers that. */
-  readonly details?: SqlErrorDetails | undefined
-}
 
 /**
  * How a request runs, as rqlite's endpoints do:

@@ -133,6 +133,13 @@ test('SQL errors - a write that fails in a local replica has the codes', async (
   await expect(replica.write("INSERT INTO t VALUES (1, 'pass or fail')")).rejects.toMatchObject(DUPLICATE)
 })
 
+test.each(RAISED)('SQL errors - an offline write that a trigger rejects with %s', async (message) => {
+  await using replica = await client.replica({ tables: ['t'], owner: 'anna', inMemory: true })
+  await replica.synced()
+  const { outcome } = await replica.write(`INSERT INTO t VALUES (2, '${message}')`)
+  expect(await outcome).toMatchObject({ message, sqlCode: 'other', sqliteExtendedCode: 1811 })
+})
+
 test('SQL errors - commands give no advice for what a trigger has raised', async () => {
   const exec = (sql) => debros(['exec', '--peers', node.multiaddrs[0], sql])
   const advice = 'use --namespace'

@@ -75,7 +75,7 @@ class TableRebuild {
     const found = this.#rows(`PRAGMA table_list(${quoteString(change.table)})`)
     const [schema, name = '', type, , withoutRowId] = found.at(-1) ?? []
     if (schema === undefined || (change.schema ?? schema) !== schema)
-      throw new StatementError(`no such table: ${change.table}`, { reason: 'no-such-table' })
+      throw new StatementError(`no such table: ${change.table}`, { extendedCode: 1, reason: 'no-such-table' })
     if (schema !== 'main' || type !== 'table' || /^sqlite_/i.test(name))
       throw new StatementError(`ALTER COLUMN needs an ordinary table, which ${schema}.${name} is not`)
     this.#name = quoteString(name)
@@ -89,7 +89,8 @@ class TableRebuild {
     const before = this.#columns()
     const names = before.map((info) => info[NAME] ?? '')
     const position = names.map(foldCase).indexOf(column)
-    if (position === -1) throw new StatementError(`no such column: ${column}`, { reason: 'no-such-column' })
+    if (position === -1)
+      throw new StatementError(`no such column: ${column}`, { extendedCode: 1, reason: 'no-such-column' })
     const [create = '', ...dependents] = this.#definitions()
     const violations = this.#violations()
     const representation = this.#representation()

@@ -54,6 +54,8 @@ const REASONS: readonly SqlReason[] = [
   'write-conflict',
 ]
 const FIRST_REASON = 128
+/** ERROR, CONSTRAINT and CONSTRAINT_TRIGGER. */
+const GENERIC = new Set([ERROR, CONSTRAINT, 1811])
 
 /** The maximum number of arguments, and their encoding. */
 const ANY_NUMBER = -1
@@ -217,13 +219,15 @@ export class RawConnection {
     const message = instance.memory.string(instance.api._sqlite3_errmsg(handle))
     const found = instance.api._sqlite3_extended_errcode(handle)
     const ownReason = code === ERROR ? REASONS[(found >> 8) - FIRST_REASON] : undefined
-    // Older builds report refused functions as a generic error.
-    const reason = this.tracksChanges ? ownReason : legacyDetails(message).reason
+    // Older builds have no reasons, and generic codes for refused functions and for some constraints.
+    const guessed = this.tracksChanges ? undefined : legacyDetails(message)
+    const reason = guessed?.reason ?? ownReason
     if (authorizer && (code === AUTH || reason === 'refused')) {
       const init = { code: CODE_NAMES[AUTH], extendedCode: AUTH, reason: authorizer.verdict }
       throw new StatementError(authorizer.reason, init)
     }
-    const extendedCode = ownReason === undefined && (found & 0xff) === code ? found : code
+    const reported = ownReason === undefined && (found & 0xff) === code ? found : code
+    const extendedCode = (GENERIC.has(reported) && guessed?.extendedCode) || reported
     const init = {
       code: CODE_NAMES[code],
       extendedCode,

@@ -97,6 +97,9 @@ export interface RefusalRecord {
   readonly number: number
   readonly code: string
   readonly message: string
+  /** As in `SqlErrorDetails`, from feature level 6 on. A record with details has this code, which may be 0. */
+  readonly extendedCode?: number
+  readonly reason?: string | undefined
 }
 
 /** A sync client's row in `debros_devices`. */

@@ -9,7 +9,7 @@
  * A client registers with an empty write, and waits for its outcome. That write is idempotent, so a client that was
  * evicted from the table cannot apply anything twice.
  */
-import { type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
+import { FAILURES_LEVEL, type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { replicatedDetails, resultOfError, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
@@ -226,7 +226,10 @@ class DeviceWrites {
     }
     if (isSlow && this.#command.isTrial === true) return undefined
     const limit = this.#limitBehind(isSlow, problem.details?.extendedCode === TOO_BIG)
-    const refusal = { number, code: problem.code, message: shortened(problem.message + limit) }
+    const { code, details } = problem
+    const hasDetails = details && code === 'SQL_FAILED' && (this.#command.featureLevel ?? 0) >= FAILURES_LEVEL
+    const why = hasDetails && { extendedCode: details.extendedCode ?? 0, reason: details.reason }
+    const refusal = { number, code, message: shortened(problem.message + limit), ...why }
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
     const refused = {
       ...done,

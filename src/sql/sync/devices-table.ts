@@ -112,8 +112,9 @@ function isCounts(value: unknown): value is NonNullable<DeviceRow['counts']>[num
 
 function isRefusal(value: unknown): value is RefusalRecord {
   if (typeof value !== 'object' || value === null) return false
-  const { number, code, message } = value as Partial<RefusalRecord>
-  return typeof number === 'number' && typeof code === 'string' && typeof message === 'string'
+  const { number, code, message, extendedCode = 0, reason = '' } = value as Partial<RefusalRecord>
+  const hasTexts = [code, message, reason].every((text) => typeof text === 'string')
+  return typeof number === 'number' && hasTexts && extendedCode >>> 0 === extendedCode
 }
 
 /** The column only changes once a day, and with it its indexes. */

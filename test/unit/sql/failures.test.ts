@@ -140,19 +140,43 @@ describe('the reason of an error', () => {
     expect(db.failure([sql], { caller: ANNA })?.reason).toBe(reason)
   })
 
-  it.each(['execute timeout', 'no such table: t', 'not authorized to use function: x', 'write conflict: x'])(
-    'does not follow from a message that a trigger raises: %s',
-    (message) => {
-      db.execute(`CREATE TRIGGER g BEFORE DELETE ON t BEGIN SELECT raise(ABORT, '${message}'); END`)
-      const trial = { stepsMax: 40_000, countsWork: true, isTrial: true }
-      expect(db.failure(['DELETE FROM t'], trial)).toEqual({
-        message,
-        extendedCode: 1811,
-        keptChanges: false,
-      })
-    },
-  )
+  it.each([
+    'execute timeout',
+    'FOREIGN KEY constraint failed',
+    'no such table: t',
+    'not authorized to use function: x',
+    'write conflict: x',
+  ])('does not follow from a message that a trigger raises: %s', (message) => {
+    db.execute(`CREATE TRIGGER g BEFORE DELETE ON t BEGIN SELECT raise(ABORT, '${message}'); END`)
+    const trial = { stepsMax: 40_000, countsWork: true, isTrial: true }
+    expect(db.failure(['DELETE FROM t'], trial)).toEqual({
+      message,
+      extendedCode: 1811,
+      keptChanges: false,
+    })
+  })
 })
+
+describe.each([5, 6])(
+  'a constraint that SQLite reports with a generic code, at feature level %i',
+  (featureLevel) => {
+    it.each([
+      ['DELETE FROM t', 787],
+      ['ALTER TABLE t ADD COLUMN n DEFAULT 0 CHECK (n > 0)', 275],
+      ['ALTER TABLE t ADD COLUMN n AS (NULL) NOT NULL', 1299],
+      ['INSERT INTO boxes VALUES (1, 2, 3)', featureLevel < 6 ? 2067 : 1555],
+    ])('has its own: %s', (sql, extendedCode) => {
+      db = new TestEngine({ foreignKeys: true }, { binary: compileByLevel() })
+      db.engine.useFeatureLevel(featureLevel)
+      db.execute(
+        'CREATE TABLE t (id INTEGER PRIMARY KEY); CREATE TABLE child (t REFERENCES t ON DELETE RESTRICT)',
+        'CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1)',
+        'INSERT INTO t VALUES (1); INSERT INTO child VALUES (1); INSERT INTO boxes VALUES (1, 2, 3)',
+      )
+      expect(db.failure([sql], { featureLevel })).toMatchObject({ extendedCode })
+    })
+  },
+)
 
 describe('a retried request', () => {
   it.each([
