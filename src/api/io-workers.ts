@@ -9,6 +9,9 @@ import type { ReadLevel } from './database.ts'
 /** How long many reads wait together. After that, each waits on its own, as long as its caller wants to. */
 export const LOOKUP_WAIT_MS = 500
 
+/** A permit ends this long after it was requested. For `weak` reads, the leader's lease must outlast it. */
+export const LOOKUP_PERMIT_MS = 100
+
 export type LookupLevel = Exclude<ReadLevel, 'strong'>
 
 /** A restricted caller, or the principal of another end user. Undefined for all others. */

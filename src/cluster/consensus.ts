@@ -154,6 +154,11 @@ export class Consensus {
     return this.#driver.inherited
   }
 
+  /** See {@link RaftDriver.leaseMs}. */
+  get leaseMs(): number {
+    return this.#driver.leaseMs
+  }
+
   /** See {@link RaftDriver.settingsApplied}. */
   get settingsApplied(): boolean {
     return this.#driver.settingsApplied

@@ -31,7 +31,7 @@ export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from '.
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'
 export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'
 export { Proposer, type RequestName, type WriteHead, type WriteKind } from './log/proposer.ts'
-export { isUnderRepair, retryDuringRepair, untilInherited, untilResumed } from './log/read-readiness.ts'
+export { isUnderRepair, retryDuringRepair, untilLeading, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'
 export { WriteLease, WriteLeases } from './log/write-leases.ts'

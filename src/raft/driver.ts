@@ -24,6 +24,7 @@ import type {
   Role,
   SnapshotMeta,
 } from './core/types.ts'
+import { LeaderLease } from './leader-lease.ts'
 import { LogPersister, loadLog } from './log-persister.ts'
 import { Membership, PromotionLag, promoteLearner, type Retirement } from './membership.ts'
 import {
@@ -56,6 +57,7 @@ export class RaftDriver {
   readonly #shares: StateShares
   readonly #proposals = new PendingProposals()
   readonly #reads: ReadRequests
+  readonly #lease: LeaderLease
   readonly #membership: Membership
   readonly #reports: ChangeReports
   #core: RaftCore | undefined
@@ -75,6 +77,7 @@ export class RaftDriver {
       init,
     )
     this.#reads = new ReadRequests(components.prng.nextUint32() * 2 ** 20)
+    this.#lease = new LeaderLease(init.settings.electionTimeoutMs)
     this.#keeper = new SnapshotKeeper(components, {
       id: init.id,
       settings: init.settings,
@@ -160,6 +163,7 @@ export class RaftDriver {
     this.#ticker = this.#components.clock.every(this.#init.settings.tickMs, () => {
       if (this.#membership.retired !== undefined) return
       this.#input((core) => {
+        this.#lease.tick(core, this.#components.clock.now())
         core.tick()
         this.#state.stepDownIfLost(core)
         promoteLearner(core, promotionLag.next(core))
@@ -394,6 +398,11 @@ export class RaftDriver {
   get inherited(): boolean {
     const core = this.#core
     return core?.role === 'leader' && core.termAt(this.#state.index) === core.term
+  }
+
+  /** For how much longer this node may serve `weak` reads without a read index. Zero or less: it may not. */
+  get leaseMs(): number {
+    return this.inherited ? this.#lease.leftMs(this.#core as RaftCore, this.#components.clock.now()) : 0
   }
 
   /** Whether no unapplied entry of the log, committed or not, can change the cluster's settings. False in doubt. */

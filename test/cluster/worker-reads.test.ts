@@ -55,6 +55,9 @@ async function inWorker(namespace: string, { services } = first) {
   vi.spyOn(services.consensus, 'readIndex').mockImplementation((limits, scope) =>
     readIndex({ ...limits, timeoutMs: 60_000 }, scope),
   )
+  // Nor does the leader's lease end by the clock.
+  const lease = vi.spyOn(services.consensus, 'leaseMs', 'get')
+  lease.mockImplementation(() => (services.consensus.inherited ? 1_000 : 0))
   const counters = new Counters()
   const grants = vi.fn()
   const share = services.lookups.share()
@@ -69,7 +72,7 @@ async function inWorker(namespace: string, { services } = first) {
   const query = (sql: string, options = {}) =>
     database.query([sql], { principal: NODE, namespace, ...options })
   const read = async (options = {}) => (await query('SELECT v FROM t', options)).results[0].values[0][0]
-  return { write, query, read, batches, grants, local: () => counters.get('http', 'lookups') }
+  return { write, query, read, batches, grants, lease, local: () => counters.get('http', 'lookups') }
 }
 
 test.each(['none', 'weak'])('%s reads ask the main thread only after a write, and see it', async (level) => {
@@ -208,6 +211,17 @@ test('waiting for a version counts against both time limits of a read', async ()
   const { timeoutMs, linearizableTimeoutMs } = forwarded.mock.lastCall[1]
   expect(timeoutMs).toBeLessThan(5_000)
   expect(linearizableTimeoutMs).toBe(timeoutMs)
+})
+
+test.each([
+  [99, 0],
+  [0, 3],
+])('with a lease of %i ms, weak reads get no permit, and take %i read indexes', async (leaseMs, indexes) => {
+  const { read, grants, lease } = await inWorker(`lease${leaseMs}`)
+  lease.mockReturnValue(leaseMs)
+  for (let i = 0; i < 3; i++) await read()
+  expect(grants).toHaveBeenCalledTimes(3)
+  expect(first.services.consensus.readIndex).toHaveBeenCalledTimes(indexes)
 })
 
 test('a former leader has no permit for weak reads', async () => {

@@ -85,7 +85,7 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             LOCAL_READS,
-            "level === 'weak' && consensus.isLeader && consensus.inherited",
+            "level === 'weak' && consensus.leaseMs > 0",
             "level === 'weak' && consensus.isLeader",
           ),
         ],
@@ -118,7 +118,7 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             STORAGE,
-            `    await untilInherited(this.#components.consensus, limits)
+            `    await untilLeading(this.#components.consensus, limits)
     const { namespace, get`,
             '    const { namespace, get',
           ),
@@ -135,10 +135,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             LOCAL_READS,
-            `    await untilInherited(this.#components.consensus, limits)
+            `    await untilLeading(this.#components.consensus, limits)
     return await this.#read(reading, limits.signal)`,
             `    const answer = await this.#read(reading, limits.signal)
-    await untilInherited(this.#components.consensus, limits)
+    await untilLeading(this.#components.consensus, limits)
     return answer`,
           ),
         ],
@@ -180,10 +180,10 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             STORAGE,
-            `              await untilInherited(consensus, remaining)
+            `              await untilLeading(consensus, remaining)
               return await this.#readLocally(namespace, read)`,
             `              const page = await this.#readLocally(namespace, read)
-              await untilInherited(consensus, remaining)
+              await untilLeading(consensus, remaining)
               return page`,
           ),
         ],

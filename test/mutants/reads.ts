@@ -12,6 +12,10 @@ const DEPOSED_LEADER = unit(
   'deposed leader - answers nothing that has to be current',
 )
 
+const LEASE = 'src/raft/leader-lease.ts'
+const LEASE_TESTS = 'unit/raft/leader-lease'
+const PAUSED_LEADER = unit('sim/sim', 'simulation - weak reads keep their bound when leaders are paused')
+
 const SCOPED = 'src/raft/scoped-reads.ts'
 const SCOPES = 'src/cluster/state-machine/scopes.ts'
 const SCOPED_TESTS = 'unit/raft/scoped-reads'
@@ -229,8 +233,37 @@ export const READ_BUGS: readonly Bug[] = [
   },
   {
     id: 'B45',
-    title: 'a lease, or the freshness of a read, is measured by the wall clock',
+    title: 'a lease, or the freshness of a read, is measured by the wrong clock',
     mutants: [
+      {
+        what: 'a paused leader serves weak reads, because its lease never ends',
+        edits: [edit(LEASE, 'return this.#endsMs - nowMs', 'return this.#durationMs + 0 * nowMs')],
+        caughtBy: [
+          unit(LEASE_TESTS, 'lease - needs a quorum, and ends after an election timeout even without a tick'),
+          PAUSED_LEADER,
+        ],
+      },
+      {
+        what: 'the lease for weak reads counts from the arrival of a response',
+        edits: [
+          edit(LEASE, 'this.#endsMs = next.endsMs', 'this.#endsMs = nowMs + this.#durationMs'),
+          edit(LEASE, '(this.#rounds[0]?.endsMs ?? nowMs) < nowMs', 'this.#rounds.length > 100'),
+        ],
+        caughtBy: [
+          unit(LEASE_TESTS, 'lease - counts from when the heartbeat was sent, not from its response'),
+          PAUSED_LEADER,
+        ],
+      },
+      {
+        what: "an I/O worker's permit for weak reads outlasts the lease",
+        edits: [edit('src/services/sql/lookups.ts', 'leaseMs >= LOOKUP_PERMIT_MS', 'leaseMs > 0')],
+        caughtBy: [
+          unit(
+            'cluster/worker-reads',
+            'with a lease of 99 ms, weak reads get no permit, and take 0 read indexes',
+          ),
+        ],
+      },
       {
         what: "the driver's clock is the wall clock",
         edits: [edit('src/cluster/clock.ts', 'now: () => performance.now()', 'now: () => Date.now()')],

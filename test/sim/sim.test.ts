@@ -44,6 +44,15 @@ test('simulation - with all faults, nothing forbidden happens', async () => {
   }
 }, 240_000)
 
+test('simulation - weak reads keep their bound when leaders are paused', async () => {
+  let heldBack = 0
+  for (let seed = 1; seed <= 12; seed++) {
+    const { happened } = await new World({ seed, nodes: 5, faults: ['pause'], machines: 'fingerprint' }).run()
+    heldBack += happened['weak read held back at a replaced leader'] ?? 0
+  }
+  expect(heldBack).toBeGreaterThan(0)
+})
+
 /**
  * Each of these seeds found a bug when its fix was removed. They lose this ability once the code uses random numbers
  * differently, because the run is then another one.

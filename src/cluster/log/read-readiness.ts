@@ -4,7 +4,8 @@
  * - on any node, for everything it had applied before it stopped (see raft/log/applied-file.ts), because somebody
  *   may have seen that. It was committed, so it is applied again even if no other node is running. It also waits
  *   for a snapshot that is being received from the leader.
- * - on the leader, which reads for all nodes, also for everything that earlier leaders had committed.
+ * - on the leader, which reads for all nodes, also for everything that earlier leaders had committed. Without a
+ *   lease (see raft/leader-lease.ts), it may have been replaced, and takes a read index.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +14,7 @@ import type { ReadScope } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
 import { notLeader } from './router.ts'
 
-type Standing = Pick<Consensus, 'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable' | 'inherited'>
+type Standing = Pick<Consensus, 'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable'>
 
 /**
  * Rejects with `NODE_CATCHING_UP` if that takes longer than the caller waits, or as {@link
@@ -27,10 +28,13 @@ export async function untilResumed(
   if (!consensus.readable) await caughtUp(consensus, limits, consensus.resume(limits, scope))
 }
 
-/** Rejects with `RAFT_NOT_LEADER`, or as {@link untilResumed} does. */
-export async function untilInherited(consensus: Standing, limits: CallLimits): Promise<void> {
+/** For a `weak` read. Rejects with `RAFT_NOT_LEADER`, or as {@link untilResumed} does. */
+export async function untilLeading(
+  consensus: Standing & Pick<Consensus, 'leaseMs'>,
+  limits: CallLimits,
+): Promise<void> {
   if (!consensus.isLeader) throw notLeader()
-  if (!consensus.inherited) await caughtUp(consensus, limits, consensus.readIndex(limits))
+  if (consensus.leaseMs <= 0) await caughtUp(consensus, limits, consensus.readIndex(limits))
 }
 
 async function caughtUp(

@@ -343,6 +343,22 @@ export class RaftCore {
     requestRead(this.#state, id)
   }
 
+  /** Leader: whoever answers the returned round or a later one has followed this leader after this call. */
+  beginRound(): number {
+    this.#state.readRound++
+    confirmReads(this.#state) // a single voter needs no answer
+    return this.#state.readRound
+  }
+
+  /** Leader: the latest round that a quorum has answered. */
+  get confirmedRound(): number {
+    return this.#state.confirmedRound
+  }
+
+  get transferTarget(): NodeId | undefined {
+    return this.#state.transferTarget
+  }
+
   /**
    * Leader: hands over to `to`, or to the most up-to-date voter that was not `tried`. Refuses proposals until that node has
    * taken over or an election timeout has passed (thesis §3.10). Returns whether there is a node that can take over.

@@ -37,7 +37,7 @@ export class Progress {
   responded = false
   /** Number of periods without a message from it, up to the last check-quorum. */
   silentPeriods = 0
-  /** Highest ReadIndex round it has answered. */
+  /** Highest round of heartbeats it has answered. */
   ackedRound = 0
   /** The last commit index that was sent to it. */
   sentCommit = 0

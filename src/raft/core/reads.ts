@@ -82,10 +82,11 @@ export function startReadRound(state: CoreState): void {
 
 /** Leader, per tick: asks all voters if the latest round is still incomplete. */
 export function widenReadRound(state: CoreState): void {
-  if (!state.readRoundIsSmall || state.reads.length === 0) return
+  const latest = state.reads.at(-1)
+  if (!state.readRoundIsSmall || latest === undefined) return
   state.readRoundIsSmall = false
   for (const [to, progress] of state.progress) {
-    const isMissing = isVoter(state.config, to) && progress.ackedRound < state.readRound
+    const isMissing = isVoter(state.config, to) && progress.ackedRound < (latest.round || state.readRound)
     if (isMissing) sendHeartbeat(state, to, progress)
   }
 }
@@ -111,6 +112,7 @@ export function confirmReads(state: CoreState): void {
   const confirmed = quorumIndex(state.config, (id) =>
     id === state.id ? state.readRound : (state.progress.get(id)?.ackedRound ?? 0),
   )
+  state.confirmedRound = confirmed
   let done = 0
   for (const read of state.reads) {
     if (read.round === 0 || read.round > confirmed) break

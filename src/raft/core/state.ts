@@ -96,6 +96,8 @@ export class CoreState {
   reads: PendingRead[] = []
   readsBeforeCommit: { readonly from: NodeId; readonly id: number }[] = []
   readRound = 0
+  /** The latest round that a quorum has answered. */
+  confirmedRound = 0
   /** The latest round asked only as many voters as it needs. */
   readRoundIsSmall = false
   /** Follower only: reads sent to the leader, with the ticks they have waited. */
@@ -254,6 +256,7 @@ export class CoreState {
     this.reads = []
     this.readsBeforeCommit = []
     this.readRound = 0
+    this.confirmedRound = 0
   }
 
   /** Leader: adapts the progress table to the configuration in force. */

@@ -95,7 +95,7 @@ export type Message =
       readonly hintIndex: number
       readonly hintTerm: number
     })
-  /** `round` numbers the ReadIndex round this heartbeat confirms; it only grows within a term. */
+  /** `round` tells the leader which heartbeat a response answers; it only grows within a term. */
   | (MessageHeader & { readonly type: 'heartbeat'; readonly commit: number; readonly round: number })
   | (MessageHeader & {
       readonly type: 'heartbeat-response'

@@ -49,7 +49,7 @@ import {
   type RequestName,
   type Router,
   retryDuringRepair,
-  untilInherited,
+  untilLeading,
   untilResumed,
   WORK_MS,
   type WriteHead,
@@ -295,7 +295,7 @@ export class KvService implements GuardedStorage {
           {
             kind: 'read',
             local: async (remaining) => {
-              await untilInherited(consensus, remaining)
+              await untilLeading(consensus, remaining)
               return await this.#readLocally(namespace, read)
             },
             remote: (leader, remaining) =>
@@ -338,7 +338,7 @@ export class KvService implements GuardedStorage {
   }
 
   async #readAsLeader(bytes: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
-    await untilInherited(this.#components.consensus, limits)
+    await untilLeading(this.#components.consensus, limits)
     const { namespace, get, list, ...caller } = KvReadRequest.decode(bytes)
     checkNamespace(namespace)
     await checkKey(this.#components.identity, caller)

@@ -15,7 +15,7 @@ import {
   type Prepared,
   type Router,
   sqlScope,
-  untilInherited,
+  untilLeading,
   untilResumed,
 } from '../../cluster/index.ts'
 import {
@@ -79,7 +79,7 @@ export class LocalReads {
 
   /** Level `weak`, on the leader. */
   async asLeader(reading: Reading, limits: CallLimits): Promise<LocalResult> {
-    await untilInherited(this.#components.consensus, limits)
+    await untilLeading(this.#components.consensus, limits)
     return await this.#read(reading, limits.signal)
   }
 
@@ -139,7 +139,7 @@ export class LocalReads {
       return
     }
     const { consensus } = this.#components
-    const isFresh = level === 'weak' && consensus.isLeader && consensus.inherited
+    const isFresh = level === 'weak' && consensus.leaseMs > 0
     if (!isFresh) await this.untilRead(namespace, options, limitsOf(options))
   }
 

@@ -2,6 +2,7 @@
 
 import { ANONYMOUS, type Authorizer, type Principal, permits } from '../../api/access/index.ts'
 import {
+  LOOKUP_PERMIT_MS,
   LOOKUP_WAIT_MS,
   type LookupCaller,
   type LookupGrant,
@@ -20,7 +21,7 @@ import {
   type NodeStateMachine,
   type Router,
   sqlScope,
-  untilInherited,
+  untilLeading,
 } from '../../cluster/index.ts'
 import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
 
@@ -98,7 +99,7 @@ export class Lookups implements LookupService {
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
     // Even if it is readable: a follower then stops delaying entries, for longer than a permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
-    else if (level === 'weak' && consensus.isLeader) await untilInherited(consensus, limits)
+    else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
     else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
     // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
     else await router.attempt((left) => consensus.readIndex(left, scope), limits, 'read')
@@ -137,7 +138,7 @@ export class Lookups implements LookupService {
   #staysFresh({ level }: LookupRequest): boolean {
     const { consensus } = this.#components
     if (level === 'none') return consensus.readable
-    return level === 'weak' && consensus.inherited && consensus.status.transferTarget === undefined
+    return level === 'weak' && consensus.leaseMs >= LOOKUP_PERMIT_MS
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Checks reads of a number that only grows, by the promises of their levels. No read shows a value before it was
- * written. `linearizable` and `strong` show everything acknowledged or read before. `none` never goes back within one
- * process.
+ * written. `linearizable` and `strong` show everything acknowledged or read before. `weak` shows what was acknowledged two
+ * election timeouts before. `none` never goes back within one process.
  */
 
 import {
@@ -20,6 +20,9 @@ export type LevelInput =
       /** Identifies the process that was asked. */
       readonly life: number
     }
+
+/** Two of the default election timeouts, which the suite's nodes have. */
+const WEAK_MS = 2_000
 
 type Read = OkOperation<LevelInput, number> & { readonly input: { readonly type: 'read' } }
 type Write = History<LevelInput, number | null>[number] & { readonly input: { readonly type: 'write' } }
@@ -48,6 +51,8 @@ export function checkLevels(history: History<LevelInput, number | null>): CheckR
     ...current.map((operation) => ({ operation, value: operation.output })),
   ]
   anomalies.push(...backwards('stale', current, proofs))
+  const weak = reads.filter(({ input }) => input.level === 'weak')
+  anomalies.push(...backwards('too-stale', weak, proofs, WEAK_MS))
   const weakest = reads.filter(({ input }) => input.level === 'none')
   for (const same of Map.groupBy(weakest, ({ input }) => input.life).values()) {
     anomalies.push(
@@ -66,14 +71,14 @@ interface Proof {
   readonly value: number
 }
 
-/** Reads that show less than what was known before they started. */
-function backwards(kind: string, reads: readonly Read[], proofs: readonly Proof[]): Anomaly[] {
+/** Reads that show less than what was known `graceMs` before they started. */
+function backwards(kind: string, reads: readonly Read[], proofs: readonly Proof[], graceMs = 0): Anomaly[] {
   const byEnd = [...proofs].sort((a, b) => (a.operation.completedAt ?? 0) - (b.operation.completedAt ?? 0))
   let [next, highest] = [0, undefined as Proof | undefined]
   return reads.flatMap((read): Anomaly[] => {
     for (
       let proof = byEnd[next];
-      proof !== undefined && precedes(proof.operation, read);
+      proof !== undefined && precedes(proof.operation, { ...read, invokedAt: read.invokedAt - graceMs });
       proof = byEnd[++next]
     ) {
       if (highest === undefined || proof.value > highest.value) highest = proof

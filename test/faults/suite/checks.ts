@@ -40,8 +40,8 @@ export const CHECKS = {
   },
   levels: {
     claim:
-      'Reads at the levels "strong" and "linearizable" show everything acknowledged before. At "none", one process never goes back in time.',
-    misses: 'How old a "weak" read may be.',
+      'Reads at the levels "strong" and "linearizable" show everything acknowledged before, and at "weak" two election timeouts before. At "none", one process never goes back in time.',
+    misses: 'How old a "none" read may be, and the levels of keys.',
   },
   leases: {
     claim:

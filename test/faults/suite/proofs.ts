@@ -138,6 +138,14 @@ export const PROOFS: readonly Proof[] = [
     workloads: ['append', 'schema', 'levels'],
   },
   {
+    id: 'paused-leader',
+    bugs: ['a paused leader serves weak reads, because its lease never ends'],
+    checks: ['levels'],
+    nemeses: ['pause-leader'],
+    workloads: ['levels'],
+    seconds: 45,
+  },
+  {
     id: 'crash',
     bugs: [
       {

@@ -38,6 +38,7 @@ export const REQUIRED_PATHS: readonly string[] = [
   'members looked up',
   'read at the leader',
   'read at a follower',
+  'weak read held back at a replaced leader',
   'read forwarded to the leader',
   'write forwarded',
   'write failed: RAFT_NOT_LEADER',

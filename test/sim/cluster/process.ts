@@ -53,6 +53,8 @@ export interface ProcessComponents {
     done: (error: Error | undefined) => void,
   ) => void
   readonly onLeader: (process: SimProcess, term: number) => void
+  /** The process is about to handle an event. */
+  readonly onEvent: (process: SimProcess) => void
   /** The process stopped itself, or could not start. */
   readonly onFailed: (process: SimProcess, error: Error) => void
   /** The process has reached a point at which a fault may strike. */
@@ -228,6 +230,7 @@ export class SimProcess {
         pending = events.schedule(this.pausedUntil - events.now, attempt)
         return
       }
+      this.#components.onEvent(this)
       run()
     }
     let pending = events.schedule(delayUs, attempt)

@@ -111,6 +111,9 @@ export class World implements FaultSite {
   readonly #clients: Clients
   readonly #acknowledged: Applied[] = []
   #maxAcknowledged = 0
+  /** Acknowledged writes that `weak` reads may still miss, oldest first, and the highest index of all others. */
+  readonly #recent: { readonly index: number; readonly dueUs: number }[] = []
+  #weakMustSee = 0
   #healing = false
   /** A fault that waits for a process to reach its point, and until when it waits. */
   #ambush: (Ambush & { readonly until: number }) | undefined
@@ -220,6 +223,7 @@ export class World implements FaultSite {
           this.network.send(message, from)
         },
         sendSnapshot: (message, from, done) => this.network.sendSnapshot(message, from, done),
+        onEvent: (process) => this.#checkWeakRead(process),
         onLeader: (process, term) => this.#onLeader(process, term),
         onFailed: (process, error) => this.#onFailed(process, error),
         onPoint: (process, point) => this.#onPoint(process, point),
@@ -444,6 +448,27 @@ export class World implements FaultSite {
     this.#checks.acknowledged(index, term, config, (id) => (this.network.node(id) as SimNode).mirror)
     this.#acknowledged.push({ index, term, result })
     this.#maxAcknowledged = Math.max(this.#maxAcknowledged, index)
+    this.#recent.push({ index, dueUs: this.events.now + 2_000 * this.#plan.settings.electionTimeoutMs })
+  }
+
+  /**
+   * A `weak` read may miss only the writes of the last two election timeouts. It can come before any event: a process that
+   * was paused reads its sockets in any order.
+   */
+  #checkWeakRead({ id, driver, machine }: SimProcess): void {
+    if (driver.role !== 'leader' || !driver.resumed) return
+    while (this.#recent[0] !== undefined && this.#recent[0].dueUs < this.events.now) {
+      this.#weakMustSee = Math.max(this.#weakMustSee, this.#recent.shift()?.index ?? 0)
+    }
+    const { index } = machine.state
+    if (index >= this.#weakMustSee) return
+    if (driver.leaseMs > 0) {
+      throw new Violation(
+        'weak read',
+        `${id} reads at ${index}; ${this.#weakMustSee} was acknowledged long before`,
+      )
+    }
+    if (driver.inherited) this.happened('weak read held back at a replaced leader')
   }
 
   /** Replicas at the same index have the same data, byte for byte. */

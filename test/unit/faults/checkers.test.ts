@@ -29,6 +29,11 @@ describe('levels', () => {
     expect(check(write(0, 1, 1), read(3, 'weak', 0), read(5, 'none', 0))).toEqual([])
   })
 
+  test('levels - weak reads may miss only the last two election timeouts', () => {
+    expect(check(write(0, 1, 1), read(2_001, 'weak', 0), read(9_000, 'none', 0))).toEqual([])
+    expect(check(write(0, 1, 1), read(2_002, 'weak', 0))).toEqual(['too-stale'])
+  })
+
   test('levels - none reads never go back within one process, and never see unwritten data', () => {
     const writes = [write(0, 1, 1), write(2, 3, 2)]
     expect(check(...writes, read(4, 'none', 2), read(6, 'none', 1))).toEqual(['backwards'])

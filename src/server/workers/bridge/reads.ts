@@ -6,7 +6,7 @@
  * thread changes that word before it acknowledges a write, so every caller reads its own writes.
  */
 
-import type { LookupCaller, LookupLevel } from '../../../api/index.ts'
+import { LOOKUP_PERMIT_MS, type LookupCaller, type LookupLevel } from '../../../api/index.ts'
 import type { Counters, Remote } from '../../../base/index.ts'
 import {
   type BudgetedRead,
@@ -19,8 +19,6 @@ import type { Bridge } from './bridge.ts'
 
 /** Pending requests per read level and namespace. */
 const REQUESTS_MAX = 2
-/** A permit also ends after this long, so a main thread that hangs cannot leave a deposed leader serving reads. */
-const PERMIT_MS = 100
 /** The time for the reads of untrusted callers that share a request. The others take turns in the reader pool. */
 const UNTRUSTED_MS = 10
 /** How often to drop idle groups, and to update an idle reader, which would otherwise keep unused memory. */
@@ -139,7 +137,7 @@ export class WorkerReads {
       return permitted === undefined
     })
     if (waiting.length === 0) return
-    const endsMs = performance.now() + PERMIT_MS
+    const endsMs = performance.now() + LOOKUP_PERMIT_MS
     group.requests++
     try {
       const callers = waiting.map(({ caller }) => caller)
@@ -174,7 +172,7 @@ export class WorkerReads {
     const beganMs = performance.now()
     const results = reader.query(read)
     if (results !== undefined) this.#counters.add('http', 'lookups')
-    if (this.#usage.size === 0) setTimeout(() => this.#report(share), PERMIT_MS).unref()
+    if (this.#usage.size === 0) setTimeout(() => this.#report(share), LOOKUP_PERMIT_MS).unref()
     const usage = this.#usage.get(read.namespace) ?? { requests: 0, readTimeMs: 0 }
     this.#usage.set(read.namespace, usage)
     if (results !== undefined && !isCounted) usage.requests++

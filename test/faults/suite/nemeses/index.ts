@@ -7,14 +7,14 @@ import type { Nemesis } from './nemesis.ts'
 import { checkpoints, snapshots, transfers } from './operators.ts'
 import { PARTITIONS } from './partitions.ts'
 import { power } from './power.ts'
-import { kill, outages, pause, restarts } from './processes.ts'
+import { kill, outages, pause, pauseLeader, restarts } from './processes.ts'
 
 export const NEMESES: readonly Nemesis[] = [
   ...[kill, pause, restarts, power],
   ...PARTITIONS,
   ...LINKS,
   ...DISKS,
-  ...[clocks, members, damage, snapshots, transfers],
+  ...[clocks, members, damage, snapshots, transfers, pauseLeader],
   ...[checkpoints, outages],
 ]
 

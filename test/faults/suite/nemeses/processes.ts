@@ -33,6 +33,26 @@ export const pause: Nemesis = {
   },
 }
 
+export const pauseLeader: Nemesis = {
+  name: 'pause-leader',
+  what: 'SIGSTOP to the leader for 6 to 9 s, so that it resumes long after it was replaced',
+  needs: [],
+  async strike(attack) {
+    await withVictims(
+      attack,
+      'pause-leader',
+      'paused',
+      await drawVictims(attack, ['leader']),
+      async (victims) => {
+        for (const node of victims) node.pause()
+        await hold(attack, 6_000, 9_000)
+        for (const node of victims) node.resume()
+        await Promise.all(victims.map((node) => attack.cluster.isReady(node)))
+      },
+    )
+  },
+}
+
 export const restarts: Nemesis = {
   name: 'restarts',
   what: 'all nodes are stopped and started in a row, as in an upgrade',

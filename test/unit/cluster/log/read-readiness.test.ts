@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Consensus } from '../../../../src/cluster/consensus.ts'
-import { untilInherited, untilResumed } from '../../../../src/cluster/log/read-readiness.ts'
+import { untilLeading, untilResumed } from '../../../../src/cluster/log/read-readiness.ts'
 import type { RaftDriver } from '../../../../src/raft/index.ts'
 
 interface State {
@@ -8,7 +8,7 @@ interface State {
   readonly resumed?: boolean
   /** @default as `resumed` */
   readonly readable?: boolean
-  readonly inherited?: boolean
+  readonly leaseMs?: number
 }
 
 /** A driver in this state that never answers. Only the called methods exist. */
@@ -32,18 +32,18 @@ describe('own state', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'CALL_TIMEOUT', outcome: 'not-applied' })
   })
 
-  test('inherited - is only for the leader', async () => {
-    await untilInherited(standing({ role: 'leader', inherited: true }), limits)
-    const follower = standing({ role: 'follower', inherited: false, resumed: true })
-    await expect(untilInherited(follower, limits)).rejects.toMatchObject({ code: 'RAFT_NOT_LEADER' })
+  test('leading - is only for the leader', async () => {
+    await untilLeading(standing({ role: 'leader', leaseMs: 1 }), limits)
+    const follower = standing({ role: 'follower', leaseMs: 0, resumed: true })
+    await expect(untilLeading(follower, limits)).rejects.toMatchObject({ code: 'RAFT_NOT_LEADER' })
   })
 
-  test('inherited - a leader that replays its log says so, one that finds no majority does not', async () => {
-    const leader = { role: 'leader', inherited: false } as const
-    await expect(untilInherited(standing({ ...leader, resumed: false }), limits)).rejects.toMatchObject(
+  test('leading - a leader that replays its log says so, one that finds no majority does not', async () => {
+    const leader = { role: 'leader', leaseMs: 0 } as const
+    await expect(untilLeading(standing({ ...leader, resumed: false }), limits)).rejects.toMatchObject(
       CATCHING_UP,
     )
-    await expect(untilInherited(standing({ ...leader, resumed: true }), limits)).rejects.toMatchObject({
+    await expect(untilLeading(standing({ ...leader, resumed: true }), limits)).rejects.toMatchObject({
       code: 'CALL_TIMEOUT',
     })
   })

@@ -20,7 +20,7 @@ function waitingLeader() {
   const components = {
     identity: { holderOf: () => undefined, sharerOf: () => undefined, admit: () => {} },
     consensus: {
-      ...{ isLeader: true, inherited: false, readable: false, resumed: true },
+      ...{ isLeader: true, inherited: true, leaseMs: 0, readable: false, resumed: true },
       readIndex: () => ready.promise,
       resume: () => ready.promise,
     },

@@ -11,7 +11,7 @@ const READING = { request: REQUEST, executionTimeoutMs: 0 } as unknown as Readin
 function waitingNode() {
   const ready = Promise.withResolvers<number>()
   const consensus = {
-    ...{ isLeader: true, inherited: false, readable: false, resumed: true },
+    ...{ isLeader: true, inherited: true, leaseMs: 0, readable: false, resumed: true },
     status: { lastContactMs: 0 as number | undefined, commit: 5, applied: 5 },
     config: { learners: ['learner'] },
     readIndex: () => ready.promise,

@@ -1,0 +1,43 @@
+/**
+ * The time for which a leader may serve `weak` reads without asking a quorum: one election timeout from when it *sent* the
+ * last heartbeat that a quorum has answered (thesis §6.4.1). Ticks would stand still while the process is paused, and
+ * responses that were queued meanwhile would look fresh if their arrival counted.
+ *
+ * Followers echo a heartbeat's round. So each tick begins a round, whose time is a lower bound for the heartbeats that
+ * carry it. Safety never depends on the lease: a successor can be elected within it, for example after a lost connection.
+ */
+import type { RaftCore } from './core/core.ts'
+
+export class LeaderLease {
+  readonly #durationMs: number
+  /** Rounds of `#term` that may still extend the lease, oldest first. */
+  #rounds: { readonly round: number; readonly endsMs: number }[] = []
+  #term = 0
+  #endsMs = Number.NEGATIVE_INFINITY
+
+  constructor(durationMs: number) {
+    this.#durationMs = durationMs
+  }
+
+  /** Call this before each tick. */
+  tick(core: RaftCore, nowMs: number): void {
+    if (core.role !== 'leader') return
+    if (core.term !== this.#term) {
+      this.#term = core.term
+      this.#rounds = []
+      this.#endsMs = Number.NEGATIVE_INFINITY
+    }
+    while ((this.#rounds[0]?.endsMs ?? nowMs) < nowMs) this.#rounds.shift()
+    this.#rounds.push({ round: core.beginRound(), endsMs: nowMs + this.#durationMs })
+  }
+
+  /** Zero or less without a lease. There is none during a transfer, because the successor does not wait for its end. */
+  leftMs(core: RaftCore, nowMs: number): number {
+    if (core.role !== 'leader' || core.term !== this.#term || core.transferTarget !== undefined) return 0
+    for (let next = this.#rounds[0]; next && next.round <= core.confirmedRound; next = this.#rounds[0]) {
+      this.#endsMs = next.endsMs
+      this.#rounds.shift()
+    }
+    return this.#endsMs - nowMs
+  }
+}
