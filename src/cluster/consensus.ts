@@ -13,6 +13,7 @@ import type {
   RaftStatus,
   ReadScope,
   SnapshotMeta,
+  Successors,
 } from '../raft/index.ts'
 import { DEFAULT_TIMEOUT_MS } from './defaults.ts'
 
@@ -187,7 +188,7 @@ export class Consensus {
   }
 
   /** Resolves once this node no longer leads. Rejects with `RAFT_TRANSFER_FAILED`, or as above. */
-  async transferLeadership(to: NodeId | undefined, limits: CallLimits): Promise<void> {
+  async transferLeadership(to: Successors, limits: CallLimits): Promise<void> {
     await this.#handover?.prepare()
     try {
       await withinLimits<void>(limits, 'unknown', (resolve) => this.#driver.transferLeadership(to, resolve))

@@ -388,9 +388,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const consensus = this.#fatal === undefined ? this.#raft?.consensus : undefined
     if (!this.#init.stepdownOnShutdown || consensus?.isLeader !== true) return true
     try {
-      await this.#services?.leaderPriority.handOver()
-      if (consensus.isLeader)
-        await consensus.transferLeadership(undefined, { timeoutMs: HANDOVER_TIMEOUT_MS })
+      const successors = this.#services?.leaderPriority.successors()
+      await consensus.transferLeadership(successors, { timeoutMs: HANDOVER_TIMEOUT_MS })
       await consensus.untilTermApplied(SUCCESSOR_WAIT_MS)
       return true
     } catch (error) {

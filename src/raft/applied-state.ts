@@ -125,12 +125,6 @@ export class AppliedState {
     else if (!this.applier.installing) this.#recover(core)
   }
 
-  /** A leader that has lost its state cannot serve requests, so it transfers leadership. */
-  stepDownIfLost(core: RaftCore): void {
-    if (!this.loss.isLost || core.role !== 'leader') return
-    if (core.status().transferTarget === undefined) core.transferLeadership()
-  }
-
   #applied(entries: readonly Entry[], results: readonly unknown[]): void {
     const { proposals, reads, wake } = this.#driver
     const last = (entries.at(-1) as Entry).index
@@ -187,7 +181,6 @@ export class AppliedState {
     this.#resumeIndex = Math.max(this.#resumeIndex, this.#core.appliedIndex)
     this.#index = NO_STATE
     proposals.abandon(() => true, leadershipLost(error))
-    this.stepDownIfLost(this.#core)
     wake()
   }
 

@@ -33,6 +33,7 @@ import {
   PendingProposals,
   ReadRequests,
   runLeadershipTransfer,
+  type Successors,
   stoppedError,
   transferFailed,
 } from './requests.ts'
@@ -65,6 +66,7 @@ export class RaftDriver {
   #passDue = false
   #droppedLarge = false
   #stopped = false
+  #steppingDown = false
   #lastContact: number | undefined
   #stopDone: (() => void) | undefined
 
@@ -165,12 +167,21 @@ export class RaftDriver {
       this.#input((core) => {
         this.#lease.tick(core, this.#components.clock.now())
         core.tick()
-        this.#state.stepDownIfLost(core)
+        this.#stepDownIfLost(core)
         promoteLearner(core, promotionLag.next(core))
       })
     })
     if (core.hasReady()) this.#wake()
     done(undefined)
+  }
+
+  /** A leader that has lost its state cannot serve requests, so it transfers leadership. */
+  #stepDownIfLost(core: RaftCore): void {
+    if (!this.#state.loss.isLost || core.role !== 'leader' || this.#steppingDown) return
+    this.#steppingDown = true
+    this.transferLeadership(undefined, () => {
+      this.#steppingDown = false
+    })
   }
 
   /** Passes an input to the core, and schedules a pass for its output. */
@@ -324,6 +335,9 @@ export class RaftDriver {
     } else if (this.#state.applier.backlogBytes > unappliedBytesMax) {
       const message = 'too many writes are waiting to be applied; try again shortly'
       this.#reject(new DebrosError('RAFT_BUSY', message, { retryable: true }), done)
+    } else if (this.#state.loss.isLost && this.role === 'leader') {
+      const message = 'the leader has lost its state, and is handing over; try again'
+      this.#reject(new DebrosError('RAFT_TRANSFERRING', message, { retryable: true }), done)
     } else {
       this.#propose((core) => core.propose(data), done)
     }
@@ -415,13 +429,19 @@ export class RaftDriver {
   }
 
   /** Transfers leadership. Calls back when this node no longer leads. Errors: `RAFT_TRANSFER_FAILED`. */
-  transferLeadership(to: NodeId | undefined, done: Callback): void {
+  transferLeadership(to: Successors, done: Callback): void {
     if (this.#core?.role !== 'leader' || this.#stopped) {
       this.#reject(transferFailed('this node is not the leader'), done)
       return
     }
     const { clock } = this.#components
-    const transfer = { to, clock, settings: this.#init.settings, isStopped: () => this.#stopped }
+    const transfer = {
+      to,
+      clock,
+      settings: this.#init.settings,
+      isStopped: () => this.#stopped,
+      wake: () => this.#wake(),
+    }
     this.#input((core) => runLeadershipTransfer(core, transfer, done))
   }
 

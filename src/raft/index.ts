@@ -47,7 +47,7 @@ export type {
   Snapshots,
   SnapshotTransfer,
 } from './log/snapshots.ts'
-export type { Applied } from './requests.ts'
+export type { Applied, Successors } from './requests.ts'
 export type { ReadScope, Scopes, WriteScope } from './scoped-reads.ts'
 export { type RaftSettings, resolveRaftSettings } from './settings.ts'
 export type {

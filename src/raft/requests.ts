@@ -3,7 +3,7 @@ import { DebrosError, TransitMap } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
 import type { Entry, NodeId } from './core/types.ts'
 import type { Shortcut } from './scoped-reads.ts'
-import type { RaftSettings } from './settings.ts'
+import { type RaftSettings, ticksOf } from './settings.ts'
 import type { Callback, Clock } from './types.ts'
 
 interface Read {
@@ -161,42 +161,63 @@ export function transferFailed(reason: string): DebrosError {
   return new DebrosError('RAFT_TRANSFER_FAILED', reason, { retryable: true })
 }
 
+/** Who may take over: one voter, several with their priorities, or any (undefined). */
+export type Successors = NodeId | ReadonlyMap<NodeId, number> | undefined
+
 interface LeadershipTransfer {
-  /** @default the member with the most complete log, and then the others, since it may just have frozen */
-  readonly to: NodeId | undefined
+  readonly to: Successors
   readonly clock: Clock
-  readonly settings: Pick<RaftSettings, 'electionTimeoutMs' | 'tickMs'>
+  readonly settings: RaftSettings
   readonly isStopped: () => boolean
+  /** Call this when the core has output. */
+  readonly wake: () => void
 }
 
-/** Call this on the leader. Calls back when it no longer leads, or with `RAFT_TRANSFER_FAILED`. */
+/**
+ * Call this on the leader. Calls back when it no longer leads, or with `RAFT_TRANSFER_FAILED`.
+ *
+ * Writes pause during an attempt, so its target must first answer a new heartbeat. The best candidate, by priority and then
+ * by its log, gets half an election timeout for that. After it, the best one that has answered is chosen. Each is tried once.
+ */
 export function runLeadershipTransfer(core: RaftCore, init: LeadershipTransfer, done: Callback): void {
-  const { clock, settings, isStopped } = init
-  const fail = (reason: string): void => clock.defer(() => done(transferFailed(reason), undefined))
-  if (!core.transferLeadership(init.to)) {
-    fail('no other voter can take over')
+  const { to, clock, settings } = init
+  const priorities = typeof to === 'string' ? new Map([[to, 0]]) : to
+  const tried: NodeId[] = []
+  const candidates = () =>
+    core.successors
+      .filter(({ id }) => !tried.includes(id) && (priorities?.has(id) ?? true))
+      .sort((a, b) => (priorities?.get(b.id) ?? 0) - (priorities?.get(a.id) ?? 0))
+  if (candidates().length === 0) {
+    clock.defer(() => done(transferFailed('no other voter can take over'), undefined))
     return
   }
-  const tried: NodeId[] = []
-  let deadline = 0
-  const noteAttempt = (): void => {
-    tried.push(core.status().transferTarget as NodeId)
-    deadline = clock.now() + 2 * settings.electionTimeoutMs
-  }
-  const tryAnother = (): boolean => {
-    const { transferTarget } = core.status()
-    const isSuperseded = transferTarget !== undefined && transferTarget !== tried.at(-1)
-    return init.to === undefined && !isStopped() && !isSuperseded && core.transferLeadership(undefined, tried)
-  }
-  noteAttempt()
-  const poll = clock.every(settings.tickMs, () => {
-    if (core.role !== 'leader') {
-      poll.cancel()
-      done(undefined, undefined)
-    } else if (isStopped() || clock.now() > deadline || core.status().transferTarget === undefined) {
-      if (tryAnother()) return noteAttempt()
-      poll.cancel()
-      fail('the chosen node did not take over in time')
+  const electionTicks = ticksOf(settings.electionTimeoutMs, settings)
+  /** Undefined during an attempt. */
+  let round: number | undefined = core.pollFollowers()
+  let ticks = 0
+  /** Returns false to give up. */
+  const proceed = (): boolean => {
+    if (round === undefined) {
+      if (core.transferTarget !== undefined) return ticks <= 2 * electionTicks
+      round = core.pollFollowers()
+      ticks = 0
+      return candidates().length > 0
     }
+    const asked = round
+    const target = candidates().find(
+      (one, rank) => one.round >= asked && (rank === 0 || 2 * ticks > electionTicks),
+    )
+    if (target === undefined) return ticks <= electionTicks
+    tried.push(target.id)
+    round = undefined
+    ticks = 0
+    return core.transferLeadership(target.id)
+  }
+  const poll = clock.every(settings.tickMs, () => {
+    ticks++
+    const leads = core.role === 'leader'
+    if (leads && !init.isStopped() && proceed()) return init.wake()
+    poll.cancel()
+    done(leads ? transferFailed('the chosen node did not take over in time') : undefined, undefined)
   })
 }

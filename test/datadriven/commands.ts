@@ -118,7 +118,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 
   transfer(cluster, args) {
     cluster.node(positional(args, 0)).input((core) => {
-      if (!core.transferLeadership(args.positional[1])) cluster.say('  nobody can take over')
+      if (!core.transferLeadership(args.positional[1] ?? core.successors[0]?.id))
+        cluster.say('  nobody can take over')
     })
   },
 

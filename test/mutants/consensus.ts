@@ -260,8 +260,8 @@ export const CONSENSUS: readonly Bug[] = [
         edits: [
           edit(
             INTEGRITY,
-            '.find((id) => consensus.config.voters.includes(id))',
-            '.slice(0, 1).find((id) => consensus.config.voters.includes(id))',
+            '.filter((id) => consensus.config.voters.includes(id))',
+            '.slice(0, 1).filter((id) => consensus.config.voters.includes(id))',
           ),
         ],
         caughtBy: [

@@ -263,6 +263,16 @@ export const ELECTIONS: readonly Bug[] = [
         caughtBy: [script('transfer-candidate')],
       },
       {
+        what: 'leadership is offered to a voter that has not just answered',
+        edits: [edit('src/raft/requests.ts', 'one.round >= asked &&', 'one.round >= 0 * asked &&')],
+        caughtBy: [
+          unit(
+            'unit/raft/leadership-transfer',
+            'leadership transfer - to a preferred voter: a frozen one is not asked, and does not pause writes',
+          ),
+        ],
+      },
+      {
         what: 'a leader waits forever for a target that does not take over',
         edits: [
           edit(

@@ -146,7 +146,8 @@ class Play {
         for (const leader of this.#leaders()) for (let i = 0; i < step.count; i++) this.write(leader)
         return
       case 'transfer':
-        for (const leader of this.#leaders()) leader.input((core) => core.transferLeadership(step.to))
+        for (const leader of this.#leaders())
+          leader.input((core) => core.transferLeadership(step.to ?? core.successors[0]?.id))
         return
       case 'change':
         for (const leader of this.#leaders()) leader.input((core) => core.proposeConfigChange(step.changes))

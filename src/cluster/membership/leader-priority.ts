@@ -116,20 +116,15 @@ export class LeaderPriority extends BackgroundJob {
     else await this.#tellLeader(KEEP, EMPTY)
   }
 
-  /** For a leader that stops: tries the healthy voter with the highest priority, if there is one. Never rejects. */
-  async handOver(): Promise<void> {
-    const { consensus, isConnected, logger } = this.#components
+  /** For a leader that stops: all voters, with the priorities of the healthy ones. */
+  successors(): ReadonlyMap<string, number> {
+    const { consensus } = this.#components
     this.#expire(consensus.status.term, this.#now())
-    const connected = consensus.config.members.filter(({ peerId }) => isConnected(peerId)).map(({ id }) => id)
-    const to = [...this.#offers]
-      .filter(([id, { steady }]) => steady > 0 && connected.includes(id) && consensus.hears(id))
-      .sort(([, a], [, b]) => b.priority - a.priority)[0]?.[0]
-    if (to === undefined) return
-    try {
-      await consensus.transferLeadership(to, { timeoutMs: this.#offerMs })
-    } catch (error) {
-      logger.debug({ to, error: errorMessage(error) }, 'the preferred successor did not take over')
+    const priorities = new Map(consensus.config.voters.map((id) => [id, 0]))
+    for (const [id, { priority, steady }] of this.#offers) {
+      if (steady > 0 && consensus.hears(id)) priorities.set(id, priority)
     }
+    return priorities
   }
 
   async #tellLeader(method: string, request: Uint8Array): Promise<void> {

@@ -116,9 +116,10 @@ export class Integrity extends BackgroundJob {
     await consensus.propose(encodeCommand({ kind: 'report', report }), limits)
     const sources = repairSources(report, states)
     if (report.diverged.includes(this.#init.selfId)) {
-      const heir = [...sources, ...report.agreeing].find((id) => consensus.config.voters.includes(id))
-      if (heir === undefined) return
-      await consensus.transferLeadership(heir, { timeoutMs: DEFAULT_TIMEOUT_MS, signal })
+      const voters = [...sources, ...report.agreeing].filter((id) => consensus.config.voters.includes(id))
+      if (voters.length === 0) return
+      const heirs = new Map(voters.map((id) => [id, Number(sources.includes(id))]))
+      await consensus.transferLeadership(heirs, { timeoutMs: DEFAULT_TIMEOUT_MS, signal })
     }
     if (sources.length === 0) return
     const diverged = members.filter(({ id }) => report.diverged.includes(id))

@@ -359,16 +359,30 @@ export class RaftCore {
     return this.#state.transferTarget
   }
 
+  /** Leader: begins a round, and sends it to all followers now. */
+  pollFollowers(): number {
+    const round = this.beginRound()
+    broadcastHeartbeat(this.#state)
+    return round
+  }
+
+  /** Leader: the other voters with the last round that each has answered, by their logs and then by that round. */
+  get successors(): { readonly id: NodeId; readonly round: number }[] {
+    const { progress, config } = this.#state
+    return [...progress]
+      .filter(([id]) => config.voters.includes(id))
+      .sort(([, a], [, b]) => b.match - a.match || b.ackedRound - a.ackedRound)
+      .map(([id, { ackedRound }]) => ({ id, round: ackedRound }))
+  }
+
   /**
-   * Leader: hands over to `to`, or to the most up-to-date voter that was not `tried`. Refuses proposals until that node has
-   * taken over or an election timeout has passed (thesis §3.10). Returns whether there is a node that can take over.
+   * Leader: hands over to `target`. Refuses proposals until that node has taken over or an election timeout has passed
+   * (thesis §3.10). Returns whether it can take over.
    */
-  transferLeadership(to?: NodeId, tried: readonly NodeId[] = []): boolean {
+  transferLeadership(target: NodeId): boolean {
     const state = this.#state
-    if (state.role !== 'leader') return false
-    const target = to ?? this.#bestSuccessor(tried)
-    const progress = target === undefined ? undefined : state.progress.get(target)
-    if (target === undefined || progress === undefined || !isVoter(state.config, target)) return false
+    const progress = state.progress.get(target) // only a leader has any
+    if (progress === undefined || !isVoter(state.config, target)) return false
     state.transferTarget = target
     state.electionElapsed = 0
     maybeFinishTransfer(state, target, progress)
@@ -379,16 +393,6 @@ export class RaftCore {
   standDown(): void {
     const state = this.#state
     if (state.role !== 'follower') state.becomeFollower(state.term, undefined)
-  }
-
-  #bestSuccessor(tried: readonly NodeId[]): NodeId | undefined {
-    const state = this.#state
-    const voters = [...state.progress].filter(
-      ([id]) => state.config.voters.includes(id) && !tried.includes(id),
-    )
-    const heard = voters.filter(([, progress]) => progress.recentActive)
-    const candidates = heard.length > 0 ? heard : voters.filter(([, progress]) => progress.heardLately)
-    return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0]
   }
 
   /** Call this when the write `seq` and all before it are on disk. */

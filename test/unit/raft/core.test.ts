@@ -112,19 +112,6 @@ describe('who answers', () => {
       ['3', false],
     ])
   })
-
-  test('core - right after check-quorum the lead can be handed over', () => {
-    // In one of these ticks, the answers of all nodes are counted and reset.
-    for (let count = 1; count <= SETTINGS.electionTicks; count++) {
-      const cluster = ledCluster()
-      ticks(cluster, '1', count)
-      let handedOver = false
-      cluster.node('1').input((core) => {
-        handedOver = core.transferLeadership()
-      })
-      expect([count, handedOver]).toEqual([count, true])
-    }
-  })
 })
 
 describe('standing down', () => {

@@ -21,7 +21,8 @@ function leaderAmong(states: Record<string, typeof SAME>, { heirLeads = true } =
       setImmediate(done.resolve)
       return { index: 9 }
     },
-    transferLeadership: async (to: string) => {
+    transferLeadership: async (heirs: Map<string, number>) => {
+      const [[to]] = [...heirs].sort(([, a], [, b]) => b - a)
       events.push(`transfer to ${to}`)
       consensus.leaderId = heirLeads ? to : 'somebody else'
     },
