@@ -230,6 +230,7 @@ export async function openRaft(
   }
   sql.onFailed = (error) => driver.stateDamaged(error)
   transport.onMessage = (message) => driver.receive(message)
+  transport.onDataArriving = (id) => driver.dataArriving(id)
   transport.onConnectionLost = (id) => driver.connectionLost(id)
   await promised<void>((done) => driver.start(done))
   cleanup.add('raft', () => new Promise((resolve) => driver.stop(resolve)))

@@ -31,7 +31,7 @@ import {
 import { HOST_DEFAULTS, TCP_OPTIONS } from './defaults.ts'
 import { openFilesMax, pacingHandshakes } from './handshakes.ts'
 import type { PeerIdentity } from './identity.ts'
-import { muxer } from './muxer.ts'
+import { muxer, watchBulkData } from './muxer.ts'
 import { ListenRecorder, tcpTransport } from './tcp.ts'
 
 import type { PeerAddress } from './types.ts'
@@ -117,6 +117,8 @@ type Transports = NonNullable<Libp2pOptions['transports']>
 export class PeerHost<Services extends ServiceMap = ServiceMap> implements AsyncDisposable {
   readonly peerId: string
   status: 'stopped' | 'starting' | 'started' | 'stopping' = 'stopped'
+  /** Called while a protected peer sends much data, see {@link watchBulkData}. */
+  onBulkData: ((peerId: string, connection: Connection) => void) | undefined
 
   readonly #components: PeerHostComponents
   readonly #init: PeerHostInit<Services>
@@ -438,6 +440,10 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       return
     }
     this.#running?.threads?.provideFor(strangers)
+    watchBulkData(connection, () => {
+      if (this.#protectedPeers.has(peerId) && this.allows(peerId, 'inbound'))
+        this.onBulkData?.(peerId, connection)
+    })
     connection.addEventListener('close', (event) => {
       if (this.#dedicated.delete(connection)) return
       this.#endOrphans()

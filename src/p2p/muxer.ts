@@ -7,12 +7,14 @@
  * Replaced if `unshift` of `AbstractMessageStream` (`@libp2p/utils`) makes a stream readable again.
  */
 import { yamux } from '@chainsafe/libp2p-yamux'
-import type { Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import type { Connection, Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
+import { grantRarely } from '../wire/rpc/index.ts'
 import { YAMUX_OPTIONS } from './defaults.ts'
 
 /** A method that is only meant for libp2p's own classes. */
 interface Inside {
+  _newStream?: (...args: unknown[]) => Stream
   onRemoteStream?: (stream: Stream) => void
   onData?: (data: Uint8Array | Uint8ArrayList) => void
   readonly decoder?: { readonly buffer?: Uint8ArrayList }
@@ -23,7 +25,8 @@ type Writable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 export function muxer(): StreamMuxerFactory {
   const factory: StreamMuxerFactory = yamux(YAMUX_OPTIONS)()
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = (connection) => readingInPlace(keepingRequests(create(connection)))
+  factory.createStreamMuxer = (connection) =>
+    readingInPlace(keepingRequests(startingSmall(create(connection))))
   return factory
 }
 
@@ -35,6 +38,19 @@ export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
   inside.onRemoteStream = (stream) => {
     keepRequest(stream)
     onRemoteStream(stream)
+  }
+  return muxer
+}
+
+/** Yamux would double a window for each message that negotiates the protocol, however slow the link is. */
+function startingSmall(muxer: StreamMuxer): StreamMuxer {
+  const inside = muxer as unknown as Inside
+  const newStream = inside._newStream?.bind(inside)
+  if (newStream === undefined) return muxer
+  inside._newStream = (...args) => {
+    const stream = newStream(...args)
+    grantRarely(stream)
+    return stream
   }
   return muxer
 }
@@ -61,6 +77,20 @@ export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
     stream.handleData({ header: { type: 0, flag: 0, streamID, length }, data: data.subarray(HEADER_BYTES) })
   }
   return muxer
+}
+
+/** A record of this size is more than heartbeats and their responses. */
+const BULK_BYTES = 4 * 1024
+
+/** Reports each large record of any stream, long before the message that it belongs to is complete. */
+export function watchBulkData(connection: Connection, onArrived: () => void): void {
+  const { muxer } = connection as unknown as { readonly muxer?: Inside }
+  const onData = muxer?.onData?.bind(muxer)
+  if (muxer === undefined || onData === undefined) return
+  muxer.onData = (data) => {
+    if (data.byteLength >= BULK_BYTES) onArrived()
+    onData(data)
+  }
 }
 
 function keepRequest(stream: Writable<Stream>): void {

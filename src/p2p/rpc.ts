@@ -149,7 +149,7 @@ async function openRpcStream(
   if (!host.allows(peerId, 'outbound')) throw new Error('the link is cut')
   const connection = await host.connect(peer, { signal })
   const stream = await newStream(connection, signal)
-  if (members.has(peerId)) adaptWindow(stream, connection)
+  adaptWindow(stream, connection, () => members.has(peerId))
   const frames = new FrameStream({ stream, allows: (direction) => host.allows(peerId, direction) }, init)
   frames.onBlocked = 'drop'
   return frames
@@ -197,7 +197,7 @@ class RpcServer {
     const { host, members, logger } = this.#components
     const peerId = connection.remotePeer.toString()
     const remoteHost = String(connection.remoteAddr.getComponents()[0]?.value ?? '')
-    if (members.has(peerId)) adaptWindow(stream, connection)
+    adaptWindow(stream, connection, () => members.has(peerId))
     const session: Answerer = new Answerer(
       { stream, allows: (direction) => host.allows(peerId, direction), logger },
       {

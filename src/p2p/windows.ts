@@ -1,7 +1,8 @@
 /**
  * Flow-control windows that follow the delay. A stream carries at most one window per round trip, but whatever the window
  * has beyond the bandwidth-delay product waits in a queue, ahead of heartbeats. So a window is the amount that arrived
- * in a round trip plus some slack: it grows while it is the limit, and then queues data for that slack, at any speed.
+ * in a round trip plus some slack: it grows while it is the limit, and then queues data for that slack, at any speed. It
+ * starts small, because credit cannot be taken back if the link turns out to be slow.
  *
  * Yamux's own tuning is no substitute: it takes every busy stream to the maximum, even on a slow link, and never back.
  */
@@ -11,17 +12,22 @@ import { HOST_DEFAULTS } from './defaults.ts'
 
 const PINGS = 8
 
-/** With a shorter round trip, the smallest windows carry more than 50 MB/s. */
+/** A quarter of a second at 2 Mbit/s, and twice the credit that a receiver holds back. */
+const WINDOW_BYTES_MIN = 64 * 1024
+
+/** With a shorter round trip, `nearBytesMax` carries more than 50 MB/s. */
 const ROUND_TRIP_MS_MIN = 10
 /** A longer one was probably measured during a stall. */
 const ROUND_TRIP_MS_MAX = 400
 
 /** Enough for busy nodes, which grant credit late, and far below the default election timeout. */
-const SLACK = Object.freeze({ roundTrips: 3, msMax: 200 })
+const SLACK_MS = 200
 
 export interface AdaptiveWindowInit {
   readonly bytesMin: number
   readonly bytesMax: number
+  /** The limit for a peer that is not known to be distant. @default bytesMin */
+  readonly nearBytesMax?: number
   /** Without queues. 0 if unknown. */
   readonly roundTripMs: () => number
 }
@@ -37,15 +43,15 @@ export class AdaptiveWindow {
   }
 
   get bytes(): number {
-    const { bytesMin, bytesMax } = this.#init
-    return Math.max(bytesMin, Math.min(bytesMax, Math.max(this.#periodBytes, this.#previousBytes)))
+    const { bytesMin, bytesMax, nearBytesMax = bytesMin, roundTripMs } = this.#init
+    const limit = roundTripMs() < ROUND_TRIP_MS_MIN ? nearBytesMax : bytesMax
+    return Math.max(bytesMin, Math.min(limit, Math.max(this.#periodBytes, this.#previousBytes)))
   }
 
   delivered(bytes: number, nowMs: number): void {
     if (nowMs >= this.#periodEndsMs) {
       const roundTripMs = Math.min(this.#init.roundTripMs(), ROUND_TRIP_MS_MAX)
-      const periodMs = roundTripMs + Math.min(SLACK.roundTrips * roundTripMs, SLACK.msMax)
-      this.#periodEndsMs = roundTripMs < ROUND_TRIP_MS_MIN ? nowMs : nowMs + periodMs
+      this.#periodEndsMs = nowMs + roundTripMs + SLACK_MS
       this.#previousBytes = this.#periodBytes
       this.#periodBytes = 0
     }
@@ -53,8 +59,9 @@ export class AdaptiveWindow {
   }
 }
 
-/** Private parts of yamux's streams. If a later version has others, windows keep their smallest size. */
+/** Private parts of yamux's streams. If a later version has others, yamux sizes the windows. */
 interface Inside {
+  recvWindow?: number
   maxStreamWindowSize?: number
   handleData?(frame: { readonly header: { readonly length: number } }): void
 }
@@ -85,21 +92,28 @@ export function measureRoundTrip(connection: Connection): () => number {
 }
 
 /**
- * Lets the stream's receive window grow. Only for members, because a peer can feign any delay, and only for streams that
+ * Sizes the stream's receive window. Only for members, because a peer can feign any delay, and only for streams that
  * are never paused, because the read buffer does not grow. Senders of all versions use the credit that they get.
  */
-export function adaptWindow(stream: Stream, connection: Connection): void {
+export function adaptWindow(stream: Stream, connection: Connection, isMember = () => true): void {
   const inside = stream as Inside
   const handleData = inside.handleData?.bind(inside)
   if (handleData === undefined) return
-  const window = new AdaptiveWindow({
-    bytesMin: HOST_DEFAULTS.streamWindowBytesMax,
-    bytesMax: MEMBER_WINDOW_BYTES_MAX,
-    roundTripMs: measureRoundTrip(connection),
-  })
+  const sizes = { bytesMin: WINDOW_BYTES_MIN, nearBytesMax: HOST_DEFAULTS.streamWindowBytesMax }
+  const begin = () =>
+    new AdaptiveWindow({
+      ...sizes,
+      bytesMax: MEMBER_WINDOW_BYTES_MAX,
+      roundTripMs: measureRoundTrip(connection),
+    })
+  let window = isMember() ? begin() : undefined
   inside.handleData = (frame) => {
+    // A node keeps the stream on which it has asked to join.
+    if (window === undefined && !isMember()) return handleData(frame)
+    window ??= begin()
     window.delivered(frame.header.length, performance.now())
-    inside.maxStreamWindowSize = window.bytes
+    inside.recvWindow = window.bytes
+    inside.maxStreamWindowSize = inside.recvWindow
     handleData(frame)
   }
 }

@@ -317,6 +317,11 @@ export class RaftDriver {
     this.#membership.learn(members, this.#core.knownMembers)
   }
 
+  /** Call this while bulk data from `id` is arriving, of any protocol. */
+  dataArriving(id: NodeId): void {
+    if (this.#membership.retired !== 'deaf') this.#input((core) => core.dataArriving(id))
+  }
+
   /** Call this when the system on which `id` runs has closed its connection to this node. */
   connectionLost(id: NodeId): void {
     this.#input((core) => core.connectionLost(id))

@@ -56,9 +56,9 @@ export class RaftLink {
   readonly #backoff: Backoff
   #session: LinkSession | undefined
   #earlierBytesSent = 0
-  /** Number of the last ping, and of the last one answered in this session. */
+  /** Number of the last ping, and its value at the last sign of life in this session. */
   #pingsSent = 0
-  #pingsAnswered = 0
+  #pingsWhenHeard = 0
   /** Ends the current pause early. */
   #wake: (() => void) | undefined
 
@@ -105,6 +105,11 @@ export class RaftLink {
   /** Call this when the member has just connected to us. Uses that connection instead of waiting. */
   peerConnected(): void {
     this.#wake?.()
+  }
+
+  /** Call this when bulk data arrives, behind which pongs may be queued. */
+  heardOn(connection: Connection): void {
+    if (connection === this.connection) this.#pingsWhenHeard = this.#pingsSent
   }
 
   close(): void {
@@ -199,7 +204,7 @@ export class RaftLink {
     const endPreference = this.#components.host.prefer(session.connection)
     this.#queues.control.attach(control)
     this.#queues.append.attach(append)
-    this.#pingsAnswered = this.#pingsSent
+    this.#pingsWhenHeard = this.#pingsSent
     const timer = setInterval(() => this.#ping(session), this.#init.timings.pingIntervalMs)
     const onClosed = (): void => {
       void control.close()
@@ -222,10 +227,10 @@ export class RaftLink {
   /**
    * TCP takes many minutes to notice a peer that has disappeared. Unanswered pings are counted, and not
    * timed: if this process itself was stalled, it reads the pongs that have arrived before it counts the
-   * next one.
+   * next one. A late pong counts, too, because a slow link is not a dead one.
    */
   #ping(session: LinkSession): void {
-    if (this.#pingsSent - this.#pingsAnswered >= this.#init.timings.pingsUnansweredMax) {
+    if (this.#pingsSent - this.#pingsWhenHeard >= this.#init.timings.pingsUnansweredMax) {
       session.connection.abort(new Error('the member does not answer pings'))
       return
     }
@@ -235,7 +240,7 @@ export class RaftLink {
 
   #onControlReply(reply: StreamReply): void {
     if (reply.welcome !== undefined) this.snapshotWindowBytes = reply.welcome.snapshotWindowBytes
-    if (reply.pong !== undefined) this.#pingsAnswered = Math.min(reply.pong, this.#pingsSent)
+    if (reply.pong !== undefined) this.#pingsWhenHeard = this.#pingsSent
   }
 
   #pause(delayMs: number): Promise<void> {

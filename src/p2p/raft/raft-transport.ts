@@ -63,6 +63,8 @@ export class RaftTransport implements Transport {
   onMessage: ((message: Message) => void) | undefined
   /** The system closed the connection to this member: its process probably died. */
   onConnectionLost: ((id: string) => void) | undefined
+  /** Bulk data from this member is arriving, so its messages may be late. */
+  onDataArriving: ((id: string) => void) | undefined
   readonly #components: RaftTransportComponents
   readonly #init: RaftTransportInit
   readonly #timings: LinkTimings
@@ -103,6 +105,12 @@ export class RaftTransport implements Transport {
         this.#connectionLost(member)
       }
     })
+    this.#components.host.onBulkData = (peerId, connection) => {
+      const member = this.#components.members.byPeerId(peerId)
+      if (member === undefined) return
+      this.#links.get(member.id)?.heardOn(connection)
+      this.onDataArriving?.(member.id)
+    }
     this.#running = { removeListener }
     await this.#inbound.start()
     this.#updateLinks()

@@ -15,6 +15,7 @@ import {
   campaign,
   checkQuorum,
   countOwnVote,
+  dataArriving,
   leaderConnectionLost,
   preCampaign,
   receiveVoteRequest,
@@ -186,6 +187,8 @@ export class RaftCore {
     const state = this.#state
     const isRequest = message.type === 'pre-vote' || message.type === 'vote'
     if (message.term > state.term) {
+      // A leader that campaigns has stepped down, so its data excuses nothing.
+      if (isRequest && message.from === state.leader) state.excusedTicks = Number.POSITIVE_INFINITY
       if (message.type === 'pre-vote' && state.hearsLeader)
         state.earlyPreVote = { request: message, ticks: 0 }
       if (isRequest && !message.transfer && state.hearsLeader) return false
@@ -241,6 +244,7 @@ export class RaftCore {
     if (state.role !== 'follower') state.becomeFollower(state.term, from)
     else state.setLeader(from)
     state.electionElapsed = 0
+    state.excusedTicks = 0
   }
 
   #receiveHeartbeat(message: Extract<Message, { type: 'heartbeat' }>): void {
@@ -274,6 +278,11 @@ export class RaftCore {
   /** Call this if an earlier process left the state; see {@link askAroundAfterRestart}. */
   restarted(): void {
     askAroundAfterRestart(this.#state)
+  }
+
+  /** See {@link dataArriving}. */
+  dataArriving(id: NodeId): void {
+    dataArriving(this.#state, id)
   }
 
   /** The system closed the connection to `id`; see {@link leaderConnectionLost}. */

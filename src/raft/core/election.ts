@@ -19,6 +19,9 @@ const QUICK_PRE_VOTES = 2
  */
 const VOTE_PATIENCE = 5
 
+/** Arriving data puts off an election for at most this many timeouts, because its sender may no longer lead. */
+const EXCUSED_TIMEOUTS = 10
+
 type VoteRequest = Extract<Message, { type: 'pre-vote' | 'vote' }>
 type VoteResponse = Extract<Message, { type: 'pre-vote-response' | 'vote-response' }>
 
@@ -132,6 +135,21 @@ export function checkQuorum(state: CoreState): void {
     return
   }
   for (const progress of state.progress.values()) progress.beginPeriod()
+}
+
+/**
+ * Bulk data from `id` is arriving, and its heartbeats or responses may be queued behind that. So it counts as alive. A
+ * follower answers in place of an overdue heartbeat, with a round that confirms nothing.
+ */
+export function dataArriving(state: CoreState, id: NodeId): void {
+  const progress = state.progress.get(id)
+  if (progress !== undefined) progress.recentActive = true
+  const { electionTicks, heartbeatTicks } = state.settings
+  if (state.leader !== id || state.role !== 'follower' || state.electionElapsed <= heartbeatTicks) return
+  state.excusedTicks += state.electionElapsed
+  if (state.excusedTicks > EXCUSED_TIMEOUTS * electionTicks) return
+  state.electionElapsed = 0
+  state.send({ type: 'heartbeat-response', from: state.id, to: id, term: state.term, round: 0 })
 }
 
 /**

@@ -72,6 +72,8 @@ export class CoreState {
   role: Role = 'follower'
   leader: NodeId | undefined
   electionElapsed = 0
+  /** Ticks by which arriving data has put off an election since the leader's last message. */
+  excusedTicks = 0
   heartbeatElapsed = 0
   commitNoticeElapsed = 0
   randomizedElectionTicks = 0

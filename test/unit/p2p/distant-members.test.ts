@@ -153,13 +153,23 @@ test('distant members - the windows for calls grow only between members', async 
   for (const isMember of [false, true]) {
     await using cleanup = new Cleanup()
     const nodes = [await startNode(cleanup, 'a'), await startNode(cleanup, 'b')]
-    const members = { has: () => isMember }
+    const members = { has: () => false }
     const [caller, server] = nodes.map(({ host }) => new RpcService({ host, members, logger: silentLogger }))
     server.handle('echo', 'anyone', async (request) => request)
     await server.start()
     cleanup.add(() => caller.stop())
     const request = new Uint8Array(16_000)
+    // The stream is older than the membership.
+    await caller.call(nodes[1].member, 'echo', request, { timeoutMs: 60_000 })
+    members.has = () => isMember
     for (let i = 0; i < 100; i++) await caller.call(nodes[1].member, 'echo', request, { timeoutMs: 60_000 })
     expect(nodes.map((node) => largestWindow(node) > MIB)).toEqual([isMember, isMember])
   }
+})
+
+test('distant members - a window does not grow before data has shown the speed of the link', async () => {
+  await using cleanup = new Cleanup()
+  const { b } = await startPair(cleanup)
+  const credits = connections(b).flatMap(({ streams }) => streams.map((one) => one.recvWindowCapacity))
+  expect(Math.max(...credits)).toBeLessThanOrEqual(MIB / 4)
 })

@@ -44,7 +44,7 @@ interface Inside extends Pick<AbstractMessageStream, Public> {
 export function takeShortcuts(stream: MessageStream): void {
   const inside = stream as unknown as Inside
   if (!isKnown(inside)) return
-  grantRarely(inside)
+  grantRarely(stream)
   receiveDirectly(inside)
   sendDirectly(inside)
 }
@@ -64,7 +64,8 @@ function isKnown(stream: Inside): boolean {
  * Yamux grants new credit for each piece of data. As long as the amount is far below the smallest window (256 KiB), no
  * sender has to wait for it.
  */
-function grantRarely(stream: Inside): void {
+export function grantRarely(ofYamux: MessageStream): void {
+  const stream = ofYamux as unknown as Inside
   const grant = stream.sendWindowUpdate?.bind(stream)
   const numbers = [stream.state, stream.recvWindow, stream.recvWindowCapacity]
   if (grant === undefined || !numbers.every(Number.isSafeInteger)) return
