@@ -42,16 +42,18 @@ export class RevocationFreshness {
   }
 
   get isFresh(): boolean {
-    return this.#heardMs !== undefined
+    return this.#heardMs !== undefined && this.#components.clock.now() - this.#heardMs <= LEADERLESS_MS
   }
 
   #look(): void {
     if (this.#heardMs === undefined) return
     const { clock, consensus } = this.#components
-    const nowMs = clock.now()
-    // A node that has just lost leadership reports its contact with the leader before it, which may be long ago.
-    this.#heardMs = Math.max(this.#heardMs, nowMs - (consensus.status.lastContactMs ?? Infinity))
-    if (nowMs - this.#heardMs <= LEADERLESS_MS) return
+    // Tested first: after a pause, a deposed leader still believes that it leads, and queued messages look recent.
+    if (this.isFresh) {
+      // A node that has just lost leadership reports its contact with the leader before it, which may be long ago.
+      this.#heardMs = Math.max(this.#heardMs, clock.now() - (consensus.status.lastContactMs ?? Infinity))
+      return
+    }
     this.#heardMs = undefined
     this.#onEnded()
   }

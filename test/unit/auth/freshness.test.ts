@@ -51,6 +51,17 @@ test('vouching - a node that has lost the lead counts from then on', async () =>
   expect(ends).toMatchObject([LEADERLESS])
 })
 
+test('vouching - a node that was paused for too long asks a leader first, even if it believes that it leads', async () => {
+  const { identity, around, key, ends, follow } = await nodeWithKey()
+  follow(await identity.authenticate(key, FAR))
+  around.pause(2 * LEADERLESS_MS)
+  around.hasLeader = false
+  await expect(identity.authenticate(key, FAR)).rejects.toMatchObject(LEADERLESS)
+  around.hasLeader = true
+  around.pass(1_000)
+  expect(ends).toMatchObject([LEADERLESS])
+})
+
 test('vouching - the time counts from the question, because the answer may be older than it arrives', async () => {
   const { identity, around, key, ends, follow } = await nodeWithKey()
   around.answerMs = 2_000

@@ -10,6 +10,8 @@ import type { Clock } from '../../../src/raft/index.ts'
 interface Surroundings {
   /** Advances the clock by a second at a time. */
   readonly pass: (ms: number) => void
+  /** Advances the clock while the process is stopped, so that no timer fires. */
+  readonly pause: (ms: number) => void
   /** Whether this node can reach the leader. */
   hasLeader: boolean
   /** Set while the node leads, but has not applied what earlier leaders committed. Catching up calls it. */
@@ -35,6 +37,9 @@ export async function nodeWithKey() {
     change: (column, timeMs) => {
       const changed = { columns: [...columns, column], values: [[...stored.slice(0, -1), 2, timeMs]] }
       identity.applied([{ kind: 'rows', types: [], time: 0, ...changed }])
+    },
+    pause: (ms) => {
+      nowMs += ms
     },
     pass: (ms) => {
       for (let left = ms; left > 0; left -= 1_000) {
