@@ -50,10 +50,7 @@ const KEPT_CHANGES: readonly Change[] = [
   ),
   start('sqlite3PagerRollback', 'pPager->changedAt = pPager->committedAt;'),
   // A commit writes the first page even if all changes were rolled back to a savepoint.
-  start(
-    'vdbeCommit',
-    'MAIN_PAGER(db)->commitsNothing = MAIN_PAGER(db)->changedAt==MAIN_PAGER(db)->committedAt;',
-  ),
+  start('sqlite3PagerCommitPhaseOne', 'pPager->commitsNothing = pPager->changedAt==pPager->committedAt;'),
   start(
     'sqlite3PagerCommitPhaseTwo',
     `if( !pPager->commitsNothing ) pPager->committedAt = ++changeClock;

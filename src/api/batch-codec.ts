@@ -8,16 +8,17 @@ import {
   type StepError,
   type StepResult,
 } from '../sql/portable/index.ts'
-import { BatchCall, BatchReply, type BatchResult, type BatchSession, decodeFrame } from '../wire/index.ts'
-import type { BatchResponse, InTransaction } from './batches.ts'
 import {
+  BatchCall,
+  BatchReply,
+  type BatchResult,
+  type BatchSession,
+  decodeFrame,
   errorDetailsFromWire,
   errorDetailsToWire,
-  parameterFromWire,
-  parameterToWire,
-  statementsFromWire,
-  statementToWire,
-} from './sql-codec.ts'
+} from '../wire/index.ts'
+import type { BatchResponse, InTransaction } from './batches.ts'
+import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
 
 export function encodeBatchCall({ steps, state, transaction }: SqlBatch & InTransaction): Uint8Array {
   const wire = steps.map((step, i) => ({

@@ -1,5 +1,5 @@
 /** Converts SQL statements and results to and from their wire form. */
-import { assertNever, type SqlErrorDetails, type SqlReason } from '../base/index.ts'
+import { assertNever } from '../base/index.ts'
 import type {
   AnySqlResult,
   DeviceBatch,
@@ -13,7 +13,8 @@ import type {
 } from '../sql/index.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../sql/portable/index.ts'
 import {
-  type SqlErrorDetails as WireDetails,
+  errorDetailsFromWire,
+  errorDetailsToWire,
   SqlMode as WireMode,
   type SqlRequest as WireRequest,
   type SqlResult as WireResult,
@@ -180,19 +181,6 @@ export function sqlResultToWire(result: AnySqlResult): WireResult {
       return { error: result.message, errorDetails: result.details && errorDetailsToWire(result.details) }
     default:
       return assertNever(result)
-  }
-}
-
-export function errorDetailsToWire({ extendedCode = 0, reason, keptChanges }: SqlErrorDetails): WireDetails {
-  return { extendedCode, reason: reason ?? '', keptChanges }
-}
-
-export function errorDetailsFromWire({ extendedCode, reason, keptChanges }: WireDetails): SqlErrorDetails {
-  // The reason may be one that a later version has added.
-  return {
-    ...(extendedCode && { extendedCode }),
-    ...(reason && { reason: reason as SqlReason }),
-    keptChanges,
   }
 }
 

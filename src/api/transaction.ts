@@ -65,7 +65,7 @@ export async function runInteractive<T>(
       const { failure } = attempt
       await attempt.rollBack()
       const isSafe = failure instanceof DebrosError && failure.outcome === 'not-applied'
-      if (!(isSafe && RERUN.has(failure.code) && count < attemptsMax)) throw error
+      if (!(isSafe && RERUN.has(failure.code) && count < attemptsMax)) throw attempt.undone(error)
     }
     const pauseMs = Math.random() * Math.min(BACKOFF_MS * 2 ** count, BACKOFF_MAX_MS)
     await limited(() => new Promise((resolve) => setTimeout(resolve, pauseMs)))
@@ -77,6 +77,8 @@ class Attempt {
   /** Why the transaction is over. Later statements must not be sent: they would each commit on their own. */
   failure: Error | undefined
   #last: Omit<BatchResponse, 'results'> = { state: NEW_SESSION }
+  /** The errors of statements that have left some of their changes in the transaction. */
+  readonly #partial = new WeakSet<DebrosError>()
   readonly #ended = new AbortController()
   readonly #batches: BatchService
   readonly #begin: string
@@ -103,8 +105,16 @@ class Attempt {
     if (failed === undefined && (isCommit || response.transaction))
       return queryResultOfStep(response.results.at(-1))
     const error = failed ? errorOf(failed) : commitUnknown()
+    if (error.details?.keptChanges) this.#partial.add(error)
     if (response.transaction === undefined || error.code.startsWith('TRANSACTION_')) this.failure = error
     throw error
+  }
+
+  /** The error to report after a rollback, which has also undone what a failed statement had kept. */
+  undone(error: unknown): unknown {
+    if (!(error instanceof DebrosError && this.#partial.has(error))) return error
+    const details = { ...error.details, keptChanges: false }
+    return new DebrosError(error.code, error.message, { details, cause: error })
   }
 
   async commit(): Promise<void> {
@@ -169,7 +179,7 @@ class Scope implements SqlTransaction {
         await this.#attempt.send('ROLLBACK TO debros_nested').catch(() => {
           this.#attempt.failure ??= toError(error)
         })
-        throw error
+        throw this.#attempt.undone(error)
       } finally {
         if (this.#state === 'nested') this.#state = 'open'
         if (this.#attempt.failure === undefined) await this.#attempt.send('RELEASE debros_nested')
@@ -208,7 +218,8 @@ function errorOf({ code, message, details }: StepError): DebrosError {
   if (code === 'SQLITE_BUSY')
     return new DebrosError('TRANSACTION_CONFLICT', message, { retryable: true, details })
   const isOfStatement = /^(?:SQLITE_|SQL_PARSE_|SQL_NO_|SQL_MANY_|ARGS_)/.test(code)
-  return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message, { details })
+  const outcome = details?.keptChanges ? 'unknown' : 'not-applied'
+  return new DebrosError(isOfStatement ? 'SQL_FAILED' : code, message, { details, outcome })
 }
 
 function misuse(message: string): DebrosError {

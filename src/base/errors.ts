@@ -28,11 +28,14 @@ const SQLITE_CODES: Readonly<Record<number, string>> = {
   25: 'SQLITE_RANGE',
 }
 
+const OF_STATEMENTS = new Set(['SQL_FAILED', 'SQL_ERROR', 'SQL_REFUSED'])
+
 export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExtendedCode'>
 
 /** The fields that describe a failed statement. Undefined for other errors. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  if (!details && code !== 'SQL_FAILED' && code !== 'SQL_ERROR' && code !== 'SQL_REFUSED') return undefined
+  // Conflicts and limits can have details, too. But applications take these codes for a fault of the statement.
+  if (!OF_STATEMENTS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   const constraint = CONSTRAINTS[extendedCode]
   const sqliteCode = SQLITE_CODES[extendedCode & 0xff]

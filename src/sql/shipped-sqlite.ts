@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: '3ba62fd1de544e41a8e91e1b9d434eb18fca4128b6e967c06ee97fa552dbff1f',
+    sha256: 'fa7c97901f09850919af3442c93f6754e13eac0f13dc12841f23843979758294',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

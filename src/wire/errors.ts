@@ -1,5 +1,5 @@
-import { DebrosError, type Outcome, type SqlReason } from '../base/index.ts'
-import { type RpcError, RpcOutcome } from './generated/rpc.ts'
+import { DebrosError, type Outcome, type SqlErrorDetails, type SqlReason } from '../base/index.ts'
+import { type RpcError, type RpcErrorDetails, RpcOutcome } from './generated/rpc.ts'
 import { ERROR_MESSAGE_LENGTH_MAX } from './limits.ts'
 
 const CODE_PATTERN = /^[A-Z][A-Z0-9_]{0,63}$/
@@ -18,7 +18,7 @@ export function errorToWire(error: DebrosError): RpcError {
     message: error.message.slice(0, ERROR_MESSAGE_LENGTH_MAX),
     retryable: error.retryable,
     outcome: OUTCOMES[error.outcome],
-    details: details && { ...details, extendedCode: details.extendedCode ?? 0, reason: details.reason ?? '' },
+    details: details && errorDetailsToWire(details),
   }
 }
 
@@ -29,12 +29,30 @@ export function errorFromWire(error: RpcError): DebrosError {
   return new DebrosError(code, error.message.slice(0, ERROR_MESSAGE_LENGTH_MAX), {
     retryable: error.retryable,
     outcome: outcomeFromWire(error.outcome),
-    details: details && {
-      ...(details.extendedCode && { extendedCode: details.extendedCode }),
-      ...(details.reason && { reason: details.reason as SqlReason }), // or one that a later version has added
-      keptChanges: details.keptChanges,
-    },
+    details: details && errorDetailsFromWire(details),
   })
+}
+
+/** For every message of `proto/` with these fields. */
+export function errorDetailsToWire({
+  extendedCode = 0,
+  reason,
+  keptChanges,
+}: SqlErrorDetails): RpcErrorDetails {
+  return { extendedCode, reason: reason ?? '', keptChanges }
+}
+
+/** The reason may be one that a later version has added. */
+export function errorDetailsFromWire({
+  extendedCode,
+  reason,
+  keptChanges,
+}: RpcErrorDetails): SqlErrorDetails {
+  return {
+    ...(extendedCode && { extendedCode }),
+    ...(reason && { reason: reason as SqlReason }),
+    keptChanges,
+  }
 }
 
 function outcomeFromWire(outcome: RpcOutcome): Outcome {

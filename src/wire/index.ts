@@ -1,3 +1,4 @@
+export { errorDetailsFromWire, errorDetailsToWire } from './errors.ts'
 export { FrameDecoder, framePrefix } from './framing.ts'
 export * from './generated/batch.ts'
 export * from './generated/certificate.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { createDatabaseClient, type NetworkClient } from '../../src/client/index.ts'
+import { createDatabaseClient, DebrosError, type NetworkClient } from '../../src/client/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { startGateway } from './gateway.ts'
@@ -91,6 +91,26 @@ test('SQL errors - pass through I/O workers', async () => {
 test('SQL errors - a transaction keeps nothing, even with OR FAIL', async () => {
   const failed = client.database().transaction(['INSERT OR FAIL INTO t VALUES (2, 2), (1, 1)'])
   await expect(failed).rejects.toMatchObject(DUPLICATE)
+})
+
+test('SQL errors - rows that a statement leaves in an interactive transaction count until it is rolled back', async () => {
+  const partial = 'INSERT OR FAIL INTO t VALUES (2, 2), (1, 1)'
+  const database = client.database()
+  await expect(database.transaction((tx) => tx.query(partial))).rejects.toMatchObject(DUPLICATE)
+  const nested = await database.transaction((tx) =>
+    rejection(tx.transaction((inner) => inner.query(partial))),
+  )
+  expect(nested).toMatchObject({ ...DUPLICATE, details: { keptChanges: false } })
+  const caught = await database.transaction((tx) => rejection(tx.query(partial)))
+  expect(caught).toMatchObject({ ...DUPLICATE, outcome: 'unknown' })
+  expect((await database.query('SELECT count(*) FROM t')).values).toEqual([[2]])
+})
+
+test('SQL errors - a conflict has a reason, but no sqlCode, which applications take for a permanent failure', () => {
+  const error = new DebrosError('TRANSACTION_CONFLICT', '', {
+    details: { reason: 'conflict', keptChanges: false },
+  })
+  expect(error.sqlCode).toBeUndefined()
 })
 
 test("SQL errors - rqlite's API has details only on request, and the console always", async () => {

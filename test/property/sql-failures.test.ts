@@ -160,6 +160,7 @@ const special = fc
   .tuple(
     fc.constantFrom(
       'PRAGMA database_list',
+      'VACUUM; SELECT nope',
       'EXPLAIN UPDATE stock SET qty = 1',
       'ALTER TABLE stock ALTER COLUMN qty TO qty INTEGER UNIQUE',
     ),

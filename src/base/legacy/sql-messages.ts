@@ -49,10 +49,12 @@ const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
+  // These have no statement journal, so the rows before them may have been committed, see `standAlone`.
+  const isTypeError = extendedCode === 3091 || extendedCode === 20
   return {
     ...(extendedCode && { extendedCode }),
     ...(reason && { reason }),
-    keptChanges: message.endsWith(KEPT) || MAY_APPLY_IN_PART.test(text),
+    keptChanges: message.endsWith(KEPT) || MAY_APPLY_IN_PART.test(text) || (text !== '' && isTypeError),
   }
 }
 

@@ -11,7 +11,7 @@ import type { BatchStep, StepResult, TypedValue } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
-import { pragmaTableUse } from '../text/pragmas.ts'
+import { reportsOnConnection } from '../text/sql-filter.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
 
@@ -62,9 +62,7 @@ export class Recording extends StepRunner {
     const result = this.#run(step, timeMs, wantsRows)
     const digest = this.#digest.end(result)
     const [segment] = this.init.analyses.get(sql).segments
-    // EXPLAIN and these PRAGMAs report on the connection, not on the data.
-    const reports = segment?.effect === 'read' && pragmaTableUse(segment.pragma ?? '') === 'refused'
-    const isLocal = segment?.explain || reports
+    const isLocal = segment !== undefined && reportsOnConnection(segment)
     if (!isLocal || segment?.session === 'setting')
       this.#steps.push({ ...step, record: [timeMs, isLocal ? '' : digest] })
     return result

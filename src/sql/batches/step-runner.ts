@@ -229,13 +229,13 @@ export class StepRunner {
   }
 }
 
-function problemOf({ segments, refusal }: SqlText): StepError | undefined {
+function problemOf({ segments, refusal, isDenied }: SqlText): StepError | undefined {
   const error = (code: string, text: string, why?: SqlReason): StepError => ({
     ...errorResult(text, why),
     code,
   })
   if (segments.length > 1) return error('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
-  if (refusal !== undefined) return error('SQL_REFUSED', refusal, 'refused')
+  if (refusal !== undefined) return error('SQL_REFUSED', refusal, isDenied ? 'denied' : 'refused')
   return segments.length === 0 ? error('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
 }
 

@@ -56,7 +56,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
   }
   // Restricted callers cannot use the session, nor change tables.
   if (command.caller !== undefined)
-    return { ...traits, usesSession: false, reshapes: false, writesRules: false }
+    return { ...traits, usesSession: false, reshapes: false, inspectsConnection: false, writesRules: false }
   return isFirstLevel ? { ...traits, refusal: undefined, usesSession: false } : traits
 }
 

@@ -75,10 +75,12 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
         applyDeviceWrites(this.#forDevices, { ...command, device: command.device }, recorder) ?? TRIAL_STOPPED
       )
     }
-    const { refusal, writesRules, reshapes, usesSession } = this.#traitsOf(command)
+    const { refusal, writesRules, reshapes, usesSession, inspectsConnection } = this.#traitsOf(command)
     if (refusal !== undefined) return [errorResult(refusal, 'refused')]
     // These read the whole schema again, which no budget bounds.
-    if (command.isTrial === true && (writesRules || reshapes || usesSession)) return TRIAL_STOPPED
+    const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
+    const reopens = writesRules || reshapes || usesSession || (inspectsConnection && !isLegacy)
+    if (command.isTrial === true && reopens) return TRIAL_STOPPED
     const { analyses } = this.components
     if (!writesRules || analyses.featureLevel < RESTRICTED_CALLERS_LEVEL)
       return this.#apply(command, keeper, recorder)

@@ -273,7 +273,7 @@ class CopyReader {
   #textOf(sql: string): string {
     const limited = this.#limit()?.get(sql)
     if (limited === undefined) return sql
-    if (limited.refusal !== undefined) throw new StatementError(limited.refusal)
+    if (limited.refusal !== undefined) throw new StatementError(limited.refusal, { reason: 'denied' })
     return limited.segments[0]?.sql ?? sql
   }
 

@@ -219,7 +219,7 @@ class DeviceWrites {
       })
     if (problem === undefined) return applied()
     // Before feature level 6, the reason also covers longer messages that a trigger has raised.
-    const isSlow = problem.details?.reason === 'timeout' && problem.message.length === TIMEOUT.length
+    const isSlow = problem.details?.reason === 'timeout' && problem.message === TIMEOUT
     if (isSlow && stepsMax < allMax) {
       this.#sharesLeft = -1
       return isFirst ? this.#write(before, write, { statements, isFirst }) : undefined

@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { KEPT } from '../../../src/base/index.ts'
+import { detailsOf, KEPT } from '../../../src/base/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { eventsOf } from '../../property/changed-copy.ts'
+import { BatchEngine } from './batches/support.ts'
 import { ANNA, rule } from './rules-support.ts'
 import { type ApplyOptions, restoreInto, TestEngine, tag } from './support.ts'
 
@@ -101,6 +102,19 @@ describe('whether changes were kept', () => {
     expect(db.rows('SELECT * FROM t').length > before.length).toBe(keptChanges)
   })
 
+  it.each(['DELETE FROM late', 'SELECT 1'])(
+    'is true after VACUUM, which can renumber rows, whatever came before: %s',
+    (sql) => {
+      db.execute('INSERT INTO late VALUES (1, 1)', sql)
+      expect(db.failure(['VACUUM; SELECT nope'])).toMatchObject({ keptChanges: true })
+    },
+  )
+
+  it('is assumed for a type error of which only the message is left', () => {
+    const message = 'cannot store REAL value in INTEGER column stock.qty'
+    expect(detailsOf({ message }, 'UPDATE stock SET qty = qty * 1.5').keptChanges).toBe(true)
+  })
+
   it('is false if the request is a transaction', () => {
     const failure = db.failure(["INSERT OR FAIL INTO t VALUES (2, 'b'), (1, 'x')"], { transaction: true })
     expect(failure).toMatchObject({ keptChanges: false, message: 'UNIQUE constraint failed: t.id' })
@@ -177,6 +191,21 @@ describe.each([5, 6])(
     })
   },
 )
+
+it("a restricted caller's batch has the reason denied, and EXPLAIN in it does not reopen the connection", () => {
+  const batches = new BatchEngine()
+  batches.execute('CREATE TABLE t (x)')
+  const { results } = batches.batch(['DROP TABLE t', 'EXPLAIN SELECT 1'], {
+    caller: ANNA,
+    isTrial: true,
+    stepsMax: 40_000,
+  })
+  expect(results).toMatchObject([{ details: { reason: 'denied' } }, { details: { reason: 'denied' } }])
+})
+
+it('a trial does not reopen the connection for EXPLAIN, because no budget bounds that', () => {
+  expect(db.attempt(['EXPLAIN SELECT 1'], { isTrial: true, stepsMax: 40_000 }).kind).toBe('forgotten')
+})
 
 describe('a retried request', () => {
   it.each([

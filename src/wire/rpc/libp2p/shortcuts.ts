@@ -61,7 +61,7 @@ function isKnown(stream: Inside): boolean {
 }
 
 /**
- * Yamux grants new credit for each piece of data. As long as the amount is far below the smallest window (256 KiB), no
+ * Yamux grants new credit for each piece of data. As long as the amount is well below the smallest window (64 KiB), no
  * sender has to wait for it.
  */
 export function grantRarely(ofYamux: MessageStream): void {
