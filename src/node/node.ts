@@ -393,7 +393,11 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       await consensus.untilTermApplied(SUCCESSOR_WAIT_MS)
       return true
     } catch (error) {
-      this.#logger.debug({ error: errorMessage(error) }, 'leadership not handed over')
+      const level = consensus.config.voters.length > 1 ? 'warn' : 'debug'
+      this.#logger[level](
+        { error: errorMessage(error) },
+        'leadership transfer failed; the others will hold an election',
+      )
       return false
     }
   }

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Authorizer } from '../../api/access/index.ts'
 import type { CallOptions, ClusterService, Removed, TransferOptions, Transferred } from '../../api/index.ts'
-import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { DebrosError, errorMessage, type Logger, NEWEST_LEVEL } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import {
   checkName,
@@ -109,6 +109,9 @@ export class ClusterChanges {
     await this.#onLeader(options, {
       local: (limits) => this.#finalize(limits),
       remote: async (leader, head, limits) => {
+        // An older leader would report success, because the newest level that it knows is in force.
+        const { featureLevel } = await askNodeInfo(this.#components.rpc, leader, limits)
+        if (featureLevel < NEWEST_LEVEL) throw oldLeader()
         await this.#call(leader, FINALIZE, FinalizeRequest.encode(head), limits).catch(explainOldLeader)
         await this.#awaitHere(limits)
       },
@@ -282,7 +285,11 @@ export class ClusterChanges {
 /** Never returns. */
 function explainOldLeader(error: unknown): never {
   if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
-  throw new DebrosError(
+  throw oldLeader()
+}
+
+function oldLeader(): DebrosError {
+  return new DebrosError(
     'CLUSTER_VERSION_MIXED',
     'the leader runs an older version; upgrade it first; nothing was done',
     { retryable: true },

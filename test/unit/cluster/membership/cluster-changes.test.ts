@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest'
 import { ALLOW_ALL } from '../../../../src/api/access/users.ts'
-import { DebrosError, silentLogger } from '../../../../src/base/index.ts'
+import { DebrosError, NEWEST_LEVEL, silentLogger } from '../../../../src/base/index.ts'
 import {
   ClusterChanges,
   type ClusterChangesComponents,
 } from '../../../../src/cluster/membership/cluster-changes.ts'
+import { NodeInfo } from '../../../../src/wire/index.ts'
 
 /** Three voters as seen by their leader `n1`. `n3` does not take part in Raft, but may answer calls. */
 function leader(
@@ -65,4 +66,21 @@ test('reaping - not if no majority of answering nodes would be left', async () =
     message: expect.stringContaining('no majority would be left'),
   })
   expect(alone.removed).toEqual([])
+})
+
+test('finalize - fails if the leader runs an older version, which would report success', async () => {
+  const called: string[] = []
+  const call = async (_, method: string) => {
+    called.push(method)
+    return NodeInfo.encode({ featureLevel: NEWEST_LEVEL - 1 })
+  }
+  const components = {
+    router: { route: ({ remote }, limits) => remote({ id: 'old' }, limits) },
+    rpc: { handle: () => {}, call },
+    featureLevel: { inForce: NEWEST_LEVEL - 1 },
+    consensus: { readIndex: async () => 1 },
+  } as unknown as ClusterChangesComponents
+  const changes = new ClusterChanges(components, { selfId: 'new', servedBy: () => 'new' })
+  await expect(changes.finalize({})).rejects.toMatchObject({ code: 'CLUSTER_VERSION_MIXED' })
+  expect(called).toEqual(['cluster/info'])
 })
