@@ -162,6 +162,8 @@ class StreamClient implements NetworkClient {
   readonly #getAccessToken: ClientConfig['getAccessToken']
   /** Counts the calls of `logOut`, so that work that began before one does not continue after it. */
   #logouts = 0
+  /** Aborted by `logOut` and `disconnect`, for waits that no connection ends. */
+  #ending = new AbortController()
   /** The public key of visitors, if the client was given that. It outlasts `logOut`. */
   readonly #visitor: ClientCredential | undefined
   #caller: KnownCaller | undefined
@@ -358,12 +360,13 @@ class StreamClient implements NetworkClient {
 
   async logIn({ address, sign }: ClientWallet, options: NetworkCallOptions = {}): Promise<Login> {
     const [logins, checkLogin] = [this.logins(), this.#loginGuard()]
-    const { signal, timeoutMs } = options
+    const { timeoutMs } = options
+    const signal = AbortSignal.any([this.#ending.signal, ...(options.signal ? [options.signal] : [])])
     const left = countdown({ timeoutMs: Math.min(timeoutMs ?? Infinity, TIMER_MS_MAX), signal })
     const rest = () => (timeoutMs === undefined ? options : { ...options, timeoutMs: left().timeoutMs })
     const { nonce } = await logins.challenge({ wallet: address }, options)
     const signature = await waitWithin(left(), Promise.resolve(sign(nonce))).catch((error: unknown) => {
-      throw signal?.aborted ? signal.reason : error // as in all calls of the client
+      throw signal.aborted ? signal.reason : error // as in all calls of the client
     })
     const login = await logins.verify({ wallet: address, nonce, signature }, rest())
     const { apiKey, accessToken } = login
@@ -406,6 +409,8 @@ class StreamClient implements NetworkClient {
   async #end(): Promise<void> {
     const [link, loginLink] = [this.#link, this.#loginLink]
     this.#tokens?.stop()
+    this.#ending.abort(new DebrosError('CLIENT_DISCONNECTED', 'the client has logged out or disconnected'))
+    this.#ending = new AbortController()
     this.#link = undefined
     this.#loginLink = undefined
     await Promise.all([...this.#context.open].map((one) => one.close()))

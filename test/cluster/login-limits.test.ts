@@ -132,3 +132,13 @@ test('login limits - a call without a time limit waits for its access token', as
   const getAccessToken = () => new Promise<string>((resolve) => setTimeout(resolve, 20, text))
   await cluster.client({ getAccessToken }).connect({ timeoutMs: Infinity })
 })
+
+test.each(['logOut', 'disconnect'] as const)('%s ends a login that waits for the wallet', async (method) => {
+  const client = cluster.client()
+  const sign = vi.fn(never)
+  const login = client.logIn({ address: wallet.address, sign })
+  const rejected = expect(login).rejects.toMatchObject({ code: 'CLIENT_DISCONNECTED' })
+  await expect.poll(() => sign).toHaveBeenCalled()
+  await client[method]()
+  await rejected
+})

@@ -19,7 +19,7 @@ const ALGORITHMS = [
 /** The media types of ID tokens and access tokens. RFC 7515, section 4.1.9: any case, and an optional prefix. */
 const LOGIN_TYPE = /^(?:application\/)?(?:at\+)?jwt$/i
 /** Some providers, such as Keycloak, write `JWT` in every header, and tell their tokens apart by one of these claims. */
-const KIND_CLAIMS = ['typ', 'token_use', 'token_type', 'tokenName']
+const KIND_CLAIMS = ['typ', 'type', 'token_use', 'token_type', 'tokenType', 'tokenName']
 const OTHER_KIND = /^(?:refresh|offline|logout)(?:[_-]?token)?$/i
 /** Room for the 100 KB of custom claims that Auth0 allows. */
 const TOKEN_LENGTH_MAX = 160 * 1024

@@ -1,12 +1,14 @@
 /** Access tokens from the program, such as those of a login provider. The next one is presented before one expires. */
 
-import { DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
+import { DebrosError, errorMessage, TIMER_MS_MAX, waitWithin } from '../../base/index.ts'
 import { type ClientConfig, jwtClaimsOf } from '../config.ts'
 
 /** How long before the end the next token is presented, if the token is valid for longer. */
 const AHEAD_MS = 60_000
 /** The least time between two calls of `get`, even if the program keeps returning a token that has expired. */
 const PAUSE_MS = 1_000
+/** All calls wait for the same `get`, so one that hangs is given up. */
+const GET_MS_MAX = 30_000
 
 interface TokenSourceInit {
   readonly get: NonNullable<ClientConfig['getAccessToken']>
@@ -69,7 +71,7 @@ export class TokenSource {
     const doubts = this.#doubts
     let token: string | null | undefined
     try {
-      token = await this.#init.get()
+      token = await waitWithin({ timeoutMs: GET_MS_MAX }, Promise.resolve(this.#init.get()))
       if (!token && this.#init.isOptional?.()) return
       if (typeof token !== 'string' || token === '') throw new Error('getAccessToken returned none')
     } catch (cause) {

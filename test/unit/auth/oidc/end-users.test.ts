@@ -140,6 +140,8 @@ test.each<[string, object, object?]>([
   ['has another top-level media type', {}, { typ: 'text/jwt' }],
   ['has the prefix of its type twice', {}, { typ: 'application/application/jwt' }],
   ['is a refresh token by "typ"', { typ: 'refresh' }],
+  ['is a refresh token by "type"', { type: 'refresh' }],
+  ['is a refresh token by "tokenType"', { tokenType: 'refresh-token' }],
   ['is a refresh token by "token_use"', { token_use: 'refresh' }],
   ['is a refresh token by "token_type"', { token_type: 'RefreshToken' }],
   ['is a refresh token by "tokenName"', { tokenName: 'refresh_token' }],

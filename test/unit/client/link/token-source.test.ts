@@ -61,3 +61,14 @@ test('a program without a token - fails the call with its reason, and is asked a
   expect(presented).toHaveLength(1)
   source.stop()
 })
+
+test('a program that never returns a token - is asked again after 30 seconds', async () => {
+  const { source, presented, asked } = sourceOf(() => token(600))
+  asked.mockReturnValueOnce(new Promise(() => {}))
+  const first = expect(source.ready()).rejects.toMatchObject({ code: 'AUTH_REQUIRED' })
+  await vi.advanceTimersByTimeAsync(30_000)
+  await first
+  await source.ready()
+  expect(presented).toHaveLength(1)
+  source.stop()
+})
