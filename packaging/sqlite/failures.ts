@@ -18,6 +18,8 @@ const REASONS: readonly Change[] = [
     String.raw`sqlite3ErrorMsg(pParse, "no such column: \"%T\"", pOld);`,
     String.raw`sqlite3ErrorMsg(pParse, "no such column: \"%T\"", pName);`,
     'sqlite3ErrorMsg(pParse, "no such column: %s", pChanges->a[i].zEName);',
+    'sqlite3ErrorMsg(pParse, "no such column: %s", zName);',
+    'has no column named %s",\n              pTabList->a, pColumn->a[i].zName);',
   ].map((found) => because(found, 'REASON_NO_SUCH_COLUMN')),
   // Like every other denial of the authorizer.
   because('      sqlite3ErrorMsg(pParse, "not authorized to use function: %#T", p);', 'SQLITE_AUTH'),

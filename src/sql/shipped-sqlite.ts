@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: 'fa7c97901f09850919af3442c93f6754e13eac0f13dc12841f23843979758294',
+    sha256: 'c54d79499e808bcc274f15c35c7d21f32b7b15a62446450f776ea52e0ec19e8b',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -88,6 +88,23 @@ test('SQL errors - pass through I/O workers', async () => {
   expect(error).toMatchObject({ sqlCode: 'other', sqliteExtendedCode: 1811 })
 })
 
+test.each([
+  ['SELECT 1; INSERT INTO t VALUES (1, 1)', false],
+  ['INSERT INTO t VALUES (2, 2); INSERT INTO t VALUES (1, 1)', true],
+])("SQL errors - those of libSQL's sequences cover the statements before: %s", async (sql, kept) => {
+  const { ask } = await startGateway(() => node, { threads: 0 })
+  const { json } = await ask('POST', '/v2/pipeline', {
+    body: { requests: [{ type: 'sequence', sql }, { type: 'close' }] },
+  })
+  expect(json.results[0].error).toMatchObject({ kept_changes: kept })
+})
+
+test('SQL errors - the gateway sends the reason', async () => {
+  const { ask } = await startGateway(() => node, { threads: 0 })
+  const { json } = await ask('POST', '/v1/db/exec', { body: { sql: 'DELETE FROM nope' } })
+  expect(json).toMatchObject({ sql_code: 'other', reason: 'no-such-table' })
+})
+
 test('SQL errors - a transaction keeps nothing, even with OR FAIL', async () => {
   const failed = client.database().transaction(['INSERT OR FAIL INTO t VALUES (2, 2), (1, 1)'])
   await expect(failed).rejects.toMatchObject(DUPLICATE)

@@ -134,6 +134,7 @@ describe('the reason of an error', () => {
     ['DROP VIEW nope', 'no-such-table'],
     ['SELECT nope FROM t', 'no-such-column'],
     ['UPDATE t SET nope = 1', 'no-such-column'],
+    ['INSERT INTO t (nope) VALUES (1)', 'no-such-column'],
     ["ATTACH 'x' AS x", 'refused'],
     ['BEGIN', 'left-open'],
     ['SELECT id FROM t, stock', undefined],

@@ -82,7 +82,12 @@ export function responseOf(type: 'execute' | 'batch' | 'sequence', results: read
   const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
   const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
-  for (const result of results) if (result.kind === 'error') throw asThrown(result)
+  const failed = results.find((result) => result.kind === 'error')
+  if (failed !== undefined) {
+    // The error of a sequence also stands for the statements before it. Those that only read have no `lastInsertId`.
+    const keptChanges = results.some((result) => result.kind === 'done' && result.lastInsertId !== undefined)
+    throw asThrown(keptChanges ? { ...failed, details: { ...failed.details, keptChanges } } : failed)
+  }
   return type === 'execute' ? { type, result: done[0] } : { type }
 }
 

@@ -155,7 +155,9 @@ it.each([
       writes.splice(0, writes.filter(({ number }) => number <= answer.last).length)
     }
     expect(cluster.texts).toEqual(['note 2', 'note 4'])
-    expect(cluster.device()?.refused).toEqual([{ number: 3, code, message: expect.stringMatching(message) }])
+    expect(cluster.device()?.refused).toMatchObject([
+      { number: 3, code, message: expect.stringMatching(message) },
+    ])
     // It is remembered until the device knows it.
     cluster.send([add(5)], { known: 2 })
     expect(cluster.device()?.refused).toHaveLength(1)
