@@ -5,6 +5,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import type { OutcomeLimits, RequestOutcome, RequestTag } from '../../src/raft/dedup/index.ts'
 import {
   compileSqlite,
@@ -148,7 +149,8 @@ describe('sql requests', () => {
             ...each.statements.map(([sql, bytes]) => stmt(sql, bytes)),
           ]
           const { mode, transaction } = each
-          const command = { namespace: 'n', mode, transaction, statements, timeMs: 0, seed: index }
+          const rest = { timeMs: 0, seed: index, featureLevel: NEWEST_LEVEL }
+          const command = { namespace: 'n', mode, transaction, statements, ...rest }
           return item(index, [], { command, request: { id, since, timeMs: clockMs } })
         })
 
