@@ -88,6 +88,14 @@ function withOwnRuntime(code: string): string {
   return `${imports.join('\n')}\n${replaced}`
 }
 
+/** The SQL threads run from the sources with nothing but Node's type stripping, which has no namespaces or enums. */
+function withoutNamespaces(code: string): string {
+  return code.replaceAll(/^export namespace (\w+) \{\n([\s\S]*?)\n\}$/gm, (_, name: string, body: string) => {
+    const locals = body.replaceAll(/^ {2}export /gm, '  ')
+    return `export const ${name} = (() => {\n${locals}\n  return { codec, encode, decode }\n})()`
+  })
+}
+
 /** Writes the codecs unless they are up to date. */
 export async function generateCodecs(): Promise<void> {
   const stamp = join(outputDir, 'SOURCES')
@@ -137,7 +145,10 @@ async function compile(directory: string): Promise<string[]> {
     const name = codecOf(source)
     const code = await readFile(join(directory, name), 'utf8')
     const ours = withOwnRuntime(withoutStreams(withoutCopies(withCheapChoices(anyList(anyBuffer(code))))))
-    await writeFile(join(directory, name), header(source) + ours)
+    await writeFile(
+      join(directory, name),
+      header(source) + (source === 'steps.proto' ? withoutNamespaces(ours) : ours),
+    )
     names.push(name)
   }
   return names

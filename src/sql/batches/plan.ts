@@ -169,15 +169,14 @@ function decodePlan(bytes: Uint8Array): BatchPlan {
 
 function conditionToWire(condition: StepCondition, wire: BatchCondition[]): BatchCondition[] {
   const conds = 'cond' in condition ? [condition.cond] : 'conds' in condition ? condition.conds : []
-  const type = condition.type.toUpperCase() as BatchCondition['type'] // the same names
-  wire.push({ type, value: 'step' in condition ? condition.step : conds.length })
+  wire.push({ type: condition.type, value: 'step' in condition ? condition.step : conds.length })
   for (const one of conds) conditionToWire(one, wire)
   return wire
 }
 
 function conditionFromWire(wire: Iterator<BatchCondition>): StepCondition {
   const { type: name, value } = wire.next().value as BatchCondition // no operand is missing
-  const type = name.toLowerCase() as StepCondition['type']
+  const type = name as StepCondition['type'] // see `conditionToWire`
   const operand = () => conditionFromWire(wire)
   if (type === 'not') return { type, cond: operand() }
   if (type === 'and' || type === 'or') return { type, conds: Array.from({ length: value }, operand) }
