@@ -69,7 +69,13 @@ test('device writes - all are applied once while the leader is killed, and refus
     const refused = JSON.parse(String(known.rows[0].refused))
     expect(known.rows[0].last).toBe(WRITES)
     expect(refused).toHaveLength(WRITES / 10)
-    expect(refused[0]).toEqual({ number: 10, code: 'SQL_FAILED', message: 'no such table: missing' })
+    expect(refused[0]).toEqual({
+      number: 10,
+      code: 'SQL_FAILED',
+      extendedCode: 1,
+      reason: 'no-such-table',
+      message: 'no such table: missing',
+    })
   }
 })
 

@@ -28,13 +28,13 @@ import { type Answer, SqliteSession, WHOLE } from './sqlite-session.ts'
 
 const binaryFor = compileByLevel()
 
-/** So much memory is in use that every entry is applied again, in a new instance. */
+/** It reports so much memory that every entry is applied again, in a new instance. */
 function large(binary: SqliteBinary): SqliteBinary {
   return {
     ...binary,
     instantiate: () => {
       const instance = binary.instantiate()
-      instance.api._malloc(1024 * 1024 * 1024)
+      Object.defineProperty(instance.memory, 'size', { value: 2 ** 31 })
       return instance
     },
   }

@@ -81,7 +81,7 @@ describe('replicas stop at the same point', () => {
     FTS5: {
       schema: ['CREATE VIRTUAL TABLE f USING fts5(a)', 'INSERT INTO f SELECT a FROM t'],
       statements: times(
-        40,
+        50,
         'INSERT INTO f SELECT a FROM t LIMIT 30',
         "INSERT INTO t (a) SELECT count(*) FROM f('3*')",
       ),
