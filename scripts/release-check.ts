@@ -71,8 +71,7 @@ function checkFaults(): string | undefined {
   const { version } = JSON.parse(read('package.json')) as { version: string }
   const path = reportPath(version, read('CHANGELOG.md'))
   const text = existsSync(join(root, path)) ? read(path) : undefined
-  const hasChangedSince = (commit: string) => git('diff', '--quiet', commit, 'HEAD', '--', 'src').status !== 0
-  return reportProblem({ text, version, hasChangedSince })
+  return reportProblem({ text, version, root })
 }
 
 function checkVersion(): string | undefined {
