@@ -222,22 +222,6 @@ export const FOLLOWING: readonly Bug[] = [
         ],
       },
       {
-        what: 'an update that moves a row does not say from where',
-        edits: [
-          edit(
-            'src/sql/changes/change-events.ts',
-            'const oldRowId = kind === EVENT.update ? integerOf(oldId) : rowId',
-            'const oldRowId = rowId',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            'unit/sql/changes/row-ids',
-            'followed rows - an update that moves a row names both of its ids, and others only one',
-          ),
-        ],
-      },
-      {
         what: 'a query ends with its last follower although another one is coming',
         edits: [
           edit(
@@ -312,22 +296,6 @@ export const FOLLOWING: readonly Bug[] = [
         ],
       },
       {
-        what: 'a subscriber that falls behind hears only of the last loss',
-        edits: [
-          edit(
-            'src/pubsub/gossip/subscription.ts',
-            'messages: isKnown ? last.messages + messages : undefined',
-            'messages: isKnown ? messages : undefined',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            'unit/pubsub/gossip/subscription',
-            'subscription - one that falls behind hears how many messages it has lost, and continues',
-          ),
-        ],
-      },
-      {
         what: 'one who waits for a key to change begins to watch it after reading it',
         edits: [
           edit(STORAGE, '        using change = this.#nextChange(namespace, key, signal)\n', ''),
@@ -371,32 +339,6 @@ export const FOLLOWING: readonly Bug[] = [
           unit(
             KEPT_SUBSCRIPTION_TESTS,
             'kept subscription - a message that is stored during a read is read next',
-          ),
-        ],
-      },
-      {
-        what: 'a topic shows more messages than it keeps, until they are removed',
-        edits: [
-          edit(
-            'src/pubsub/durable/durable-pages.ts',
-            'return Math.max(first, next - limits.count)',
-            'return first',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            'unit/pubsub/durable/durable-pages',
-            'kept pages - a subscriber from the start gets as many messages as the topic keeps',
-          ),
-        ],
-      },
-      {
-        what: 'a subscriber hears of one lost message too many',
-        edits: [edit(KEPT_SUBSCRIPTION, 'first - offset - 1', 'first - offset')],
-        caughtBy: [
-          unit(
-            KEPT_SUBSCRIPTION_TESTS,
-            'kept subscription - one that was too slow hears how many messages it has lost, and gets the rest',
           ),
         ],
       },

@@ -1,7 +1,7 @@
 /** `npm run mutants`: adds known bugs to a copy of the sources, and checks that the tests catch them. See --help. */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { BROKEN_RULES, MUTANTS, type NamedMutant } from './bugs.ts'
+import { MUTANTS, type NamedMutant } from './bugs.ts'
 import { findGaps } from './gaps.ts'
 import {
   formatDiscoveries,
@@ -14,7 +14,7 @@ import {
 } from './report.ts'
 import { runMutants } from './run.ts'
 
-const HELP = `Puts every known bug of consensus (B1 to B48), and what breaks the promises of the API (R1 to R${BROKEN_RULES.length}),
+const HELP = `Puts every known bug of consensus (B1 to B48), and what breaks the promises of the API (from R1),
 into a copy of the sources, one at a time, and runs the tests that must catch it. The sources as they are have to pass the same
 tests first.
 

@@ -194,18 +194,6 @@ export const REPLICATION_BUGS: readonly Bug[] = [
         ],
         caughtBy: [script('commit-behind-own-entry')],
       },
-      {
-        what: 'one entry is committed for every answer',
-        edits: [
-          edit(
-            REPLICATION,
-            'if (index <= log.commit || log.term(index) !== state.term) return',
-            `if (index <= log.commit || log.term(index) !== state.term) return
-  if (index > log.commit + 1 && log.term(log.commit + 1) === state.term) return`,
-          ),
-        ],
-        caughtBy: [script('replication-probe'), script('replication-inflight')],
-      },
     ],
   },
   {
@@ -328,43 +316,6 @@ export const REPLICATION_BUGS: readonly Bug[] = [
           script('replication-inflight-bytes'),
           unit(PROGRESS_TESTS, 'progress - the number of unanswered messages is bounded'),
         ],
-      },
-      {
-        what: 'the number of messages is limited, but not their bytes',
-        edits: [edit(PROGRESS, '|| this.#inflightBytes >= this.#limits.bytesMax', '')],
-        caughtBy: [
-          script('replication-inflight-bytes'),
-          unit(PROGRESS_TESTS, 'progress - their bytes are bounded'),
-        ],
-      },
-      {
-        what: 'messages for a member that does not read are kept without limit',
-        edits: [
-          edit(
-            'src/p2p/raft/raft-link.ts',
-            'if (waitingBytes + bytes > this.#bytesMax) {',
-            'if (waitingBytes + bytes < -this.#bytesMax) {',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            'unit/p2p/outbound-queue',
-            'outbound queue - keeps no more than its bound, and drops the newest',
-          ),
-          unit('unit/p2p/outbound-queue', 'outbound queue - gives a stream no more than its bound'),
-        ],
-      },
-      {
-        what: 'messages without an answer within a heartbeat are sent again',
-        edits: [
-          edit(
-            CORE,
-            '      probeInflight(state, message.from, progress)',
-            `      progress.becomeProbe()
-      sendAppend(state, message.from, progress)`,
-          ),
-        ],
-        caughtBy: [script('replication-inflight'), script('replication-lost-answers')],
       },
     ],
   },

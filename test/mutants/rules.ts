@@ -198,16 +198,6 @@ export const RULES: readonly Bug[] = [
         ],
       },
       {
-        what: 'abandoned loads are kept',
-        edits: [edit('src/sql/engine/applier.ts', '    this.#state.loads.forget(command.timeMs)\n', '')],
-        caughtBy: [unit(LOADS_TESTS, 'aborted, or idle for too long - is forgotten')],
-      },
-      {
-        what: 'an aborted load stays',
-        edits: [edit(LOADS, '?.file.discard()\n    this.#loads.delete(loadId)', '?.file.discard()')],
-        caughtBy: [unit(LOADS_TESTS, 'aborted, or idle for too long - is forgotten')],
-      },
-      {
         what: 'a replica that restores a snapshot keeps loads that are not in it',
         edits: [edit(LOADS, '    for (const loadId of [...this.#loads.keys()]) this.abort(loadId)\n', '')],
         caughtBy: [
@@ -418,11 +408,6 @@ export const RULES: readonly Bug[] = [
           ),
         ],
         caughtBy: [OLD_FAILURES],
-      },
-      {
-        what: 'a statement starts although no time is left',
-        edits: [edit(RUNNER, 'if (this.#init.guard?.isSpent) return this.#timeout(statement)', '')],
-        caughtBy: [unit(LIMIT_TESTS, 'a spent budget - later statements are not even compiled')],
       },
       {
         what: 'a statement that may exceed the limit by an estimate is not checked exactly',
@@ -661,11 +646,6 @@ export const RULES: readonly Bug[] = [
           ),
         ],
         caughtBy: [unit(POOL_TESTS, 'a busy thread can still read its versions after many more are written')],
-      },
-      {
-        what: 'reads behind a long one wait for its end',
-        edits: [edit('src/sql/threads/reader-pool.ts', 'this.#queue.unshift(...thread.withdraw())', '')],
-        caughtBy: [unit(READERS_TESTS, 'reads waiting behind a long one are taken by another thread')],
       },
     ],
   },

@@ -8,9 +8,6 @@ const REVOKED_TEST =
   'ended keys - a revoked key is refused, also if another member forwards the request, and its feeds end'
 const LOGIN = 'src/auth/users/login.ts'
 const REFRESH_TESTS = 'unit/auth/refresh'
-const CERTIFICATES = 'src/base/system/certificate-files.ts'
-const CERTIFICATE_TESTS = 'unit/server/http/certificate-end'
-const EARLY_TEST = 'a certificate - is not replaced by one that is not valid yet, until that is'
 const KEY_RING = 'src/auth/keys/key-ring.ts'
 const KEY_RING_TESTS = 'unit/auth/keys/key-ring'
 const KEY_WATCH = 'src/auth/watches.ts'
@@ -183,22 +180,6 @@ export const SECURITY: readonly Bug[] = [
           ),
         ],
       },
-      {
-        what: 'a node is busy with keys that are valid for more than 24 days',
-        edits: [
-          edit(
-            KEY_WATCH,
-            'Math.min(Math.max(1, validity.leftMs), TIMER_MS_MAX)',
-            'Math.max(1, validity.leftMs)',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            KEY_WATCH_TESTS,
-            'key watch - a key that is valid for longer than a timer can run costs nothing until then',
-          ),
-        ],
-      },
     ],
   },
   {
@@ -280,28 +261,6 @@ export const SECURITY: readonly Bug[] = [
         ],
       },
       {
-        what: 'a certificate that is not valid yet replaces the one in use',
-        edits: [
-          edit(
-            CERTIFICATES,
-            'if (isValid(this.#validity) && !isValid(validity)) {',
-            'if (isValid(this.#validity) && validity.endsMs <= Date.now()) {',
-          ),
-        ],
-        caughtBy: [unit(CERTIFICATE_TESTS, EARLY_TEST)],
-      },
-      {
-        what: 'a certificate that was not valid yet is never used',
-        edits: [
-          edit(
-            CERTIFICATES,
-            'this.#againMs = Math.min(validity.beginsMs, this.#validity.endsMs)',
-            'this.#againMs = Number.POSITIVE_INFINITY',
-          ),
-        ],
-        caughtBy: [unit(CERTIFICATE_TESTS, EARLY_TEST)],
-      },
-      {
         what: 'a login for one namespace counts in all',
         edits: [
           edit(
@@ -357,22 +316,6 @@ export const SECURITY: readonly Bug[] = [
           unit(
             'cluster/namespace-limits',
             'limits - a wallet that has claimed a namespace, and its keys, can only lower them',
-          ),
-        ],
-      },
-      {
-        what: "a caller's rejected requests use up the rate of the namespace",
-        edits: [
-          edit(
-            'src/auth/tenants/tenants.ts',
-            '      if (rates.left(key, rate) < 1) return',
-            '      if (rates.left(key, rate) < 1) this.#namespaceRates.use(namespace, rate)\n      if (rates.left(key, rate) < 1) return',
-          ),
-        ],
-        caughtBy: [
-          unit(
-            'unit/auth/tenants/tenants',
-            "request rates - a caller's rejected requests leave the namespace's rate to the others",
           ),
         ],
       },

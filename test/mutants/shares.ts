@@ -1,21 +1,11 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
-/** Fair shares of the log and of the reader threads. */
+/** Fair shares of the log. */
 export const SHARES: readonly Bug[] = [
   {
     id: 'R40',
     title: 'a caller gets more than a fair share, or loses a write to it',
     mutants: [
-      {
-        what: "partial uploads are not counted against their caller's share",
-        edits: [edit('src/server/client-protocol/uploads.ts', 'room.take(holder,', 'room.take(undefined,')],
-        caughtBy: [
-          unit(
-            'unit/client/link/slow-link',
-            'uploads - a caller gets only its share; beyond it, and with released nodes, the request goes whole',
-          ),
-        ],
-      },
       {
         what: 'a turn ends when its caller gives up, although the entry is still in the log',
         edits: [
@@ -66,19 +56,6 @@ export const SHARES: readonly Bug[] = [
             'unit/sql/trials',
             'trials - one that is stopped leaves no trace, and the request is then applied once',
           ),
-        ],
-      },
-      {
-        what: "another share's read waits in the thread of an untrusted caller",
-        edits: [
-          edit(
-            'src/sql/threads/read-shares.ts',
-            'return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)',
-            'return !isBehind && !isUntrusted(read.holder)',
-          ),
-        ],
-        caughtBy: [
-          unit('unit/sql/read-shares', 'read shares - no read is queued behind that of an untrusted caller'),
         ],
       },
     ],

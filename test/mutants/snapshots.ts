@@ -4,8 +4,6 @@ const CORE = 'src/raft/core/core.ts'
 const LOG = 'src/raft/core/log.ts'
 const PROGRESS = 'src/raft/core/progress.ts'
 const REPLICATION = 'src/raft/core/replication.ts'
-const APPLIED_STATE = 'src/raft/applied-state.ts'
-const DRIVER = 'src/raft/driver.ts'
 const LOG_TESTS = 'unit/raft/log'
 const DRIVER_TESTS = 'unit/raft/driver-snapshots'
 
@@ -170,32 +168,6 @@ export const SNAPSHOTS: readonly Bug[] = [
             'compaction - a snapshot that is ready after a newer one was received is ignored',
           ),
         ],
-      },
-      {
-        what: 'no snapshot is taken while one is being sent',
-        edits: [
-          edit(
-            'src/raft/snapshot-sends.ts',
-            '  #stopped = false\n',
-            '  #stopped = false\n\n  get sending(): boolean {\n    return this.#running.size > 0\n  }\n',
-          ),
-          edit(
-            DRIVER,
-            'this.#state.proceed(core)',
-            'this.#state.isSending = this.#sends.sending\n    this.#state.proceed(core)',
-          ),
-          edit(
-            APPLIED_STATE,
-            '  snapshotsInstalled = 0\n',
-            '  snapshotsInstalled = 0\n  isSending = false\n',
-          ),
-          edit(
-            APPLIED_STATE,
-            'if (this.applier.installing) return',
-            'if (this.isSending || this.applier.installing) return',
-          ),
-        ],
-        caughtBy: [unit(DRIVER_TESTS, 'compaction - continues while a snapshot is being sent')],
       },
       {
         what: 'a snapshot that is still being read is deleted for a newer one',

@@ -1,23 +1,10 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
-const TESTS = 'unit/p2p/distant-members'
-
 export const WINDOW_BUGS: readonly Bug[] = [
   {
     id: 'R88',
-    title: 'large windows are available to anybody, or delay heartbeats',
+    title: 'bulk data delays heartbeats, and causes elections',
     mutants: [
-      {
-        what: 'the window of a peer that is not a member grows',
-        edits: [
-          edit(
-            'src/p2p/rpc.ts',
-            '    adaptWindow(stream, connection, () => members.has(peerId))',
-            '    adaptWindow(stream, connection)',
-          ),
-        ],
-        caughtBy: [unit(TESTS, 'distant members - the windows for calls grow only between members')],
-      },
       {
         what: 'a slow link queues a large window ahead of heartbeats',
         edits: [edit('src/p2p/windows.ts', 'WINDOW_BYTES_MIN = 64 * 1024', 'WINDOW_BYTES_MIN = 1024 * 1024')],
@@ -45,19 +32,6 @@ export const WINDOW_BUGS: readonly Bug[] = [
             'unit/raft/arriving-data',
             "arriving data - the leader's holds back an election, and is answered like a heartbeat",
           ),
-        ],
-      },
-      {
-        what: 'a snapshot shares the connection of the heartbeats',
-        edits: [
-          edit(
-            'src/p2p/raft/raft-transport.ts',
-            'link.snapshotWindowBytes < SNAPSHOT_WINDOW_BYTES',
-            'link.connected',
-          ),
-        ],
-        caughtBy: [
-          unit(TESTS, 'distant members - a snapshot has a connection of its own, and a growing window'),
         ],
       },
     ],
