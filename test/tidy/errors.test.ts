@@ -163,6 +163,7 @@ describe('this tree', () => {
 
   test('errors - a code that is not a literal comes from another error', () => {
     expect(passedOn(sources, classes)).toEqual([
+      'src/api/transaction.ts: error.code',
       'src/api/transaction.ts: cause.code',
       "src/api/transaction.ts: isOfStatement ? 'SQL_FAILED' : code",
       'src/base/calls.ts: code',

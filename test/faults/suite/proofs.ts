@@ -138,6 +138,13 @@ export const PROOFS: readonly Proof[] = [
     workloads: ['append', 'schema', 'levels'],
   },
   {
+    id: 'half-applied',
+    bugs: ['a failed statement whose budget is counted exactly keeps its earlier rows'],
+    checks: ['set'],
+    nemeses: ['restarts'],
+    workloads: ['failures'],
+  },
+  {
     id: 'paused-leader',
     bugs: ['a paused leader serves weak reads, because its lease never ends'],
     checks: ['levels'],
