@@ -45,9 +45,9 @@ build-anchat: build anchat/node_modules/.package-lock.json ## Build the chat: bi
 run-anchat: build-anchat ## Chat with everybody on the cluster, as NAME; WEB=1 opens it as a web page
 	@bin/anchat $(if $(WEB),--web) $(NAME)
 
-test: install ## Build and pass the tests, but for the long ones, which .ci/run adds
+test: install ## Build and run the first tier of tests; see docs/internals/testing.md for the others
 	npm test
-	@echo 'Not run: the long tests of processes, upgrades and faults. ".ci/run" runs everything.'
+	@echo 'Not run: real processes, browsers, upgrades and faults. ".ci/run" adds them.'
 
 test-changed: install ## Pass the tests that your changes can reach, the nearest first, within a minute
 	@$(NPM_RUN) test:changed

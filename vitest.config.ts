@@ -5,6 +5,7 @@ import { configDefaults, defineConfig } from 'vitest/config'
 import { generateCodecs } from './scripts/generate-proto.ts'
 import { bundledThreads } from './test/bundled-threads.ts'
 import { summary } from './test/summary.ts'
+import { EXTERNAL, PROCESSES, TOOLS } from './test/tiers.ts'
 
 await generateCodecs()
 
@@ -14,24 +15,7 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(new URL('node_modules/.cache/co
 /** How long a condition may take to become true. On a busy machine, a second may pass before anything has happened. */
 process.env.PATIENCE_MS ??= '60000'
 
-/** `npm test` excludes these; `npm run test:processes` runs them. */
-const PROCESSES = [
-  'test/operations/**/*.test.ts',
-  'test/faults/**/*.test.ts',
-  'test/browser/**/*.test.ts',
-  'anchat/test/page.test.ts',
-  // Tests of the build, the bench and the examples in documents.
-  'test/unit/scripts/build.test.ts',
-  'test/unit/bench/generator.test.ts',
-  'test/cluster/bench-clients.test.ts',
-  'test/samples/run.test.ts',
-]
-
-/** These have commands of their own. */
-const LONG = [
-  'test/release/**/*.test.ts',
-  'test/conformance/{rqlite,gateway,libp2p,libsql,storage}/**/*.test.ts',
-]
+const LATER = [...PROCESSES, ...TOOLS, ...EXTERNAL]
 
 /** A mock replaces a module for all tests in its worker, so these files get a worker each. */
 const MOCKS = globSync('test/{cluster,property,sim,unit}/**/*.test.ts', { cwd: import.meta.dirname }).filter(
@@ -79,14 +63,15 @@ export default defineConfig({
           name: 'quick',
           include: ['test/**/*.test.ts', 'anchat/test/**/*.test.ts'],
           // `npm run upgrades` has its own configuration.
-          exclude: [...configDefaults.exclude, 'test/upgrades/**', ...PROCESSES, ...LONG, ...MOCKS],
+          exclude: [...configDefaults.exclude, 'test/upgrades/**', ...LATER, ...MOCKS],
           // Files share their worker and the modules that it has imported.
           isolate: false,
         },
       },
-      { extends: true, test: { name: 'mocks', include: MOCKS } },
+      { extends: true, test: { name: 'mocks', include: MOCKS, exclude: LATER } },
       { extends: true, test: { name: 'processes', include: PROCESSES } },
-      { extends: true, test: { name: 'long', include: LONG } },
+      { extends: true, test: { name: 'tools', include: TOOLS } },
+      { extends: true, test: { name: 'external', include: EXTERNAL } },
     ],
   },
 })

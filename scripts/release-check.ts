@@ -43,12 +43,20 @@ const STEPS: Readonly<Record<string, Step>> = {
     what: 'a running cluster is upgraded, and goes back',
     check: command('npx vitest run --config test/upgrades/vitest.config.ts --maxWorkers=1'),
   },
-  proxies: {
-    what: 'the gateway works behind nginx and HAProxy, if they are installed',
-    check: command('npx vitest run test/conformance/gateway/proxies.test.ts'),
+  conformance: {
+    what: 'software written for rqlite, libSQL, go-libp2p, wallets, proxies and cloud storage works',
+    check: command('npx vitest run --project external test/conformance'),
   },
-  test: { what: 'all tests', check: command('npm test') },
-  long: { what: 'the long tests', check: command('npm run --silent test:long') },
+  test: { what: 'the tests of "make test"', check: command('npm test') },
+  long: {
+    what: 'all random runs, real processes, and the tests of the benchmark, the scripts and memory',
+    check: command('npm run --silent test:long'),
+  },
+  sim: {
+    what: '500 simulated clusters survive all faults',
+    check: command('npm run --silent sim -- --seeds 500 --first 1000 --nodes 1-7 --faults all'),
+  },
+  mutants: { what: 'the tests catch every mutant', check: command('npm run --silent mutants') },
   proofs: {
     what: 'every check of the faults finds a build that breaks its promise',
     check: command('npm run --silent faults -- --prove'),

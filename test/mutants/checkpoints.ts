@@ -31,7 +31,7 @@ export const CHECKPOINTS: readonly Bug[] = [
             'this.#marks.fill(CLEAN, run.first, run.first + run.count)',
           ),
         ],
-        // Some of the seeds of `.ci/run`.
+        // Some of the seeds of `release:check`.
         caughtBy: [PAGES, { kind: 'seeds', first: 1110, count: 75, nodes: '1-7' }],
       },
       {

@@ -15,7 +15,7 @@ const CLOCKS = {
 test('simulation - with all faults, nothing forbidden happens', async () => {
   const happened: Record<string, number> = {}
   let undecided = 0
-  // `.ci/run` simulates hundreds more.
+  // `release:check` simulates hundreds more.
   const seeds = runs(80)
   for (let seed = 1; seed <= seeds; seed++) {
     const report = await new World({ seed, nodes: 1 + (seed % 7) }).run()

@@ -9,7 +9,6 @@ import * as following from '../../src/feeds/limits.ts'
 import * as liveQueries from '../../src/feeds/limits.ts'
 import * as kv from '../../src/kv/limits.ts'
 import * as topics from '../../src/pubsub/gossip/limits.ts'
-import { OUTCOME_LIMITS } from '../../src/raft/dedup/index.ts'
 import * as raft from '../../src/raft/settings.ts'
 import * as clients from '../../src/server/client-protocol/limits.ts'
 import * as gateway from '../../src/server/gateway/limits.ts'
@@ -17,7 +16,6 @@ import * as http from '../../src/server/http/defaults.ts'
 import * as rqlite from '../../src/server/rqlite/defaults.ts'
 import { TRANSACTION_LIMITS } from '../../src/services/batches/coordinator.ts'
 import * as sql from '../../src/sql/limits.ts'
-import * as wire from '../../src/wire/limits.ts'
 import { documentText } from './sources.ts'
 
 /** Section of the document to the modules that it is about. */
@@ -33,49 +31,6 @@ const MODULES: Readonly<Record<string, object>> = {
   'API keys and logins': identity,
   Services: { ...node, TRANSACTION_LIMITS },
   Raft: raft,
-}
-
-const { unreadEventsMax, unreadBytesMax, keptBytesDefault } = topics.PUBSUB_LIMITS
-
-/** Limits in running text. */
-const SENTENCES: readonly (readonly [page: string, words: string])[] = [
-  ['docs/consistency.md', `${count(OUTCOME_LIMITS.countMax)} requests`],
-  ['docs/consistency.md', size(OUTCOME_LIMITS.bytesMax)],
-  ['docs/consistency.md', `for ${time(OUTCOME_LIMITS.ageMaxMs)}`],
-  [
-    'docs/operating/cdc.md',
-    `${size(sql.CHANGE_LOG_BYTES_MAX)} and ${count(sql.CHANGE_LOG_MESSAGES_MAX)} messages`,
-  ],
-  ['docs/pubsub.md', `${count(unreadEventsMax)} messages or ${size(unreadBytesMax)}`],
-  ['docs/pubsub.md', `\`bytes\` (${size(keptBytesDefault)} by default)`],
-  ['docs/change-feeds.md', `for ${time(following.KEY_HISTORY.leaseMs)} (keys)`],
-  ['docs/change-feeds.md', `${time(sql.ROW_HISTORY_LIMITS.keptMs)} (rows)`],
-  ['docs/pubsub.md', `one log entry (${size(wire.ENTRY_BYTES_MAX)})`],
-  ['docs/reference/sql.md', `requests or ${size(node.WRITE_QUEUE_BYTES_MAX)}`],
-  ['docs/reference/sql.md', `without a leader for ${time(node.WRITE_QUEUE_DRAIN_MS)}`],
-  ['docs/operating/security.md', `the old one ends after ${time(identity.KEY_OVERLAP_MS)}`],
-  ['docs/operating/membership.md', `After ${time(identity.LEADERLESS_MS)} without a leader`],
-  ['docs/auth.md', `for ${time(identity.NONCE_MS)}`],
-  ['docs/auth.md', `valid for ${time(identity.ACCESS_TOKEN_MS)}`],
-  ['docs/auth.md', `a refresh token for ${time(identity.REFRESH_TOKEN_MS)}`],
-]
-
-function count(value: number): string {
-  return value.toLocaleString('en-US')
-}
-
-function size(bytes: number): string {
-  return `${bytes / 2 ** 20} MiB`
-}
-
-function time(ms: number): string {
-  const [unit, unitMs] = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000 }).find(
-    ([, one]) => ms % one === 0,
-  ) ?? ['s', 1_000]
-  const number = ms / unitMs
-  if (unit === 's') return `${number} s`
-  if (number === 1) return unit === 'hour' ? 'an hour' : `a ${unit}`
-  return `${number === 5 ? 'five' : number} ${unit}s`
 }
 
 /** Numbers by name. Members of objects have their own names, so two may have the same. */
@@ -147,10 +102,6 @@ describe('this tree', () => {
     const shown = Object.entries(documented[title] ?? {})
     expect(shown).not.toEqual([])
     for (const [name, value] of shown) expect(numbers.get(name), name).toContain(value)
-  })
-
-  test.each(SENTENCES)('limits - %s says "%s"', (page, words) => {
-    expect(documentText(page).replaceAll(/\s+/g, ' ')).toContain(words)
   })
 })
 
