@@ -26,6 +26,8 @@ export class StateDigests {
   readonly #components: StateDigestsComponents
   readonly #taken = new Map<number, Promise<StateDigest>>()
   readonly #waiting = new Set<{ readonly index: number; readonly resolve: () => void }>()
+  /** No further digest will be taken at or before this index. */
+  #passed = 0
   #busy = false
 
   constructor(components: StateDigestsComponents) {
@@ -44,6 +46,12 @@ export class StateDigests {
       if (this.#taken.size <= KEPT_MAX) break
       this.#taken.delete(old)
     }
+    this.passed(index)
+  }
+
+  /** Call this after restoring a snapshot: it may skip a digest entry for which the leader is waiting. */
+  passed(index: number): void {
+    this.#passed = index
     for (const waiter of this.#waiting) if (waiter.index <= index) waiter.resolve()
   }
 
@@ -56,8 +64,7 @@ export class StateDigests {
     const waiter = { index, resolve: arrival.resolve }
     this.#waiting.add(waiter)
     try {
-      const newest = [...this.#taken.keys()].at(-1) ?? 0
-      if (newest < index) await abortable(arrival.promise, signal)
+      if (this.#passed < index) await abortable(arrival.promise, signal)
       const digest = this.#taken.get(index)
       if (digest === undefined) throw unavailable(`no digest was taken at index ${index}`)
       return await abortable(digest, signal)

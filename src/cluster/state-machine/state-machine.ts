@@ -487,6 +487,7 @@ export class NodeStateMachine implements StateMachine {
       this.dbAppliedIndex = dbAppliedIndex
       this.#appliedIndex = snapshot.index
       this.messages.restored(snapshot.index)
+      this.digests.passed(snapshot.index)
       this.featureLevel = featureLevel
       this.requests.last = about.hasNoRequests ? 0 : snapshot.index
       if (integrity !== undefined) this.#noteReport(integrity)

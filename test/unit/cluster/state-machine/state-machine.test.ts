@@ -107,6 +107,7 @@ async function replica(stored?: { readonly index: number; readonly chunks: reado
       new Promise<readonly unknown[]>((resolve, reject) =>
         machine.apply(entries, (error, results) => (error ? reject(error) : resolve(results))),
       ),
+    machine,
     digest: () => sql.digest(),
     snapshot: async (index: number) => {
       const snapshot = await new Promise<StateSnapshot>((resolve, reject) =>
@@ -166,4 +167,13 @@ it.each([
   const error = await new Promise((resolve) => restarted.restore({ index: 1 } as SnapshotMeta, resolve))
   snapshot.release()
   expect([error, restarted.requests.last]).toEqual([undefined, last])
+})
+
+it('a snapshot that skips a digest entry ends the wait for that digest', async () => {
+  const stored = await (await replica()).snapshot(3)
+  const { machine } = await replica(stored)
+  const digestAt = (index) => machine.digests.at(index, AbortSignal.timeout(30_000)).catch(({ code }) => code)
+  const waiting = digestAt(5)
+  await new Promise((resolve) => machine.restore({ index: 6, term: 1 }, resolve))
+  expect(await Promise.all([waiting, digestAt(6)])).toEqual(['DIGEST_UNAVAILABLE', 'DIGEST_UNAVAILABLE'])
 })
