@@ -1,5 +1,5 @@
 /** Automatic backups of a real cluster. */
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -90,8 +90,7 @@ test('automatic backup - while it fails, doctor, status and metrics report it', 
     await expect.poll(doctor, WAIT).toMatch(/^backup: .* could not make the last automatic backup: .*EEXIST/m)
     expect(await status()).toMatch(/^Backups: +the last one failed: .*EEXIST.*debros backup FILE/m)
     expect(await metrics()).toContain('debros_backup_failing 1')
-    await rm(directory)
-    await mkdir(directory)
+    await rm(directory) // the next attempt creates the directory
     await expect.poll(doctor, WAIT).toMatch(/^Nothing is wrong/)
     expect(await status()).toMatch(/^Backups: +the last one at 20/m)
     expect(await metrics()).toContain('debros_backup_failing 0')
