@@ -4,7 +4,7 @@
  */
 import type { BatchService } from '../src/api/index.ts'
 import type { Prng } from '../src/base/index.ts'
-import { LEASE_MS } from '../src/cluster/defaults.ts'
+import { TIMING } from '../src/base/index.ts'
 import { NEW_SESSION } from '../src/sql/portable/index.ts'
 import type { BankInput, BankOutput } from '../src/testing/checkers/bank.ts'
 import { HistoryRecorder, type OpenOperation } from '../src/testing/checkers/history.ts'
@@ -76,7 +76,8 @@ async function perform<Output>(
     if (begin !== undefined) await stream.send(begin)
     const output = await work(async (sql) => {
       const rows = await stream.send(sql)
-      if (--pausesAfter === 0) await sleep(1.5 * LEASE_MS.idle).then(() => happened?.('transaction paused'))
+      if (--pausesAfter === 0)
+        await sleep(1.5 * TIMING.leaseMs.idle).then(() => happened?.('transaction paused'))
       return rows
     })
     if (begin !== undefined && (output === undefined || prng.chance(0.1))) {

@@ -1,8 +1,8 @@
 /** Keeps this node's view of keys, grants and revocations recent enough to authenticate callers. */
-import { DebrosError, hasErrorCode, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { DebrosError, hasErrorCode, SYSTEM_NAMESPACE, type Timing } from '../base/index.ts'
 import { type CallLimits, type Consensus, limitsOf, type Router, sqlScope } from '../cluster/index.ts'
 import type { Clock, ReadScope, Timer } from '../raft/index.ts'
-import { KEY_SEARCH_MS, LEADERLESS_MS } from './limits.ts'
+import { LEADERLESS_MS } from './limits.ts'
 
 const LOOK_MS = 1_000
 
@@ -82,6 +82,7 @@ export function revocationsUnknown(cause?: unknown): DebrosError {
 interface CatchUpComponents {
   readonly consensus: Pick<Consensus, 'readIndex'>
   readonly router: Pick<Router, 'attempt'>
+  readonly timing: Pick<Timing, 'credentialsWaitMs'>
 }
 
 /** Catches this node up with writes made through other nodes. */
@@ -102,7 +103,8 @@ export class CatchUp {
   /** The same for credentials. However many unauthenticated callers wait, one request to the leader is in flight. */
   async appliedForAll(): Promise<void> {
     await this.#asking?.catch(() => {}) // it may have begun before the write
-    this.#asking ??= this.applied(limitsOf({ timeoutMs: KEY_SEARCH_MS }), CREDENTIALS).finally(() => {
+    const timeoutMs = this.#components.timing.credentialsWaitMs
+    this.#asking ??= this.applied(limitsOf({ timeoutMs }), CREDENTIALS).finally(() => {
       this.#asking = undefined
     })
     await this.#asking

@@ -38,6 +38,7 @@ import {
   type Holder,
   type Logger,
   TENANT_LEVEL,
+  type Timing,
   waitWithin,
 } from '../base/index.ts'
 import {
@@ -87,6 +88,7 @@ export interface IdentityComponents {
   readonly authorizer: Authorizer
   readonly logger: Logger
   readonly clock: Pick<Clock, 'now' | 'every'>
+  readonly timing: Timing
   /** The time of the last log entry. It shows that a key has expired even if this node's clock is behind. */
   readonly logTimeMs: () => number
 }
@@ -123,7 +125,8 @@ export class Identity extends KeyAdministration implements IdentityService {
       this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
       return this.#hasLimits
     }
-    this.tenants = new Tenants(this.logins, hasLimits, (namespace) => this.#isDeleted({ namespace }))
+    const isDeleted = (namespace: string): boolean => this.#isDeleted({ namespace })
+    this.tenants = new Tenants(this.logins, hasLimits, isDeleted, components.timing)
     this.#uses = new KeyUses({
       stored: (id) => this.ring.get(id)?.lastUsedMs,
       write: async (uses, signal) => {

@@ -16,8 +16,6 @@ export const KEY_USES_WRITTEN_MS = 5 * 60 * 1_000
 export const KEY_USE_PRECISION_MS = 60 * 60 * 1_000
 /** How long a node without a leader still trusts the keys and tokens that it has accepted. */
 export const LEADERLESS_MS = 60_000
-/** How long a node searches for a key that it does not know yet. */
-export const KEY_SEARCH_MS = 2_000
 
 /** How long a wallet may take to sign. */
 export const NONCE_MS = 5 * 60 * 1_000

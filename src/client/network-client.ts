@@ -12,7 +12,14 @@ import type {
   PubSubService,
   StorageService,
 } from '../api/index.ts'
-import { countdown, DebrosError, errorMessage, TIMER_MS_MAX, waitWithin } from '../base/index.ts'
+import {
+  countdown,
+  DebrosError,
+  errorMessage,
+  TIMER_MS_MAX,
+  type TimingOption,
+  waitWithin,
+} from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import {
   type ClientConfig,
@@ -139,6 +146,7 @@ const NOT_PERMITTED = 'not permitted'
 
 class StreamClient implements NetworkClient {
   readonly #config: ResolvedClientConfig
+  readonly #connectMsMin: number | undefined
   readonly #context: ServiceContext
   /** Always the same object, because React's hooks resubscribe when it changes. */
   #database: NetworkDatabase | undefined
@@ -172,8 +180,9 @@ class StreamClient implements NetworkClient {
   #personLeft = new AbortController()
   #pubsub: RemotePubSub | undefined
 
-  constructor(config: ClientConfig) {
+  constructor(config: ClientConfig & TimingOption) {
     this.#config = resolveClientConfig(config)
+    this.#connectMsMin = config.timing?.connectMsMin
     this.#credential = config
     this.#anonymous = greetingOf(config.appName, config)
     this.#greeting = this.#anonymous
@@ -242,6 +251,7 @@ class StreamClient implements NetworkClient {
         if (logouts === this.#logouts) last = greeting()
         return last
       },
+      connectMsMin: this.#connectMsMin,
       ready: () => tokens?.ready(),
       openDialer: async () => await (await import('./link/dialer.ts')).createDialer(),
     })

@@ -21,9 +21,6 @@ export const DEFAULT_SHEDDING = Object.freeze({
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024
 
-/** A write lease is lost after being `idle`, or after `contended` if others wait. See write-leases.ts. */
-export const LEASE_MS = Object.freeze({ idle: 1_000, contended: 5_000, renewal: 250 })
-
 /**
  * The most that one request may take in the log, split if it does not fit in one entry. Until it is applied, every node
  * needs several times as much memory.

@@ -2,7 +2,16 @@
 import { ALLOW_ALL, type Authorizer, type Credentials } from '../api/access/index.ts'
 import { type LoginProvider, type ResolvedProvider, resolveProviders } from '../auth/index.ts'
 import type { AutoBackupConfig, AutoRestoreConfig } from '../backup/index.ts'
-import { Counters, DebrosError, type Logger, silentLogger, withDefaults } from '../base/index.ts'
+import {
+  Counters,
+  DebrosError,
+  type Logger,
+  silentLogger,
+  TIMING,
+  type Timing,
+  type TimingOption,
+  withDefaults,
+} from '../base/index.ts'
 import type { OpenIoWorker } from '../base/system/index.ts'
 import type { MemoryDataDir } from '../cluster/index.ts'
 import type { ChangeCaptureConfig } from '../feeds/index.ts'
@@ -131,13 +140,14 @@ export interface ResolvedNodeInit
   readonly loginProviders: readonly ResolvedProvider[]
   readonly counters: Counters
   readonly raft: RaftSettings
+  readonly timing: Timing
 }
 
 /** Printable, and short enough to appear in every message. */
 export const NODE_ID_PATTERN = /^[\x21-\x7e]{1,128}$/
 
 /** Fills in defaults and validates. Throws `NODE_INIT_INVALID`. */
-export function resolveNodeInit(init: NodeInit): ResolvedNodeInit {
+export function resolveNodeInit(init: NodeInit & TimingOption): ResolvedNodeInit {
   const { reads, writeQueue, ...rest } = init
   const given = { ...init, ...withDefaults(DEFAULTS, rest) }
   const resolved: ResolvedNodeInit = {
@@ -147,6 +157,7 @@ export function resolveNodeInit(init: NodeInit): ResolvedNodeInit {
     counters: init.counters ?? new Counters(),
     raft: resolveRaftSettings(withDefaults<Partial<RaftSettings>>(RAFT, init.raft)),
     reads: withDefaults(SETTINGS.reads, reads),
+    timing: withDefaults(TIMING, init.timing),
     writeQueue: withDefaults(SETTINGS.writeQueue, writeQueue),
   }
   if ([resolved.nodeId, resolved.firstNodeId].some((id) => id !== undefined && !NODE_ID_PATTERN.test(id))) {

@@ -127,7 +127,7 @@ function createLogParts(
   const { consensus, stateMachine, sql, kv } = raft
   const logger = init.logger.child({ component: 'RAFT' })
   const { electionTimeoutMs } = init.raft
-  const { authorizer, counters, foreignKeys } = init
+  const { authorizer, counters, foreignKeys, timing } = init
   const router = new Router({ rpc, leader: () => consensus.leader }, { selfId, electionTimeoutMs })
   const exemptExisting = (limits: CallLimits) => raft.listeners.namespaces?.exemptExisting(limits)
   const featureLevel = new FeatureLevel(
@@ -135,10 +135,10 @@ function createLogParts(
     { selfId, bootstraps, foreignKeys },
   )
   const logTime = new LogTime({ consensus, kv, logger })
-  const writeLeases = new WriteLeases({ consensus, router, rpc })
+  const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
   const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
   return {
-    core: { ...writing, selfId, stateMachine, sql, kv, authorizer, counters, logger: nodeLogger },
+    core: { ...writing, selfId, stateMachine, sql, kv, authorizer, counters, timing, logger: nodeLogger },
     integrity: new Integrity(
       {
         consensus,

@@ -30,6 +30,7 @@ import {
   DebrosError,
   isNamespace,
   TENANT_LEVEL,
+  type Timing,
   waitWithin,
 } from '../base/index.ts'
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
@@ -44,9 +45,9 @@ export interface NamespacesComponents {
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly timing: Pick<Timing, 'sizesWaitMs'>
 }
 
-const SIZES_WAIT_MS = 500
 const EXEMPTIONS_PER_ENTRY = 2_000
 const NO_BYTES: StoredBytes = { sql: 0, keys: 0, topics: 0 }
 
@@ -170,10 +171,10 @@ export class Namespaces {
   }
 
   async #catchUp(options: CallOptions): Promise<void> {
-    const [{ catchUp }, limits] = [this.#components, limitsOf(options)]
+    const [{ catchUp, timing }, limits] = [this.#components, limitsOf(options)]
     await catchUp.applied(limits, CREDENTIALS)
     // Operators look here when a long write holds up the log. Sizes are then as of before that write.
-    await catchUp.applied({ ...limits, timeoutMs: SIZES_WAIT_MS }).catch(() => {})
+    await catchUp.applied({ ...limits, timeoutMs: timing.sizesWaitMs }).catch(() => {})
     await waitWithin(limits, this.#components.identity.loaded)
   }
 

@@ -9,7 +9,7 @@ import { createNode } from '../../src/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
-import { keepLeases } from './unhurried.ts'
+import { LONG_LEASES } from './timing.ts'
 
 let cluster: TestCluster
 let directory: string
@@ -216,8 +216,13 @@ describe('callers', () => {
 })
 
 describe('transactions', () => {
-  test('20 clients read, modify and write without a retry', async () => {
-    keepLeases()
+  test('20 clients read, modify and write without a retry', async ({ onTestFinished }) => {
+    const usual = cluster
+    onTestFinished(() => {
+      cluster = usual
+    })
+    await using patient = await startCluster({ timing: LONG_LEASES })
+    cluster = patient
     const { namespace, rows } = await database()
     const client = async (_, i: number) => {
       const one = connect({ namespace }, i)

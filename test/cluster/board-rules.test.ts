@@ -1,11 +1,11 @@
 /** The migrations and login settings of the app that `debros init` writes. */
-import { beforeAll, beforeEach, expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { readTemplate } from '../../src/cli/init/template.ts'
 import { newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
 import { createNode } from '../../src/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 const DENIED = { sqlCode: 'denied' }
 let provider: Awaited<ReturnType<typeof startSignedProvider>>
@@ -29,6 +29,7 @@ beforeAll(async () => {
   const template = new Map(readTemplate())
   provider = await startSignedProvider()
   const node = await createNode({
+    timing: PATIENT_READS,
     dataDir: new MemoryDataDir(),
     listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
     loginProviders: [
@@ -49,7 +50,6 @@ beforeAll(async () => {
     provider.stop()
   }
 })
-beforeEach(liftDefaultReadTime)
 
 test('board - nobody gets into a team uninvited', async () => {
   for (const sql of [

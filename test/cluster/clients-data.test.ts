@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type NetworkClient, sql } from '../../src/client/index.ts'
 import { KV_VALUE_BYTES_MAX } from '../../src/kv/limits.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { waitForGreetings } from './unhurried.ts'
+import { PATIENT_CONNECTS } from './timing.ts'
 
 let cluster: TestCluster
 let client: NetworkClient
@@ -189,12 +189,11 @@ test('client database - reads and refused calls create nothing', async () => {
 
 test('client health - is measured', async () => {
   await using two = await startCluster({ nodes: 2 })
-  const one = two.client({ bootstrapPeers: two.nodes[0].node.multiaddrs })
+  const one = two.client({ bootstrapPeers: two.nodes[0].node.multiaddrs, timing: PATIENT_CONNECTS })
   const { status, responseTimeMs } = await one.health()
   expect(status).toBe('healthy')
   expect(responseTimeMs).toBeGreaterThan(0)
   await two.kill(1)
-  waitForGreetings()
   const degraded = await one.health({ timeoutMs: 500 })
   expect(degraded).toMatchObject({ status: 'degraded', checks: { connection: 'ok' } })
   expect(degraded.checks.storage).not.toBe('ok')

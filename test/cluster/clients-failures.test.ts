@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { type ClientConfig, type NetworkClient, newClient, sql } from '../../src/client/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { waitForGreetings } from './unhurried.ts'
+import { PATIENT_CONNECTS } from './timing.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -100,9 +100,13 @@ test('client failures - a truncated result is an error', async () => {
 })
 
 test('client failures - an unreachable address is named, with the reason', async () => {
-  waitForGreetings()
   const connect = async (...bootstrapPeers: string[]) => {
-    await using client = newClient({ appName: 'shop', bootstrapPeers, timeoutMs: 500 })
+    await using client = newClient({
+      appName: 'shop',
+      bootstrapPeers,
+      timeoutMs: 500,
+      timing: PATIENT_CONNECTS,
+    })
     await client.connect()
   }
   await expect(connect('/ip4/127.0.0.1/tcp/1')).rejects.toMatchObject({
@@ -141,7 +145,7 @@ test('client failures - a revoked key ends calls in progress within a second, on
   const rows = client.database().rows(query)[Symbol.asyncIterator]()
   await rows.next()
   await operator.keys().revoke(key.id)
-  await cluster.nodes[2].node.cluster.sync() // it takes no longer than replication
+  await cluster.converged()
   await expect(client.storage().get('a')).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   const reading = async () => {
     while (!(await rows.next()).done) await new Promise((resolve) => setImmediate(resolve))

@@ -3,18 +3,18 @@ import { hash, randomBytes, randomUUID } from 'node:crypto'
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { type NetworkDatabase, sql } from '../../src/client/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startGateway } from './gateway.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 let cluster: TestCluster
 let admin: NetworkDatabase
 const root = mkdtempSync(join(tmpdir(), 'debros-files-'))
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2 })
   admin = cluster.client().database()
   await admin.transaction([
     'CREATE TABLE tasks (id TEXT PRIMARY KEY, owner TEXT, title TEXT, photo BLOB)',
@@ -27,7 +27,6 @@ beforeAll(async () => {
     ),
   ])
 })
-beforeEach(liftDefaultReadTime)
 
 afterAll(async () => {
   await cluster.close()

@@ -1,9 +1,9 @@
 /** API keys and owners on whole clusters: which nodes know them, and when they end. */
-import { beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
 import { type ApiKey, type IdentityService, makeApiKey } from '../../src/api/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { waitForCatchUp } from './unhurried.ts'
+import { PATIENT_CATCH_UP } from './timing.ts'
 
 const FAR = '192.0.2.7'
 
@@ -20,13 +20,12 @@ function authenticate(identity: IdentityService, text: string): Promise<Principa
 /** For tests that need three nodes, and leave nothing behind except their own keys. */
 let three: TestCluster
 beforeAll(async () => {
-  three = await startCluster()
+  three = await startCluster({ timing: PATIENT_CATCH_UP })
   return () => three.close()
 })
-beforeEach(waitForCatchUp)
 
 async function oneNode(): Promise<TestCluster> {
-  const started = await startCluster({ nodes: 1 })
+  const started = await startCluster({ timing: PATIENT_CATCH_UP, nodes: 1 })
   onTestFinished(() => started.close())
   return started
 }
@@ -61,7 +60,7 @@ test('identity - a revoked key ends on all nodes within a second, even for reque
   await storage.put(bytes('k'), bytes('v'), { principal })
   await identityAt(three, 2).revoke(id)
   // It takes no longer than replication.
-  await Promise.all(three.nodes.map(({ node }) => node.cluster.sync()))
+  await three.converged()
   expect(ended.size).toBe(3)
   for (const position of [0, 1, 2]) {
     await expect(authenticate(identityAt(three, position), text)).rejects.toMatchObject({

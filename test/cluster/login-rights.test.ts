@@ -1,6 +1,6 @@
 /** Anybody can make a wallet, so a login alone must never bypass rules or a login provider. */
 import { Readable } from 'node:stream'
-import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { EndUsers } from '../../src/auth/oidc/end-users.ts'
 import { RuledNamespaces } from '../../src/auth/ruled-namespaces.ts'
 import { diagnose } from '../../src/server/console/diagnose.ts'
@@ -8,7 +8,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { type Gateway, startGateway } from './gateway.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 let cluster: TestCluster
 let provider: Awaited<ReturnType<typeof startSignedProvider>>
@@ -17,13 +17,12 @@ const node = (position = 0) => cluster.nodes[position]!.node
 beforeAll(async () => {
   provider = await startSignedProvider()
   const loginProviders = ['default', 'people', 'empty'].map((name) => provider.settings(`at-${name}`, name))
-  cluster = await startCluster({ nodes: 2, loginProviders })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2, loginProviders })
   return async () => {
     await cluster.close()
     provider.stop()
   }
 })
-beforeEach(liftDefaultReadTime)
 
 const TABLE = ['CREATE TABLE notes (owner TEXT)', "INSERT INTO notes VALUES ('at-people:anna'), ('ben')"]
 const RULE = "INSERT INTO debros_rules (on_table, action, allow) VALUES ('notes', 'read', 'owner = caller()')"

@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import { type Logger, silentLogger } from '../../src/base/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { ethereumWallet } from '../wallets.ts'
-import { waitForCatchUp } from './unhurried.ts'
+import { PATIENT_CATCH_UP } from './timing.ts'
 
 let cluster: TestCluster
 let directory: string
@@ -26,6 +26,7 @@ const logger: Logger = {
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'debros-deletion-'))
   cluster = await startCluster({
+    timing: PATIENT_CATCH_UP,
     directory,
     http: true,
     integrityIntervalMs: 500,
@@ -36,7 +37,6 @@ beforeAll(async () => {
     rmSync(directory, { recursive: true, force: true })
   }
 })
-beforeEach(waitForCatchUp)
 
 async function contents(namespace: string, position = 0) {
   const options = { namespace, level: 'linearizable' } as const

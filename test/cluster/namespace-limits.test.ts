@@ -1,6 +1,6 @@
 /** The limits of namespaces: who sees and changes them, where they travel, and request rates on every route. */
 import { gunzipSync } from 'node:zlib'
-import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { diagnose } from '../../src/server/console/index.ts'
@@ -8,7 +8,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
-import { stopRefills, waitForCatchUp } from './unhurried.ts'
+import { PATIENT_CATCH_UP, STOPPED_CLOCK } from './timing.ts'
 
 /** The feature level that new clusters get, and that `finalize` leads to. */
 const level = vi.hoisted(() => ({ newest: undefined as number | undefined }))
@@ -27,12 +27,8 @@ let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
+  cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
   return () => cluster.close()
-})
-beforeEach(() => {
-  waitForCatchUp()
-  stopRefills()
 })
 
 const RULED = ['CREATE TABLE notes (x)', "INSERT INTO debros_rules VALUES ('notes', 'read', 'true')"]
@@ -157,7 +153,7 @@ test('request rates - count the lists of a wallet, because they ask every member
 })
 
 test('limits - for callers apply to wallets that may do everything only because all wallets may', async () => {
-  await using cluster = await startCluster({ nodes: 2 })
+  await using cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
   const leading = await cluster.leader()
   const [leader, follower] = [cluster.nodes[leading]!.node, cluster.nodes[1 - leading]!.node]
   const wallet = await claim('default', follower)
@@ -231,7 +227,11 @@ test('request rates - apply to SQL, keys, topics, feeds and sync', async () => {
 })
 
 test('limits - travel with a full backup, and leave those that are set already', async () => {
-  await using other = await createNode({ dataDir: new MemoryDataDir(), http: { port: 0 } })
+  await using other = await createNode({
+    timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
+    dataDir: new MemoryDataDir(),
+    http: { port: 0 },
+  })
   await node().namespaces.limit('default', { requestsPerSecond: 1, storedBytes: 2 ** 30 })
   await other.namespaces.limit('default', { storedBytes: 2 ** 31 })
   await other.cluster.restore((await node().cluster.backup({ namespace: 'default' })).chunks)
@@ -246,7 +246,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
   const dataDir = temporaryDirectory()
   const start = async (newest: number) => {
     level.newest = newest
-    const started = await createNode({ dataDir })
+    const started = await createNode({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, dataDir })
     await expect.poll(() => started.cluster.ready).toBe(true)
     return started
   }

@@ -8,7 +8,7 @@ import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
-import { waitForCatchUp } from './unhurried.ts'
+import { PATIENT_CATCH_UP } from './timing.ts'
 
 const SOON = { timeout: 60_000 }
 
@@ -17,7 +17,7 @@ let leader: DebrosNode
 let follower: DebrosNode
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2, http: true })
+  cluster = await startCluster({ timing: PATIENT_CATCH_UP, nodes: 2, http: true })
   const position = await cluster.leader()
   leader = cluster.nodes[position].node
   follower = cluster.nodes[1 - position].node
@@ -177,7 +177,6 @@ test('namespace erase - needs confirmation, and says that restore points are gon
 })
 
 test('namespace erase - works after the last key of a namespace was deleted', async () => {
-  waitForCatchUp()
   await debros('storage put --namespace emptied key value')
   await debros('storage delete --namespace emptied key')
   expect(await debros('namespace erase emptied --yes')).toMatchObject({

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, connect as dial } from 'node:net'
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/index.ts'
 import { Counters, silentLogger } from '../../src/base/index.ts'
 import { clientConfig } from '../../src/cli/connect/client-options.ts'
@@ -17,7 +17,7 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { isInstalled, startNginx } from '../conformance/gateway/reverse-proxies.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ethereumWallet } from '../wallets.ts'
-import { waitForGreetings } from './unhurried.ts'
+import { PATIENT_CONNECTS } from './timing.ts'
 
 const PER_ADDRESS = 20
 const PATIENT = { timeout: 60_000 }
@@ -99,15 +99,13 @@ async function proxy(urls, header) {
 const via = async (url, header) => (await proxy([url], header)).url
 
 function clientAt(url, config = { apiKey: main.apiKey }) {
-  const client = newClient({ appName: 'default', url, ...config })
+  const client = newClient({ appName: 'default', url, timing: PATIENT_CONNECTS, ...config })
   onTestFinished(() => client.disconnect())
   return client
 }
 
 const isDenied = (url) =>
   expect(clientAt(url, {}).database().query('SELECT 1')).rejects.toMatchObject({ code: 'AUTH_REQUIRED' })
-
-beforeEach(waitForGreetings)
 
 /** Clients retry until their time is up. */
 const fails = (client, why) => expect(client.connect({ timeoutMs: 1 })).rejects.toThrow(why)

@@ -1,12 +1,12 @@
 /** Storage quotas on every path into the log. Requests go through a follower, which forwards them. */
 import { Readable } from 'node:stream'
-import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
 import { overShare, Proposer } from '../../src/cluster/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
-import { waitForCatchUp } from './unhurried.ts'
+import { PATIENT_CATCH_UP } from './timing.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -16,11 +16,10 @@ const leader = () => cluster.nodes[leading]!.node
 const node = () => cluster.nodes[(leading + 1) % 3]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ raft: { entryBytesMax: 2 * MIB } })
+  cluster = await startCluster({ timing: PATIENT_CATCH_UP, raft: { entryBytesMax: 2 * MIB } })
   leading = await cluster.leader()
   return () => cluster.close()
 })
-beforeEach(waitForCatchUp)
 
 const key = (text: string) => new TextEncoder().encode(text)
 const zeros = (bytes: number) => new Uint8Array(bytes)

@@ -49,7 +49,7 @@ test('levels - a follower that is cut off answers from its own data, and catches
   const position = ((await cluster.leader()) + 1) % 3
   const follower = nodeAt(cluster, position)
   await post(follower, '/db/execute', 'CREATE TABLE t (v)')
-  await follower.cluster.sync()
+  await cluster.converged()
   cluster.isolate(position)
   await expect.poll(() => follower.cluster.leader(), WAIT).toBeUndefined()
   await answersAlone(follower, NO_LEADER)

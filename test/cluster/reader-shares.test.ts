@@ -1,15 +1,15 @@
 /** What one caller holds of a node's reader threads, streams, live queries and connections, others do not lack. */
-import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { LIVE_QUERY_LIMITS } from '../../src/feeds/limits.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 const ENDLESS = 'WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT'
 let cluster: TestCluster
 const node = () => cluster.nodes[0]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 1 })
   for (const namespace of ['app', 'other']) {
     const rule = "INSERT INTO debros_rules VALUES ('t', 'read', 'true')"
     await node().database.transaction(['CREATE TABLE t (v)', rule], { namespace })
@@ -17,7 +17,6 @@ beforeAll(async () => {
   await node().namespaces.limit('app', { callerReadTimeMs: null, callerRequestsPerSecond: null })
   return () => cluster.close()
 })
-beforeEach(liftDefaultReadTime)
 
 /** Its requests end with the test. */
 async function callerIn(namespace: string, right: 'rows' | 'read' = 'rows') {

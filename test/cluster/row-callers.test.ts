@@ -2,7 +2,7 @@
  * One table for all ways into a node, for a caller who only has the right `rows`. Routes, calls and methods are the
  * product's own, so a new one has to refuse such a caller, unless it is listed here.
  */
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
 import {
   copyRequestToWire,
@@ -26,7 +26,7 @@ import {
   KvRequest,
   SqlMode,
 } from '../../src/wire/index.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 /** Nobody but the owner of the namespace may learn this. */
 const SECRET = 'tulip'
@@ -126,7 +126,7 @@ let key: string
 let principal: Principal
 
 beforeAll(async () => {
-  node = await createNode({ dataDir: new MemoryDataDir(), http: {}, gateway: {} })
+  node = await createNode({ timing: PATIENT_READS, dataDir: new MemoryDataDir(), http: {}, gateway: {} })
   const issued = await node.identity.issue({ rights: ['rows'] })
   key = issued.text
   principal = await node.identity.authenticate({ kind: 'key', text: key }, '127.0.0.1')
@@ -142,7 +142,6 @@ beforeAll(async () => {
   await node.pubsub.keep('x', { count: 10 })
   await node.pubsub.publish('x', bytes)
 })
-beforeEach(liftDefaultReadTime)
 
 afterAll(() => node?.stop())
 

@@ -1,5 +1,5 @@
 /** What apps and operators get from rules besides rows: expiry, codes of errors, and findings. */
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
@@ -8,16 +8,15 @@ import { checkRules, diagnose } from '../../src/server/console/index.ts'
 import { compileSqlite, RULED_QUESTIONS, tablesRead } from '../../src/sql/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
 import { TestEngine } from '../unit/sql/support.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 let node: DebrosNode
 let apiKey: string
 
 beforeAll(async () => {
-  node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  node = await createNode({ timing: PATIENT_READS, dataDir: new MemoryDataDir(), gateway: {} })
   apiKey = (await node.identity.issue({ rights: ['rows'] })).text
 })
-beforeEach(liftDefaultReadTime)
 
 afterAll(() => node?.stop())
 

@@ -6,7 +6,7 @@ import { createDatabaseClient, DebrosError, type NetworkClient } from '../../src
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { startGateway } from './gateway.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 let cluster: TestCluster
 let client: NetworkClient
@@ -16,7 +16,7 @@ let node: TestCluster['nodes'][number]['node']
 const RAISED = ['execute timeout', 'UNIQUE constraint failed: x', 'no such table: x', 'no rule allows this']
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2, http: true })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2, http: true })
   client = cluster.client()
   const leader = await cluster.leader()
   node = cluster.nodes[1 - leader].node
@@ -31,7 +31,6 @@ beforeAll(async () => {
     ),
   ])
 })
-beforeEach(liftDefaultReadTime)
 beforeEach(async () => {
   await node.database.query('DELETE FROM t WHERE id > 1')
 })

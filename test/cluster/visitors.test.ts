@@ -2,13 +2,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { FeatureLevel } from '../../src/cluster/state-machine/feature-level.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { startGateway } from './gateway.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 const namespace = 'blog'
 const apiKey = 'anonymous:blog'
@@ -20,6 +20,7 @@ const grant = (who: string, rights) => node(1).login.grant(who, rights, { namesp
 beforeAll(async () => {
   provider = await startSignedProvider()
   cluster = await startCluster({
+    timing: PATIENT_READS,
     nodes: 2,
     loginProviders: [{ ...provider.settings('acme', namespace), rights: ['rows'] }],
   })
@@ -38,7 +39,6 @@ beforeAll(async () => {
     provider.stop()
   }
 })
-beforeEach(liftDefaultReadTime)
 
 const READ = 'SELECT id, caller() AS who FROM posts ORDER BY id'
 const PUBLIC = [{ id: 'news', who: null }]

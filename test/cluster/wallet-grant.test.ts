@@ -1,20 +1,19 @@
 /** With `node.require_wallet_grant`, a new wallet is not a credential. */
 import { setImmediate } from 'node:timers/promises'
-import { beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import { Identity } from '../../src/auth/identity.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
-import { liftDefaultReadTime } from './unhurried.ts'
+import { PATIENT_READS } from './timing.ts'
 
 let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2, requireWalletGrant: true })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2, requireWalletGrant: true })
   return () => cluster.close()
 })
-beforeEach(liftDefaultReadTime)
 
 async function logIn(namespace: string, { address: wallet, sign } = ethereumWallet()) {
   const gateway = await startGateway(() => node(1), { namespace: 'own', requireAuth: true })

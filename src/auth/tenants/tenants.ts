@@ -8,7 +8,7 @@ import {
   type NamespaceLimits,
   WALLETS_SHARE,
 } from '../../api/index.ts'
-import { DebrosError, type Holder } from '../../base/index.ts'
+import { DebrosError, type Holder, TIMING, type Timing } from '../../base/index.ts'
 import { type LogSharer, namespaceDeleted } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
@@ -17,21 +17,21 @@ import { StoredLimits } from './stored-limits.ts'
 import { UsageCounts } from './usage.ts'
 
 const MIB = 1024 * 1024
-const CALLER_DEFAULTS: NamespaceLimits = {
+const callerDefaults = (readTimeMs: number): NamespaceLimits => ({
   callerWriteTimeMs: 100,
-  callerReadTimeMs: 1_000,
+  callerReadTimeMs: readTimeMs,
   callerValueBytes: 16 * MIB,
   callerWrittenBytesPerDay: 1024 * MIB,
   callerRequestsPerSecond: 1_000,
-}
-const CLAIMED_DEFAULTS: NamespaceLimits = {
+})
+const claimedDefaults = (readTimeMs: number): NamespaceLimits => ({
   writeTimeMs: 100,
-  readTimeMs: 1_000,
+  readTimeMs,
   valueBytes: 16 * MIB,
   storedBytes: 256 * MIB,
   requestsPerSecond: 1_000,
-  ...CALLER_DEFAULTS,
-}
+  ...callerDefaults(readTimeMs),
+})
 /** The only limits that {@link WALLETS_SHARE} has. */
 export const WALLETS_DEFAULTS: NamespaceLimits = { storedBytes: 4096 * MIB, requestsPerSecond: 5_000 }
 
@@ -69,11 +69,12 @@ export class Tenants {
   readonly #logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>
   readonly #isInForce: () => boolean
   readonly #isDeleted: (namespace: string) => boolean
+  readonly #readTimeMs: number
   /** Namespaces without a claim or stored limits have the key ``, so callers cannot fill this with invented names. */
   readonly #resolved = new Map<string, Resolved>()
   /** Separate, so that many callers cannot evict the bucket of a namespace. */
-  readonly #namespaceRates = new Allowance(BUCKETS)
-  readonly #callerRates = new Allowance(BUCKETS)
+  readonly #namespaceRates: Allowance
+  readonly #callerRates: Allowance
   /** The share of the last request and its time, and the time of the last request of any other share. */
   readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
@@ -82,10 +83,14 @@ export class Tenants {
     logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>,
     isInForce: () => boolean,
     isDeleted: (namespace: string) => boolean = () => false,
+    { nowMs, readTimeMs }: Timing = TIMING,
   ) {
     this.#logins = logins
     this.#isInForce = isInForce
     this.#isDeleted = isDeleted
+    this.#readTimeMs = readTimeMs
+    this.#namespaceRates = new Allowance(BUCKETS, nowMs)
+    this.#callerRates = new Allowance(BUCKETS, nowMs)
   }
 
   /** Call this with the results of every log entry for `_system`. */
@@ -160,7 +165,8 @@ export class Tenants {
 
   defaultsOf(namespace: string): NamespaceLimits {
     if (namespace === WALLETS_SHARE) return WALLETS_DEFAULTS
-    return this.#logins.claimIn(namespace) === undefined ? CALLER_DEFAULTS : CLAIMED_DEFAULTS
+    const defaults = this.#logins.claimIn(namespace) === undefined ? callerDefaults : claimedDefaults
+    return defaults(this.#readTimeMs)
   }
 
   /** The defaults from which the upgrade has exempted the namespace, and about which nobody has decided since. */

@@ -17,6 +17,8 @@ interface ClusterLinkInit {
   /** Resolves once `greeting` has a valid credential. Undefined if it does already. */
   readonly ready?: () => Promise<void> | undefined
   readonly openDialer: () => Promise<Dialer>
+  /** See `Timing`. */
+  readonly connectMsMin?: number | undefined
 }
 
 export interface LinkCall {
@@ -260,7 +262,8 @@ export class ClusterLink {
         node.heartbeat.begin()
         // An earlier credential must not replace the one presented since.
         const request = isGreeting ? presented : call.request
-        return await attempt(node.caller, within(call, method, request, leftMs), presented)
+        const attemptMs = isGreeting ? Math.max(leftMs, this.#init.connectMsMin ?? 0) : leftMs
+        return await attempt(node.caller, within(call, method, request, attemptMs), presented)
       } catch (error) {
         if (signal?.aborted || !(error instanceof DebrosError)) throw error
         wrong ??= new Set()

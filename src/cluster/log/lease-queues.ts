@@ -6,8 +6,15 @@
  * Waiting writes still count in the load shedder of the node that received them, which cannot know that they wait. So
  * there are fewer places here than the shedder always admits, and a namespace gets half of them at most.
  */
-import { type CallLimits, DebrosError, FairSlots, type Holder, withinLimits } from '../../base/index.ts'
-import { DEFAULT_SHEDDING, LEASE_MS } from '../defaults.ts'
+import {
+  type CallLimits,
+  DebrosError,
+  FairSlots,
+  type Holder,
+  type Timing,
+  withinLimits,
+} from '../../base/index.ts'
+import { DEFAULT_SHEDDING } from '../defaults.ts'
 
 /** How long writes keep their turn if none of them finishes. They may be waiting for their fair share of the log. */
 const WRITES_TURN_MS = 100
@@ -36,6 +43,11 @@ export class LeaseQueues {
     contenders: new FairSlots(DEFAULT_SHEDDING.inFlightMin),
     writes: new FairSlots(DEFAULT_SHEDDING.inFlightMin),
   }
+  readonly #leaseMs: Timing['leaseMs']
+
+  constructor(leaseMs: Timing['leaseMs']) {
+    this.#leaseMs = leaseMs
+  }
 
   /** Resolves once `id` holds the lease, and all earlier writes are applied here. Rejects with `RAFT_BUSY` or on `limits`. */
   async acquire(namespace: string, id: string, limits: CallLimits): Promise<void> {
@@ -52,8 +64,9 @@ export class LeaseQueues {
     const queue = this.#queues.get(namespace)
     if (typeof queue?.turn !== 'object' || queue.turn.id !== id) return false
     const isWanted = queue.contenders.size + queue.writes.size > 0
-    if (isWanted && performance.now() - queue.turn.sinceMs >= LEASE_MS.contended) this.release(namespace, id)
-    else this.#setTurn(queue, queue.turn, LEASE_MS.idle, () => this.release(namespace, id))
+    if (isWanted && performance.now() - queue.turn.sinceMs >= this.#leaseMs.contended)
+      this.release(namespace, id)
+    else this.#setTurn(queue, queue.turn, this.#leaseMs.idle, () => this.release(namespace, id))
     return this.isHolder(namespace, id)
   }
 
@@ -102,7 +115,8 @@ export class LeaseQueues {
     }
     proposal.then(done, (error: unknown) => {
       // The entry stays in the log when its caller gives up, and nothing reports when it is applied.
-      if (error instanceof DebrosError && error.outcome === 'unknown') setTimeout(done, LEASE_MS.idle).unref()
+      if (error instanceof DebrosError && error.outcome === 'unknown')
+        setTimeout(done, this.#leaseMs.idle).unref()
       else done()
     })
     return proposal

@@ -6,11 +6,10 @@
  * A lease is named by the request id of its commit, which thereby passes the queue and releases the lease. The holder's
  * node renews it in the background, so statements cost no round trip.
  */
-import { type CallLimits, checkNamespace, TIMER_MS_MAX } from '../../base/index.ts'
+import { type CallLimits, checkNamespace, TIMER_MS_MAX, type Timing } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { REQUEST_ID_BYTES } from '../../raft/dedup/index.ts'
 import type { Consensus } from '../consensus.ts'
-import { LEASE_MS } from '../defaults.ts'
 import { LeaseQueues } from './lease-queues.ts'
 import { notLeader, type Router } from './router.ts'
 
@@ -25,10 +24,13 @@ const ACTIONS = ['acquire', 'renew', 'release'] as const
 type Action = (typeof ACTIONS)[number]
 
 export class WriteLeases {
-  readonly queues = new LeaseQueues()
+  readonly queues: LeaseQueues
   readonly #components: WriteLeasesComponents
+  readonly #leaseMs: Timing['leaseMs']
 
-  constructor(components: WriteLeasesComponents) {
+  constructor(components: WriteLeasesComponents, leaseMs: Timing['leaseMs']) {
+    this.queues = new LeaseQueues(leaseMs)
+    this.#leaseMs = leaseMs
     this.#components = components
     for (const action of ACTIONS) {
       components.rpc.handle(`lease/${action}`, 'member', async (bytes, { signal }) => {
@@ -48,12 +50,12 @@ export class WriteLeases {
    */
   async acquire(namespace: string, commitId: string, limits: CallLimits): Promise<WriteLease> {
     const tell = (action: Action): Promise<boolean> =>
-      this.#ask(action, namespace, commitId, { timeoutMs: LEASE_MS.idle }).catch(() => false)
+      this.#ask(action, namespace, commitId, { timeoutMs: this.#leaseMs.idle }).catch(() => false)
     await this.#ask('acquire', namespace, commitId, limits).catch((error: unknown) => {
       void tell('release') // the grant may be on its way
       throw error
     })
-    return new WriteLease(tell)
+    return new WriteLease(tell, this.#leaseMs)
   }
 
   roleChanged(): void {
@@ -92,12 +94,12 @@ export class WriteLease {
   #running = 0
   #usedMs = performance.now()
 
-  constructor(tell: (action: Action) => Promise<boolean>) {
+  constructor(tell: (action: Action) => Promise<boolean>, leaseMs: Timing['leaseMs']) {
     this.#tell = tell
     this.#renewals = setInterval(async () => {
-      const isIdle = this.#running === 0 && performance.now() - this.#usedMs >= LEASE_MS.idle
+      const isIdle = this.#running === 0 && performance.now() - this.#usedMs >= leaseMs.idle
       if (isIdle || !(await tell('renew'))) this.release()
-    }, LEASE_MS.renewal).unref()
+    }, leaseMs.renewal).unref()
   }
 
   /** As far as this node knows. A lost lease never comes back: acquire another. */

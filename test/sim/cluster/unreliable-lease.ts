@@ -3,7 +3,7 @@
  * real one: contenders take it by force after a short wait, and its holder does not always notice.
  */
 import type { Prng } from '../../../src/base/index.ts'
-import { LEASE_MS } from '../../../src/cluster/defaults.ts'
+import { TIMING } from '../../../src/base/index.ts'
 import type { Lease } from '../../../src/services/batches/backend.ts'
 import type { SimProcess } from './process.ts'
 
@@ -29,7 +29,7 @@ export class UnreliableLease {
     const notices = this.#prng.chance(0.5)
     let usedMs = process.clock.now()
     const isHeld = (): boolean =>
-      process.clock.now() - usedMs < LEASE_MS.idle && (!notices || this.#holder === lease)
+      process.clock.now() - usedMs < TIMING.leaseMs.idle && (!notices || this.#holder === lease)
     const lease: Lease = {
       get isHeld() {
         return isHeld()

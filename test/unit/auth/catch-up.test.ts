@@ -1,10 +1,12 @@
 /** How a node learns what was written through others, such as a revocation, before it accepts a key. */
 import { expect, test } from 'vitest'
 import { CatchUp } from '../../../src/auth/freshness.ts'
+import { TIMING } from '../../../src/base/index.ts'
 
 function waitingLeader() {
   const questions: PromiseWithResolvers<number>[] = []
   const catchUp = new CatchUp({
+    timing: TIMING,
     consensus: {
       readIndex: () => {
         const question = Promise.withResolvers<number>()

@@ -1,7 +1,6 @@
 /** Write leases, with the real proposer, router and admission of two members, and a log that the test applies by hand. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { DebrosError } from '../../../../src/base/index.ts'
-import { LEASE_MS } from '../../../../src/cluster/defaults.ts'
+import { DebrosError, TIMING } from '../../../../src/base/index.ts'
 import { Admission } from '../../../../src/cluster/log/admission.ts'
 import { Proposer } from '../../../../src/cluster/log/proposer.ts'
 import { notLeader, Router } from '../../../../src/cluster/log/router.ts'
@@ -39,7 +38,7 @@ function cluster() {
       { rpc, leader: () => ({ id: state.leader }) },
       { selfId, electionTimeoutMs: 1_000 },
     )
-    const writeLeases = new WriteLeases({ consensus, router, rpc })
+    const writeLeases = new WriteLeases({ consensus, router, rpc }, TIMING.leaseMs)
     const proposer = new Proposer(
       { consensus, router, rpc, admission: new Admission(), writeLeases },
       {
@@ -119,7 +118,7 @@ test('write leases - the first holder waits for writes in flight, and later writ
   void leader.write('w1')
   void leader.begin('t')
   void leader.write('w2')
-  await pass(2 * LEASE_MS.contended)
+  await pass(2 * TIMING.leaseMs.contended)
   expect(events).toEqual(['w1'])
   await apply('w1')
   expect(events).toEqual(['w1', '+t'])
@@ -130,7 +129,7 @@ test('write leases - a write whose caller gave up still counts as in flight for 
   void leader.write('w')
   void leader.begin('t')
   log.get('w').reject(new DebrosError('CALL_ABORTED', 'gave up', { outcome: 'unknown' }))
-  await pass(LEASE_MS.idle - 1)
+  await pass(TIMING.leaseMs.idle - 1)
   expect(events).toEqual(['w'])
   await pass(1)
   expect(events).toEqual(['w', '+t'])
@@ -145,7 +144,7 @@ test('write leases - a short transaction makes one call besides its commit, whic
   await apply('t')
   expect(await commit).toBeUndefined()
   lease.release(true)
-  await pass(LEASE_MS.contended)
+  await pass(TIMING.leaseMs.contended)
   expect(state.calls).toEqual(['lease/acquire', 'write'])
 })
 
@@ -155,11 +154,11 @@ test.each(['idle', 'cut off'])('write leases - a holder that is %s loses the lea
   state.isCut = why === 'cut off'
   if (state.isCut) void lease.during(forever)
   void leader.write('w')
-  await pass(LEASE_MS.idle - 1)
+  await pass(TIMING.leaseMs.idle - 1)
   expect(events).toEqual(['+t'])
   await pass(1)
   expect(events).toEqual(['+t', 'w'])
-  await pass(LEASE_MS.idle)
+  await pass(TIMING.leaseMs.idle)
   expect(lease.isHeld).toBe(false)
 })
 
@@ -167,14 +166,14 @@ test('write leases - a busy holder loses the lease only if others wait, and its 
   const { leader, follower, events } = cluster()
   const first = await follower.begin('t1')
   void first.during(forever)
-  await pass(3 * LEASE_MS.contended)
+  await pass(3 * TIMING.leaseMs.contended)
   expect(first.isHeld).toBe(true)
   const next = leader.begin('t2')
-  await pass(LEASE_MS.renewal)
+  await pass(TIMING.leaseMs.renewal)
   expect(first.isHeld).toBe(false)
   void (await next).during(forever)
   void follower.write('t1')
-  await pass(LEASE_MS.contended - 1)
+  await pass(TIMING.leaseMs.contended - 1)
   expect(events).toEqual(['+t1', '+t2'])
   await pass(1)
   expect(events).toEqual(['+t1', '+t2', 't1'])
@@ -210,7 +209,7 @@ test('write leases - a waiting write holds no turn of its fair share', async () 
   await pass()
   expect(events).toEqual(['+t', 'other', 't'])
   await apply('t')
-  await pass(2 * LEASE_MS.idle)
+  await pass(2 * TIMING.leaseMs.idle)
   expect(events).toEqual(['+t', 'other', 't', 'w'])
 })
 
@@ -233,7 +232,7 @@ test('write leases - after a leader change, the holder has lost the lease, and t
   await pass()
   state.leader = 'b'
   for (const member of [leader, follower]) member.roleChanged()
-  await pass(LEASE_MS.renewal)
+  await pass(TIMING.leaseMs.renewal)
   expect(lease.isHeld).toBe(false)
   await apply('w')
   expect(events).toEqual(['+t1', 'w', '+t2'])
