@@ -1,11 +1,13 @@
 import { globSync, readFileSync } from 'node:fs'
+import { matchesGlob } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { configDefaults, defineConfig } from 'vitest/config'
 import { generateCodecs } from './scripts/generate-proto.ts'
 import { bundledThreads } from './test/bundled-threads.ts'
+import { FileOrder } from './test/file-order.ts'
 import { summary } from './test/summary.ts'
-import { EXTERNAL, PROCESSES, TOOLS } from './test/tiers.ts'
+import { EXTERNAL, PROCESSES, RELEASE, TAGS } from './test/tiers.ts'
 
 await generateCodecs()
 
@@ -15,12 +17,14 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(new URL('node_modules/.cache/co
 /** How long a condition may take to become true. On a busy machine, a second may pass before anything has happened. */
 process.env.PATIENCE_MS ??= '60000'
 
-const LATER = [...PROCESSES, ...TOOLS, ...EXTERNAL]
+const LATER = [...PROCESSES, ...RELEASE, ...EXTERNAL]
 
 /** A mock replaces a module for all tests in its worker, so these files get a worker each. */
-const MOCKS = globSync('test/{cluster,property,sim,unit}/**/*.test.ts', { cwd: import.meta.dirname }).filter(
-  (path) => /\bvi\.(mock|doMock)\(/.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
+const MOCKS = globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter((path) =>
+  /\bvi\.(mock|doMock)\(/.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
 )
+
+const isInProcesses = (path: string): boolean => PROCESSES.some((pattern) => matchesGlob(path, pattern))
 
 // See src/cli/v8-tuning.ts. It applies to the programs that run the tests, too.
 const STABLE = '--no-sparkplug'
@@ -36,12 +40,17 @@ const LARGE_HEAP = [
   '--min-semi-space-size=32',
 ]
 
+/** All cores are busy, so collecting in the background or in steps only adds work. */
+const THROUGHPUT = ['--single-threaded-gc', '--no-incremental-marking', '--no-flush-bytecode']
+
 export default defineConfig({
   plugins: [bundledThreads()],
   test: {
-    execArgv: [STABLE, ...LARGE_HEAP],
-    // These tests run whole clusters, and two cores can handle two at a time.
-    maxWorkers: 2,
+    execArgv: [STABLE, ...LARGE_HEAP, ...THROUGHPUT],
+    // Clusters often wait for timers and disks, so two workers would leave two cores partly idle.
+    maxWorkers: 3,
+    sequence: { sequencer: FileOrder },
+    tags: TAGS,
     // Only reached by a test that hangs, however busy the machine is.
     testTimeout: 120_000,
     hookTimeout: 120_000,
@@ -69,8 +78,15 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: 'mocks', include: MOCKS, exclude: LATER } },
-      { extends: true, test: { name: 'processes', include: PROCESSES } },
-      { extends: true, test: { name: 'tools', include: TOOLS } },
+      {
+        extends: true,
+        test: { name: 'processes', include: PROCESSES, exclude: [...RELEASE, ...MOCKS], isolate: false },
+      },
+      {
+        extends: true,
+        test: { name: 'processes-mocks', include: MOCKS.filter(isInProcesses), exclude: RELEASE },
+      },
+      { extends: true, test: { name: 'release', include: RELEASE } },
       { extends: true, test: { name: 'external', include: EXTERNAL } },
     ],
   },

@@ -1,26 +1,54 @@
-/** Which command runs a test file. `make test` runs all that are not listed here. See docs/internals/testing.md. */
+/**
+ * Which command runs a test file. `make test` runs all that are not listed here. A single test moves to a later tier
+ * with a tag. See docs/internals/testing.md.
+ */
 
-/** `.ci/run`: real processes and browsers, and what released versions stored and exported. */
+/** `.ci/run` */
 export const PROCESSES = [
-  'test/operations/**/*.test.ts',
-  'test/faults/**/*.test.ts',
-  'test/browser/**/*.test.ts',
-  'anchat/test/page.test.ts',
+  // Real processes and browsers.
+  'test/{browser,faults,operations}/**/*.test.ts',
+  'test/cluster/{auto-node,command,device-writes,gateway-process,proxy,reload,shell}.test.ts',
+  'test/unit/cli/{process,dev/dev,rqlited/start}.test.ts',
+  'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',
-  'test/cluster/released-{programs,stored}.test.ts',
+  'anchat/test/page.test.ts',
+  // Each of these tests starts several I/O workers.
+  'test/cluster/front-*.test.ts',
+  'test/unit/server/workers/peers/front-threads.test.ts',
+  // Compatibility with other versions, and tests that run the compiler.
+  'test/cluster/{foreign-keys,revision,released-programs,released-stored,released-types}.test.ts',
+  'test/unit/api/access/authorize.test.ts',
+  // Each of these tests replays an archive.
+  'test/cluster/table-history.test.ts',
+  // Corrupt disks, and failures that must outlast real timeouts.
+  'test/cluster/{clients-failures,corrupt-archive,cut-off-clients,leader-priority,read-levels}.test.ts',
+  'test/unit/kv/damaged-files.test.ts',
 ]
 
-/** `release:check`: the benchmark, the scripts, and measurements of memory and of V8. */
-export const TOOLS = [
+/** `release:check`. Takes precedence over `PROCESSES`. */
+export const RELEASE = [
+  // The benchmark, the scripts, and the tools that test.
   'test/unit/{bench,scripts}/**/*.test.ts',
   'test/unit/faults/release-report.test.ts',
   'test/cluster/bench-clients.test.ts',
+  'test/sim/{checks,parts}.test.ts',
+  'test/faults/{porcupine,without-tools}.test.ts',
+  // Measurements of memory, disk space and V8.
   'test/unit/cli/{heap-growth,later-optimization,startup-memory}.test.ts',
-  'test/unit/sql/replaced-databases.test.ts',
+  'test/unit/sql/{replaced-databases,pages/space-return,dump/oversized-rows}.test.ts',
+  'test/unit/backup/pitr/off-site-cost.test.ts',
+  // Load and soak tests.
+  'test/faults/{gateway,gateway-feeds,pubsub,vanished-clients}.test.ts',
+  'test/operations/{following,large-reads,large-requests}.test.ts',
 ]
 
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
 export const EXTERNAL = [
   'test/release/**/*.test.ts',
   'test/conformance/{rqlite,gateway,libp2p,libsql,storage}/**/*.test.ts',
+]
+
+export const TAGS = [
+  { name: 'ci', description: 'Takes seconds, so `make test` leaves it to `.ci/run`.' },
+  { name: 'release', description: 'Tests memory, size or load, so only `release:check` runs it.' },
 ]

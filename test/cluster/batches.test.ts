@@ -133,7 +133,7 @@ describe('batches', () => {
     expect(await rows()).toEqual([1])
   })
 
-  test('a batch that is larger than an entry is applied, also as a transaction', async () => {
+  test('a batch that is larger than an entry is applied, also as a transaction', { tags: 'ci' }, async () => {
     const { namespace, rows } = await database()
     const large = [
       'INSERT INTO t (n) VALUES (length(?))',
@@ -216,7 +216,7 @@ describe('callers', () => {
 })
 
 describe('transactions', () => {
-  test('20 clients read, modify and write without a retry', async ({ onTestFinished }) => {
+  test('20 clients read, modify and write without a retry', { tags: 'ci' }, async ({ onTestFinished }) => {
     const usual = cluster
     onTestFinished(() => {
       cluster = usual
@@ -288,7 +288,7 @@ describe('transactions', () => {
     expect([one.transaction, await rows()]).toEqual([undefined, [1]])
   })
 
-  test('feeds, history and point-in-time recovery see one transaction', async () => {
+  test('feeds, history and point-in-time recovery see one transaction', { tags: 'ci' }, async () => {
     const { namespace } = await database()
     await using feed = await nodeAt(1).database.changes({ tables: ['t'] }, { namespace })
     const [dropped, one] = [connect({ namespace }), connect({ namespace })]

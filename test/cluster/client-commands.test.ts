@@ -57,7 +57,7 @@ test('storage - answers "no" with exit code 3', async () => {
   expect(await d('storage cas color new --absent')).toMatchObject({ code: 0 })
 })
 
-test('storage - lists everything into a pipe, and deletes by prefix', async () => {
+test('storage - lists everything into a pipe, and deletes by prefix', { tags: 'ci' }, async () => {
   const lines = Array.from(
     { length: 12_345 },
     (_, i) => `{"key":"many/${String(i).padStart(5, '0')}","value":"${i}"}`,
@@ -242,7 +242,7 @@ test('without a node - fails soon, and says what to do', async () => {
   expect(performance.now() - startMs).toBeLessThan(20_000) // not the 30 s of a call
 })
 
-test('with a timeout - waits for a node that has yet to start', async () => {
+test('with a timeout - waits for a node that has yet to start', { tags: 'ci' }, async () => {
   const [port] = await freePorts(1)
   const health = d(`health --timeout 50s --peers 127.0.0.1:${port}`)
   await setTimeout(1_500) // longer than a command waits by default

@@ -1,23 +1,22 @@
 /** Data stored and read by light clients, in cases where other systems surprise their users. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { type NetworkClient, sql } from '../../src/client/index.ts'
 import { KV_VALUE_BYTES_MAX } from '../../src/kv/limits.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { startCluster } from '../../src/testing/index.ts'
+import { sharedCluster } from './shared.ts'
 import { PATIENT_CONNECTS } from './timing.ts'
 
-let cluster: TestCluster
+const cluster = await sharedCluster()
 let client: NetworkClient
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
   client = cluster.client()
 })
-afterAll(() => cluster.close())
 
 const text = (value: Uint8Array | undefined) => new TextDecoder().decode(value)
 
 test('clients - SQL, keys and the state of the cluster from another program', async () => {
-  const client = cluster.client({ appName: 'shop' })
+  const client = cluster.client({ appName: `${cluster.namespace}-shop` })
   const database = client.database()
   await database.createTable('CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL)')
   const name = "Robert'); DROP TABLE users;--"
@@ -54,8 +53,8 @@ test('clients - SQL, keys and the state of the cluster from another program', as
   expect(await storage.delete('a/1')).toBe(false)
 
   expect(await client.health()).toMatchObject({ status: 'healthy' })
-  expect(await client.network().getPeers()).toHaveLength(1)
-  expect(await client.network().getStatus()).toMatchObject({ connected: true, peerCount: 1, ready: true })
+  expect(await client.network().getPeers()).toHaveLength(3)
+  expect(await client.network().getStatus()).toMatchObject({ connected: true, peerCount: 3, ready: true })
 })
 
 test('client storage - prefixes are taken literally, and keys are sorted by their bytes', async () => {
@@ -172,7 +171,7 @@ test('client database - integers, and columns of the same name, are exact', asyn
 test('client database - reads and refused calls create nothing', async () => {
   const { node } = cluster.nodes[0]
   const before = (await node.cluster.status()).sqlite.namespaces
-  const namespace = 'never-written'
+  const namespace = `${cluster.namespace}-never-written`
   await client.database().query('SELECT 1', [], { namespace, level: 'linearizable' })
   await client.storage().list('', 10, { namespace })
   const { text: apiKey } = await client.keys().issue()

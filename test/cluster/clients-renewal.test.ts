@@ -1,15 +1,13 @@
 /** What a light client keeps alive when the credential that it began with ends. */
-import { beforeAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/index.ts'
 import type { Feed } from '../../src/api/index.ts'
 import type { ClientCredential, NetworkClient } from '../../src/client/index.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { startCluster } from '../../src/testing/index.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
-beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
-  return () => cluster.close()
-})
+const cluster = await sharedCluster()
+const { namespace } = cluster
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
@@ -129,7 +127,7 @@ const CREDENTIALS = {
 test.each(
   Object.keys(CREDENTIALS).flatMap((kind) => Object.keys(LASTING).map((what) => [what, kind] as const)),
 )('client renewal - %s outlives %s that the client has renewed', async (what, kind) => {
-  const appName = `renewed-${Object.keys(LASTING).indexOf(what)}-${Object.keys(CREDENTIALS).indexOf(kind as never)}`
+  const appName = `${namespace}-renewed-${Object.keys(LASTING).indexOf(what)}-${Object.keys(CREDENTIALS).indexOf(kind as never)}`
   const operator = cluster.client({ appName })
   await operator.database().createTable('CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT)')
   const [old, fresh] = [await operator.keys().issue(), await operator.keys().issue()]
@@ -152,7 +150,7 @@ test.each([
   ['that the client has not renewed', undefined, 'AUTH_INVALID'],
   ['whose successor lacks the right', ['write'] as const, 'NOT_AUTHORIZED'],
 ])('client renewal - with a key %s, everything ends with the reason', async (_what, rights, code) => {
-  const appName = `ended-${rights === undefined ? 'key' : 'right'}`
+  const appName = `${namespace}-ended-${rights === undefined ? 'key' : 'right'}`
   const operator = cluster.client({ appName })
   const [old, fresh] = [
     await operator.keys().issue(),
@@ -176,7 +174,7 @@ test.each([
   ['refused and accepted', [false, true]],
   ['accepted and refused', [true, false]],
 ])('client renewal - after two at once, %s, the client has a valid credential', async (what, valid) => {
-  const appName = what.replaceAll(' ', '-')
+  const appName = `${namespace}-${what.replaceAll(' ', '-')}`
   const operator = cluster.client({ appName })
   const issue = async (): Promise<string> => (await operator.keys().issue()).text
   const client = cluster.client({ appName, apiKey: await issue() })
@@ -188,7 +186,7 @@ test.each([
 })
 
 test('client renewal - of two at once, the later one counts, even if the node checks it faster', async () => {
-  const appName = 'overtaken'
+  const appName = `${namespace}-overtaken`
   const operator = cluster.client({ appName })
   const [first, second] = [await operator.keys().issue(), await operator.keys().issue()]
   const witness = cluster.client({ appName, apiKey: first.text })

@@ -154,7 +154,7 @@ test.each(['another', 'the same'])(
   },
 )
 
-test('cluster backup - an interrupted restore says so, and can be repeated', async () => {
+test('cluster backup - an interrupted restore says so, and can be repeated', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!
   await node.database.execute(['CREATE TABLE t (v)', 'INSERT INTO t VALUES (1)'])
@@ -200,7 +200,7 @@ test('cluster backup - keys that another cluster took over stay ended there, too
   expect(await knows()).toBe(false)
 })
 
-test('cluster backup - has everything as of one log entry, while clients write', async () => {
+test('cluster backup - has everything as of one log entry, while clients write', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!
   await node.pubsub.keep('log', { count: 100_000 })

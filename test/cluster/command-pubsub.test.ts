@@ -1,21 +1,15 @@
 /** `debros pubsub`, in this process, against a real node. */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { expect, test, vi } from 'vitest'
 import { holdTimeouts } from '../clocks.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
-let peers: string
-
-beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
-  peers = cluster.nodes.flatMap(({ node }) => node.multiaddrs).join(',')
-})
-
-afterAll(() => cluster.close())
+const cluster = await sharedCluster()
+const { namespace } = cluster
+const peers = cluster.nodes[0].node.multiaddrs.join(',')
 
 const d = (line: string, input: string | Uint8Array = '') =>
-  debrosWith(input, line.split(' '), { BOOTSTRAP_PEERS: peers })
+  debrosWith(input, [...line.split(' '), '--namespace', namespace], { BOOTSTRAP_PEERS: peers })
 
 async function untilSubscribed(topic: string): Promise<void> {
   await vi.waitFor(async () => expect((await d('pubsub topics')).out.split('\n')).toContain(topic))

@@ -170,8 +170,8 @@ test('copies - what cannot be copied is refused with the reason', async () => {
       'CREATE VIEW v AS SELECT 1 AS id',
     ])
   const device = '0'.repeat(32)
-  const firstOf = async (request: CopyRequest): Promise<CopyEvent | undefined> => {
-    for await (const event of client
+  const firstOf = async (request: CopyRequest, asking = client): Promise<CopyEvent | undefined> => {
+    for await (const event of asking
       .services()
       .copies.follow(request, { signal: AbortSignal.timeout(100_000) }))
       return event
@@ -186,8 +186,9 @@ test('copies - what cannot be copied is refused with the reason', async () => {
     code: 'FEED_FILTER_INVALID',
     retryable: false,
   })
-  // A migration may create it in a moment.
-  await refused({ device, tables: [{ name: 'gone' }] }).toMatchObject({
+  // A migration may create it in a moment, so the client retries until its timeout.
+  const impatient = clientOf('refusals', { timeoutMs: 4_000 })
+  await expect(firstOf({ device, tables: [{ name: 'gone' }] }, impatient)).rejects.toMatchObject({
     code: 'FEED_FILTER_INVALID',
     retryable: true,
   })

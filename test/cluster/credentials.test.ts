@@ -258,7 +258,7 @@ function expected(
 }
 
 describe('credentials - every door refuses those that are not valid, and strangers without one', () => {
-  test.each(Object.entries(PLACES))('from %s', async (_name, place) => {
+  async function knockEverywhere(place: Place) {
     const gateway = place.isNamed ? await besideTheNode() : node.gatewayUrl
     if (place.from !== undefined) callFrom(place.from)
     const agent = new Agent({ keepAlive: true, maxSockets: 16 })
@@ -282,11 +282,16 @@ describe('credentials - every door refuses those that are not valid, and strange
     expect(wrong.flat()).toEqual([])
     for (const { outcome, text = '' } of Object.values(sent)) {
       if (outcome !== 'known') continue
-      const headers = { ...place.headers, 'x-api-key': text }
+      // A pooled connection would keep the address of this place in later tests.
+      const headers = { ...place.headers, 'x-api-key': text, connection: 'close' }
       const who = await fetch(`${gateway}/v1/auth/whoami`, { headers })
       expect(await who.json()).toMatchObject({ namespace: 'shop' })
     }
-  })
+  }
+  for (const [name, place] of Object.entries(PLACES)) {
+    const tags = place.from === undefined ? ['ci'] : []
+    test(`from ${name}`, { tags }, () => knockEverywhere(place))
+  }
   const reached = Object.entries(PLACES).filter(([, { isNamed }]) => !isNamed)
   test.each(reached)('over the client protocol, from %s', async (_name, place) => {
     if (place.from !== undefined) callFrom(place.from)

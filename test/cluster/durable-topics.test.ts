@@ -1,21 +1,17 @@
 /** Topics that remember their messages, on a real cluster. */
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
-
-beforeAll(async () => {
-  cluster = await startCluster()
-})
-afterAll(() => cluster.close())
+const cluster = await sharedCluster()
+const { namespace } = cluster
 
 /** A client that prefers the node at this position. */
 function clientOf(position, config = {}) {
   const addresses = cluster.nodes.map(({ node }) => node.multiaddrs[0])
   const bootstrapPeers = [...addresses.slice(position), ...addresses.slice(0, position)]
-  const client = newClient({ appName: 'chat', bootstrapPeers, ...config })
+  const client = newClient({ appName: namespace, bootstrapPeers, ...config })
   onTestFinished(() => client.disconnect())
   return client
 }
@@ -150,7 +146,6 @@ test('kept topics - they are listed without subscribers only on request, by ever
   })
   onTestFinished(() => through.close())
   for (const { pubsub } of [cluster.nodes[0].node, client.services(), through]) {
-    const namespace = 'chat'
     expect(await pubsub.topics({ namespace })).not.toContain('archive')
     // Nodes learn of it a moment later.
     await vi.waitFor(async () => expect(await pubsub.topics({ namespace, kept: true })).toContain('archive'))

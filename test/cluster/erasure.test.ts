@@ -160,7 +160,7 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
   }
 })
 
-test('erasing - is exempt from the limits of the namespace, through every node', async () => {
+test('erasing - is exempt from the limits of the namespace, through every node', { tags: 'ci' }, async () => {
   const namespace = 'limited'
   const fill =
     'CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) SELECT i, zeroblob(100) FROM n'
@@ -174,7 +174,7 @@ test('erasing - is exempt from the limits of the namespace, through every node',
   }
 })
 
-test('erasing - is for operators, and reports branches and silent members', async () => {
+test('erasing - is for operators, and reports branches and silent members', { tags: 'ci' }, async () => {
   await node().database.execute(['CREATE TABLE t (a)'], { namespace: 'shop' })
   await node().cluster.branch('shop', 'copy')
   await node().cluster.branch('copy', 'copy-of-copy')

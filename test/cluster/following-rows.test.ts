@@ -1,16 +1,15 @@
 /** Rows and queries, followed through clients, commands and the gateway. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { beforeAll, expect, test } from 'vitest'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { startGateway } from './gateway.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
+const cluster = await sharedCluster()
+const { namespace } = cluster
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
   await cluster.client().database().createTable('CREATE TABLE orders (id INTEGER PRIMARY KEY, total, note)')
 })
-afterAll(() => cluster.close())
 
 async function eventsOf(feed, count) {
   const events = []
@@ -112,7 +111,7 @@ test('clients, queries - rows get the new names of their columns', async () => {
 
 test('commands - changes of rows, and a live query', async () => {
   const peers = cluster.nodes[0].node.multiaddrs.join(',')
-  const d = (...line) => debrosWith('', line, { BOOTSTRAP_PEERS: peers })
+  const d = (...line) => debrosWith('', [...line, '--namespace', namespace], { BOOTSTRAP_PEERS: peers })
   await d('exec', 'DELETE FROM orders')
   await using feed = await cluster.client().database().changes()
   const [{ cursor }] = await feed.read()
@@ -150,7 +149,7 @@ test('commands - changes of rows, and a live query', async () => {
 })
 
 test('gateway - rows and queries are events, too', async () => {
-  const { url, ask } = await startGateway(() => cluster.nodes[0].node)
+  const { url, ask } = await startGateway(() => cluster.nodes[0].node, { namespace })
   const live = new URLSearchParams({ sql: 'SELECT ? AS a, 1 AS b', args: '["x"]' })
   const stop = new AbortController()
   const response = await fetch(`${url}/v1/db/live?${live}`, { signal: stop.signal })

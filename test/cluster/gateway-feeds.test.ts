@@ -1,19 +1,15 @@
 /** Following changes through the gateway: over a socket, and as server-sent events. */
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startGateway } from './gateway.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
-
-beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
-})
-afterAll(() => cluster.close())
+const cluster = await sharedCluster()
+const { namespace } = cluster
 
 const nodeOf = () => cluster.nodes[0].node
-const put = (key, value = 'x') => nodeOf().storage.put(Buffer.from(key), Buffer.from(value))
+const put = (key, value = 'x') => nodeOf().storage.put(Buffer.from(key), Buffer.from(value), { namespace })
 
 /** Reads the first `count` events of a response. */
 async function eventsOf(url, count, headers = {}) {
@@ -40,7 +36,7 @@ async function eventsOf(url, count, headers = {}) {
 }
 
 test('gateway, feeds - server-sent events continue after the last one received', async () => {
-  const { url, ask } = await startGateway(nodeOf)
+  const { url, ask } = await startGateway(nodeOf, { namespace })
   await put('e/1')
   const watch = `${url}/v1/storage/watch?prefix=e/`
   const [state, live] = await eventsOf(`${watch}&state=true`, 2)
@@ -56,9 +52,9 @@ test('gateway, feeds - server-sent events continue after the last one received',
 })
 
 test('gateway, feeds - a gateway without its own node serves them too', async () => {
-  const services = new CallerServices({ appName: 'default', bootstrapPeers: nodeOf().multiaddrs.slice(0, 1) })
+  const services = new CallerServices({ appName: namespace, bootstrapPeers: nodeOf().multiaddrs.slice(0, 1) })
   onTestFinished(() => services.close())
-  const { url } = await startGateway(nodeOf, {}, services)
+  const { url } = await startGateway(nodeOf, { namespace }, services)
   await put('g/1')
   const [state] = await eventsOf(`${url}/v1/storage/watch?prefix=g/&state=true`, 1)
   expect(state.items).toMatchObject([{ key: 'g/1', value: 'eA==' }])
@@ -67,8 +63,8 @@ test('gateway, feeds - a gateway without its own node serves them too', async ()
 })
 
 test('gateway, feeds - a socket follows many things, and continues with a new key', async () => {
-  const { url } = await startGateway(nodeOf)
-  const keys = await Promise.all([1, 2].map(() => nodeOf().identity.issue({}, { namespace: 'default' })))
+  const { url } = await startGateway(nodeOf, { namespace })
+  const keys = await Promise.all([1, 2].map(() => nodeOf().identity.issue({}, { namespace })))
   const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws?api_key=${keys[0].text}`)
   onTestFinished(() => socket.terminate())
   const frames = []
@@ -87,7 +83,7 @@ test('gateway, feeds - a socket follows many things, and continues with a new ke
   await until(({ id, type }) => id === 'b' && type === 'changes')
   send({ op: 'authenticate', id: 'c', credential: keys[1].text })
   await until(({ id, type }) => id === 'c' && type === 'done')
-  await nodeOf().identity.revoke(keys[0].id)
+  await nodeOf().identity.revoke(keys[0].id, { namespace })
   await put('a/2')
   await until(({ changes }) => changes?.[0].key === 'a/2')
   send({ op: 'unsubscribe', id: 'a' })

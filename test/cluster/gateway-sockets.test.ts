@@ -1,19 +1,15 @@
 /** Topics over HTTP and WebSockets, through gateways on two nodes. */
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { startGateway } from './gateway.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
+const cluster = await sharedCluster()
+const { namespace } = cluster
+const [SHOP, BANK] = [`${namespace}-shop`, `${namespace}-bank`]
 const node = (i = 0) => cluster.nodes[i]!.node
-
-beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
-})
-
-afterAll(() => cluster.close())
 
 /** Collects what a socket receives. */
 async function connect(url, { headers = {}, protocols = [] } = {}) {
@@ -50,7 +46,7 @@ const base64 = (text) => Buffer.from(text).toString('base64')
 
 describe('gateway - topics', () => {
   test('REST - publish, topics and presence of a topic that nobody uses', async () => {
-    const { ask } = await startGateway(node)
+    const { ask } = await startGateway(node, { namespace })
     const publish = (body) => ask('POST', '/v1/pubsub/publish', { body })
     expect((await publish({ topic: 'empty', data_base64: base64('x') })).json).toEqual({ status: 'ok' })
     const refused = { status: 400, json: { error: 'invalid body: expected {topic,data_base64}' } }
@@ -69,7 +65,10 @@ describe('gateway - topics', () => {
   })
 
   test('raw sockets - bytes both ways, across nodes, once for each socket', async () => {
-    const [first, second] = [await startGateway(node), await startGateway(() => node(1))]
+    const [first, second] = [
+      await startGateway(node, { namespace }),
+      await startGateway(() => node(1), { namespace }),
+    ]
     const sockets = [
       await connect(`${first.url}/v1/pubsub/ws?topic=room`),
       await connect(`${first.url}/v1/pubsub/ws?topic=room`),
@@ -92,7 +91,9 @@ describe('gateway - topics', () => {
     // Clients, commands and gateways use the same topics.
     await cluster.client().pubsub().publish('room', 'client')
     const env = { BOOTSTRAP_PEERS: node(1).multiaddrs[0] }
-    expect(await debros(['pubsub', 'publish', 'room', 'command'], env)).toMatchObject({ code: 0 })
+    expect(
+      await debros(['pubsub', 'publish', 'room', 'command', '--namespace', namespace], env),
+    ).toMatchObject({ code: 0 })
     for (const { next } of [sockets[0], sockets[2]]) {
       expect([`${await next()}`, `${await next()}`]).toEqual(['client', 'command'])
     }
@@ -100,7 +101,7 @@ describe('gateway - topics', () => {
   })
 
   test('kept topics - history, and sockets that continue where they were', async () => {
-    const { ask, url } = await startGateway(() => node(1))
+    const { ask, url } = await startGateway(() => node(1), { namespace })
     const post = (path, body) => ask('POST', `/v1/${path}`, { body })
     expect(
       (await post('pubsub/keep', { topic: 'kept', memory: { count: 100, age_ms: 60_000 } })).status,
@@ -134,7 +135,7 @@ describe('gateway - topics', () => {
 
   test('envelopes - for clients with their key in the URL, and those that ask for them', async () => {
     const { url } = await startGateway(node, { requireAuth: true })
-    const key = await keyOf('shop')
+    const key = await keyOf(SHOP)
     const path = `${url}/v1/pubsub/ws?topic=news`
     const headers = { 'X-API-Key': key }
     const sockets = [
@@ -158,7 +159,7 @@ describe('gateway - topics', () => {
   })
 
   test('presence - members see each other come and go', async () => {
-    const { url, ask } = await startGateway(node)
+    const { url, ask } = await startGateway(node, { namespace })
     const path = `${url}/v1/pubsub/ws?topic=lobby&presence=true`
     const ann = await connect(`${path}&member_id=ann&member_meta=${encodeURIComponent('{"a":1}')}`)
     expect(JSON.parse(await ann.next())).toMatchObject({
@@ -187,7 +188,7 @@ describe('gateway - topics', () => {
       status: 401,
       body: expect.stringContaining('missing API key'),
     })
-    const key = await keyOf('shop', { rights: ['publish'] })
+    const key = await keyOf(SHOP, { rights: ['publish'] })
     await expect(connect(`${path}&api_key=${key}`)).rejects.toMatchObject({ status: 403 })
     const headers = { Origin: 'https://evil.example' }
     await expect(connect(`${path}&api_key=${key}`, { headers })).rejects.toMatchObject({
@@ -200,9 +201,9 @@ describe('gateway - topics', () => {
   test('rights - cover one namespace, and are checked for every message', async () => {
     const { url } = await startGateway(node, { requireAuth: true })
     const path = `${url}/v1/pubsub/ws?topic=private`
-    const shop = await connect(`${path}&api_key=${await keyOf('shop')}`)
-    const bank = await connect(`${path}&api_key=${await keyOf('bank')}`)
-    const listener = await connect(`${path}&api_key=${await keyOf('shop', { rights: ['subscribe'] })}`)
+    const shop = await connect(`${path}&api_key=${await keyOf(SHOP)}`)
+    const bank = await connect(`${path}&api_key=${await keyOf(BANK)}`)
+    const listener = await connect(`${path}&api_key=${await keyOf(SHOP, { rights: ['subscribe'] })}`)
     listener.socket.send('spam')
     expect(await listener.next()).toBe('publish_error')
     shop.socket.send('secret')
@@ -212,14 +213,14 @@ describe('gateway - topics', () => {
   })
 
   test('a slow reader - delays nobody, and learns that it lost messages', async () => {
-    const { url, counters } = await startGateway(node)
+    const { url, counters } = await startGateway(node, { namespace })
     const path = `${url}/v1/pubsub/ws?topic=flood`
     const [slow, fast] = [await connect(path), await connect(path)]
     slow.socket.pause()
     const data = Buffer.alloc(2 ** 20)
     for (let i = 0; i < 32; i++) {
       data[0] = i
-      await node().pubsub.publish('flood', data)
+      await node().pubsub.publish('flood', data, { namespace })
       expect((await fast.next())[0]).toBe(i)
     }
     slow.socket.resume()
@@ -230,9 +231,9 @@ describe('gateway - topics', () => {
 
   test('closing - a revoked key and a stopping gateway say what to do next', async () => {
     const { url, stop } = await startGateway(node, { requireAuth: true })
-    const { id, text } = await node().identity.issue({}, { namespace: 'shop' })
+    const { id, text } = await node().identity.issue({}, { namespace: SHOP })
     const path = `${url}/v1/pubsub/ws?topic=a&api_key=`
-    const [revoked, stays] = [await connect(path + text), await connect(path + (await keyOf('shop')))]
+    const [revoked, stays] = [await connect(path + text), await connect(path + (await keyOf(SHOP)))]
     await node().identity.revoke(id)
     expect(await revoked.closed).toMatchObject({ code: 4401 })
     await stop()
@@ -241,11 +242,11 @@ describe('gateway - topics', () => {
 })
 
 test('gateway - a gateway without its own node closes sockets whose key was revoked, even silent ones', async () => {
-  const services = new CallerServices({ appName: 'default', bootstrapPeers: node().multiaddrs.slice(0, 1) })
+  const services = new CallerServices({ appName: namespace, bootstrapPeers: node().multiaddrs.slice(0, 1) })
   onTestFinished(() => services.close())
-  const { url } = await startGateway(node, {}, services)
-  const { id, text } = await node().identity.issue({}, { namespace: 'shop' })
-  const stays = await connect(`${url}/v1/ws?api_key=${await keyOf('shop')}`)
+  const { url } = await startGateway(node, { namespace }, services)
+  const { id, text } = await node().identity.issue({}, { namespace: SHOP })
+  const stays = await connect(`${url}/v1/ws?api_key=${await keyOf(SHOP)}`)
   const sockets = [
     await connect(`${url}/v1/pubsub/ws?topic=a&api_key=${text}`),
     await connect(`${url}/v1/ws?api_key=${text}`),
@@ -267,7 +268,7 @@ describe('gateway - one socket for many subscriptions', () => {
   }
 
   test('subscribe, publish, unsubscribe, and errors', async () => {
-    const { url } = await startGateway(node)
+    const { url } = await startGateway(node, { namespace })
     const { ask, read } = await open(`${url}/v1/ws`)
     ask({ op: 'subscribe', id: 'a', topic: 'one' })
     expect(await read()).toEqual({ type: 'live', id: 'a' })
@@ -312,19 +313,19 @@ describe('gateway - one socket for many subscriptions', () => {
 
   test('a credential is renewed without losing or repeating a message', async () => {
     const { url, ask: rest } = await startGateway(node, { requireAuth: true })
-    const old = await node().identity.issue({ lifetimeMs: 50_000 }, { namespace: 'shop' })
+    const old = await node().identity.issue({ lifetimeMs: 50_000 }, { namespace: SHOP })
     const { ask, read, closed } = await open(`${url}/v1/ws?api_key=${old.text}`)
     expect(await read()).toEqual({ type: 'expiring', expires_at: old.expiresMs })
     ask({ op: 'subscribe', id: 'a', topic: 'ticks' })
     expect(await read()).toEqual({ type: 'live', id: 'a' })
-    const key = await keyOf('shop')
+    const key = await keyOf(SHOP)
     const headers = { 'X-API-Key': key }
     const publish = (i) =>
       rest('POST', '/v1/pubsub/publish', { headers, body: { topic: 'ticks', data_base64: base64(`${i}`) } })
     const published = (async () => {
       for (let i = 0; i < 100; i++) await publish(i)
     })()
-    ask({ op: 'authenticate', id: 'wrong', credential: await keyOf('bank') })
+    ask({ op: 'authenticate', id: 'wrong', credential: await keyOf(BANK) })
     ask({ op: 'authenticate', id: 'right', credential: key })
     const frames = []
     while (frames.filter(({ type }) => type === 'message').length < 100) frames.push(await read())

@@ -2,26 +2,21 @@
 import { once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { DebrosError } from '../../src/base/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { openIoWorkers } from '../../src/server/spawn-worker.ts'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startGateway } from './gateway.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
+const cluster = await sharedCluster()
 const node = (position = 0) => cluster.nodes[position].node
 
-beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
-})
-afterAll(() => cluster.close())
-
 let namespaces = 0
-const issue = (namespace = `hrana${namespaces++}`) =>
+const issue = (namespace = `${cluster.namespace}-${namespaces++}`) =>
   node().identity.issue({ rights: ['admin'] }, { namespace })
 const serve = (position = 0, services = undefined) =>
   startGateway(() => node(position), { requireAuth: true }, services)
@@ -150,7 +145,10 @@ describe('hrana over HTTP', () => {
 
   test('a baton is only valid with its credential', async () => {
     const gateway = await serve()
-    const [own, other] = [httpStream(gateway, await issue('same')), httpStream(gateway, await issue('same'))]
+    const [own, other] = [
+      httpStream(gateway, await issue(`${cluster.namespace}-same`)),
+      httpStream(gateway, await issue(`${cluster.namespace}-same`)),
+    ]
     await own.run()
     const earlier = own.baton
     await own.run()
@@ -403,7 +401,7 @@ describe('hrana over WebSockets', () => {
   })
 
   test('the socket closes without a valid credential, and after a malformed message', async () => {
-    const [gateway, key] = [await serve(), await issue('revoked')]
+    const [gateway, key] = [await serve(), await issue(`${cluster.namespace}-revoked`)]
     for (const [jwt, code] of [
       [null, 'AUTH_REQUIRED'],
       ['wrong', 'AUTH_INVALID'],
@@ -416,7 +414,7 @@ describe('hrana over WebSockets', () => {
     malformed.socket.send('{"type":"request"}')
     expect(await malformed.closed).toBe(1002)
     expect(await revoked.hello).toEqual({ type: 'hello_ok' })
-    await node().identity.revoke(key.id, { namespace: 'revoked' })
+    await node().identity.revoke(key.id, { namespace: `${cluster.namespace}-revoked` })
     expect(await revoked.closed).toBe(4401)
   })
 
@@ -450,7 +448,7 @@ describe('hrana elsewhere', () => {
       }
       return pool(data, { ...listener, onMessage })
     }
-    const gateway = await startGateway(node, { threads: 2, ioWorkers })
+    const gateway = await startGateway(node, { threads: 2, ioWorkers, namespace: cluster.namespace })
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })
     onTestFinished(() => agent.destroy())
     const ask = async (method, path, { headers, body }) => {

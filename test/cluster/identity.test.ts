@@ -171,7 +171,9 @@ test('identity - only its owner can register a generated key again', async () =>
   expect(await authenticate(identity, next.text)).toMatchObject({ id: next.id })
 })
 
-test('identity - an expired key ends by itself, and a rotated one after the overlap', async () => {
+test('identity - an expired key ends by itself, and a rotated one after the overlap', {
+  tags: 'ci',
+}, async () => {
   const one = await oneNode()
   const identity = identityAt(one, 0)
   const ended = async (text: string) => {

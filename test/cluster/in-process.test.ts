@@ -83,7 +83,7 @@ test('cluster - the minority of a partition neither writes nor serves stale read
   for (const position of [0, 1, 2]) expect(await valuesAt(cluster, position)).toEqual([1, 2])
 })
 
-test('cluster - restarts from memory and from disk find the stored data', async () => {
+test('cluster - restarts from memory and from disk find the stored data', { tags: 'ci' }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'debros-test-'))
   try {
     for (const where of [{}, { directory }]) {
@@ -137,7 +137,7 @@ test('cluster - a node can be added, and a wiped one replaced under its name', a
   ])
 })
 
-test('cluster - a node finds its way back to leaders it has never heard of', async () => {
+test('cluster - a node finds its way back to leaders it has never heard of', { tags: 'ci' }, async () => {
   await using cluster = await startCluster()
   await run(databaseAt(cluster, await cluster.leader()), 'CREATE TABLE t (v INTEGER PRIMARY KEY)')
   const away = 2
@@ -154,7 +154,7 @@ test('cluster - a node finds its way back to leaders it has never heard of', asy
   expect(await valuesAt(cluster, away)).toEqual([1])
 })
 
-test('cluster - a node that returns at another address is found there', async () => {
+test('cluster - a node that returns at another address is found there', { tags: 'ci' }, async () => {
   const clusterSecret = 'a secret of this test cluster only'
   const [firstDir, secondDir] = [new MemoryDataDir(), new MemoryDataDir()]
   const start = (dataDir: MemoryDataDir, joinAddresses: readonly string[] = []) =>

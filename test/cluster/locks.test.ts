@@ -33,7 +33,7 @@ describe('lifetimes', () => {
     }
   })
 
-  test("touch - extends a key's life, and keeps its revision", async () => {
+  test("touch - extends a key's life, and keeps its revision", { tags: 'ci' }, async () => {
     const storage = client.storage()
     const ttlMs = 6_000
     await storage.batch([

@@ -242,7 +242,9 @@ test('limits - travel with a full backup, and leave those that are set already',
   expect(responses.find(({ status }) => status === 429)?.headers.get('retry-after')).toBe('1')
 })
 
-test('an upgrade - exempts existing namespaces from the defaults, and doctor says how to limit them', async () => {
+test('an upgrade - exempts existing namespaces from the defaults, and doctor says how to limit them', {
+  tags: 'ci',
+}, async () => {
   const dataDir = temporaryDirectory()
   const start = async (newest: number) => {
     level.newest = newest

@@ -191,7 +191,9 @@ test('calls of the client library are counted for the console', async () => {
   expect(follower.counters.get('clients', 'calls')).toBe(before + 1)
 })
 
-test('status, metrics and the console name the entry that keeps the SQL thread busy', async () => {
+test('status, metrics and the console name the entry that keeps the SQL thread busy', {
+  tags: 'ci',
+}, async () => {
   const rule = "INSERT INTO debros_rules (on_table, action, allow) VALUES ('t', 'insert', '1')"
   await leader.database.execute(['CREATE TABLE t (v)', rule], { namespace: 'busy' })
   await leader.namespaces.limit('busy', { callerWriteTimeMs: null })

@@ -245,7 +245,9 @@ test('quotas - the namespaces of wallets have one cap together', async () => {
   await expect.poll(() => stored('_wallets')).toBe(keys + sql)
 })
 
-test('quotas - large concurrent writes of wallets do not each get the free space', async () => {
+test('quotas - large concurrent writes of wallets do not each get the free space', {
+  tags: 'ci',
+}, async () => {
   const owners = await claim('c1', 'c2', 'c3', 'c4', 'c5')
   for (const owner of owners) await node().database.execute(['CREATE TABLE t (v)'], owner)
   await node().namespaces.limit('_wallets', { storedBytes: 12 * MIB })
@@ -314,7 +316,9 @@ test('quotas - do not stop the restore of a backup', async () => {
   expect(await stored('restored')).toBe(before)
 })
 
-test('quotas - bytes per day count what each caller stores, also under the next leader', async () => {
+test('quotas - bytes per day count what each caller stores, also under the next leader', {
+  tags: 'ci',
+}, async () => {
   // Midnight must not reset the counts.
   const [{ of }, todayMs] = [DailyBytes.prototype, Date.now()]
   using _sameDay = vi.spyOn(DailyBytes.prototype, 'of').mockImplementation(function (...names) {

@@ -47,7 +47,7 @@ test.for(['rows', 'read'] as const)('reader shares - 8 endless reads with the ri
   expect(ended).not.toHaveBeenCalled()
 })
 
-test('reader shares - unread results', async () => {
+test('reader shares - unread results', { tags: 'ci' }, async () => {
   const begin = (options) =>
     node().database.parts(`${ENDLESS} x FROM r`, [], options)[Symbol.asyncIterator]().next()
   const hostile = await callerIn('app')

@@ -32,8 +32,8 @@ function recordOf(directory: string): Recorded {
 }
 
 const WAYS = [
-  ['entry by entry', { batches: [1], trustsKv: false }],
-  ['in batches, with the stored keys', { batches: [2, 310, 5], trustsKv: true }],
+  ['entry by entry', { batches: [1], trustsKv: false }, []],
+  ['in batches, with the stored keys', { batches: [2, 310, 5], trustsKv: true }, ['ci']],
 ] as const
 
 describe.each(DIRECTORIES)('released data - %s', (directory) => {
@@ -41,17 +41,18 @@ describe.each(DIRECTORIES)('released data - %s', (directory) => {
   const { foreignKeys, kept, seen, answers, ...state } = recordOf(directory)
   const namespaces = Object.keys(state.files)
 
-  test.each(WAYS)('the log gives the same result, applied %s', async (_, how) => {
-    const found = await copied(dataDir, (copy) => replay(copy, { foreignKeys, namespaces, ...how }))
-    for (const [i, answer] of found.answers.entries()) {
-      // The stored keys already include the entry, and its outcome may have been forgotten.
-      const isForgotten = how.trustsKv && answer.outcome === undefined
-      if (!isForgotten) expect(answer).toEqual(answers[i])
-    }
-    expect({ ...found, answers }).toEqual({ ...state, answers })
-  })
+  for (const [way, how, tags] of WAYS)
+    test(`the log gives the same result, applied ${way}`, { tags }, async () => {
+      const found = await copied(dataDir, (copy) => replay(copy, { foreignKeys, namespaces, ...how }))
+      for (const [i, answer] of found.answers.entries()) {
+        // The stored keys already include the entry, and its outcome may have been forgotten.
+        const isForgotten = how.trustsKv && answer.outcome === undefined
+        if (!isForgotten) expect(answer).toEqual(answers[i])
+      }
+      expect({ ...found, answers }).toEqual({ ...state, answers })
+    })
 
-  test('a node starts with it', async ({ onTestFinished }) => {
+  test('a node starts with it', { tags: 'ci' }, async ({ onTestFinished }) => {
     if (kept !== undefined) {
       // Otherwise logins and histories would have ended long ago.
       vi.useFakeTimers({ toFake: ['Date'], now: kept.timeMs, shouldAdvanceTime: true })

@@ -54,6 +54,8 @@ async function ordersOf(node: DebrosNode, apiKey: string): Promise<unknown> {
 describe.each(FIXTURES)('released data - %s', (fixture) => {
   const stored: Stored = JSON.parse(readFileSync(join(RELEASED, `${fixture}.json`), 'utf8'))
   const { foreignKeys, points, limitedKey, limits } = stored
+  // These replay whole archives. CI leaves those of older releases to `release:check`.
+  const replays = { tags: fixture.startsWith('0719c321') ? ['release'] : [] }
   const newest = points.at(-1)!
   const backedUp = points.find(({ name }) => name === stored.backedUp)!
 
@@ -112,35 +114,42 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     }
   })
 
-  test('every restore point of its archive is exact, before and after the upgrade is finalized', async () => {
-    const { root, upgraded, empty } = unpack()
-    await using node = await upgraded()
-    await using target = await empty()
-    const expectRestored = async (at: number | string, { name, contents }: Omit<RestorePoint, 'timeMs'>) => {
-      const file = join(root, `${name}.tar.gz`)
-      await succeeds(node, 'backup', '--all', '--at', String(at), file)
-      await succeeds(target, 'restore', '--replace', file)
-      // A restore leaves namespaces alone that did not exist yet, so the points go in order.
-      expect(await contentsOf(target), name).toEqual(contents)
-    }
-    const mixed = await write(node, 100)
-    await succeeds(node, 'cluster', 'finalize')
-    const finalized = await write(node, 101)
-    for (const [i, point] of points.entries()) {
-      await expectRestored(i % 2 === 0 ? point.index : new Date(point.timeMs).toISOString(), point)
-    }
-    for (const point of [mixed, finalized]) await expectRestored(point.index, point)
+  test(
+    'every restore point of its archive is exact, before and after the upgrade is finalized',
+    replays,
+    async () => {
+      const { root, upgraded, empty } = unpack()
+      await using node = await upgraded()
+      await using target = await empty()
+      const expectRestored = async (
+        at: number | string,
+        { name, contents }: Omit<RestorePoint, 'timeMs'>,
+      ) => {
+        const file = join(root, `${name}.tar.gz`)
+        await succeeds(node, 'backup', '--all', '--at', String(at), file)
+        await succeeds(target, 'restore', '--replace', file)
+        // A restore leaves namespaces alone that did not exist yet, so the points go in order.
+        expect(await contentsOf(target), name).toEqual(contents)
+      }
+      const mixed = await write(node, 100)
+      await succeeds(node, 'cluster', 'finalize')
+      const finalized = await write(node, 101)
+      for (const [i, point] of points.entries()) {
+        await expectRestored(i % 2 === 0 ? point.index : new Date(point.timeMs).toISOString(), point)
+      }
+      for (const point of [mixed, finalized]) await expectRestored(point.index, point)
 
-    const changes = JSON.parse(await succeeds(node, 'history', 'orders', '--namespace', 'shop', '--json'))
-    expect(JSON.stringify(changes)).toContain('INSERT INTO orders (id, owner) VALUES (100')
-    await succeeds(node, 'restore', '--at', String(backedUp.index), '--namespace', 'shop', '--yes')
-    // The only difference: a device registered later, and must not resend its writes.
-    const shop = { namespace: 'shop' }
-    const { values } = await node.database.query('SELECT refused FROM debros_devices', [], shop)
-    expect(values).toEqual([[expect.stringContaining('WRITE_UNDONE')]])
-    await node.database.execute(['DROP TABLE debros_devices'], shop)
-    expect(await namespaceOf(node, 'shop')).toEqual(backedUp.contents.shop)
-  })
+      const changes = JSON.parse(await succeeds(node, 'history', 'orders', '--namespace', 'shop', '--json'))
+      expect(JSON.stringify(changes)).toContain('INSERT INTO orders (id, owner) VALUES (100')
+      await succeeds(node, 'restore', '--at', String(backedUp.index), '--namespace', 'shop', '--yes')
+      // The only difference: a device registered later, and must not resend its writes.
+      const shop = { namespace: 'shop' }
+      const { values } = await node.database.query('SELECT refused FROM debros_devices', [], shop)
+      expect(values).toEqual([[expect.stringContaining('WRITE_UNDONE')]])
+      await node.database.execute(['DROP TABLE debros_devices'], shop)
+      expect(await namespaceOf(node, 'shop')).toEqual(backedUp.contents.shop)
+    },
+  )
 
   // Full backups contain no log entries, so foreign keys make no difference.
   const BACKUPS = [
@@ -171,7 +180,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     await expectAccess(node)
   })
 
-  test('the upgraded cluster continues the off-site archive', async () => {
+  test('the upgraded cluster continues the off-site archive', replays, async () => {
     const { fromOffsite, autoBackup, upgraded, empty } = unpack()
     const written = []
     {

@@ -45,10 +45,12 @@ test('replicas - a partial replica with a local schema, whose tables come and go
   expect(await next()).toBe('1,2,4,*')
   await database.query(TAGS)
   await expect.poll(() => local.status.closedTables).toBeUndefined()
+  // A missing table is reported after the client's timeout.
+  const impatient = cluster.client({ timeoutMs: 4_000 })
   const typo = new AbortController()
   const onStatus = ({ problem }) => problem && typo.abort(new Error(problem.message))
   await expect(
-    client.replica({ tables: ['tgas'], owner: 'bob', inMemory: true, signal: typo.signal, onStatus }),
+    impatient.replica({ tables: ['tgas'], owner: 'bob', inMemory: true, signal: typo.signal, onStatus }),
   ).rejects.toThrow(/no table tgas/)
 
   await cluster.kill(0)

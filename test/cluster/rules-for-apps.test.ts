@@ -64,7 +64,9 @@ async function followed(table: string): Promise<() => number[]> {
   return () => [...counts, isCopied ? copy.texts(table, `SELECT id FROM ${table}`).length : 0]
 }
 
-test('rules for apps - expired rows leave live queries, changes and copies without a commit', async () => {
+test('rules for apps - expired rows leave live queries, changes and copies without a commit', {
+  tags: 'ci',
+}, async () => {
   await node.database.transaction([
     'CREATE TABLE offers (id INTEGER PRIMARY KEY, until)',
     'INSERT INTO offers VALUES (1, 9e99), (2, 9e99)',

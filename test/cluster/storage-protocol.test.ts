@@ -5,20 +5,19 @@ import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { beforeAll, expect, test } from 'vitest'
-import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { sendWhole } from '../unit/p2p/whole-requests.ts'
+import { sharedCluster } from './shared.ts'
 
-let cluster: TestCluster
+const cluster = await sharedCluster()
+const { namespace } = cluster
 let libp2p: Libp2p
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
   libp2p = await createLibp2p({
     ...{ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()] },
   })
   return async () => {
     await libp2p.stop()
-    await cluster.close()
   }
 })
 
@@ -38,28 +37,28 @@ const ask = (request: object, position?: number) => send(JSON.stringify(request)
 
 test('storage protocol - what one node stores, another one returns', async () => {
   const value = Buffer.alloc(1024 * 1024, 'tea').toString('base64')
-  expect(await ask({ type: 'put', key: 'cup', value, namespace: 'shop' })).toEqual({ success: true })
-  expect(await ask({ type: 'get', key: 'cup', namespace: 'shop' }, 1)).toEqual({ success: true, value })
-  expect(await ask({ type: 'exists', key: 'cup', namespace: 'shop' })).toEqual({
+  expect(await ask({ type: 'put', key: 'cup', value, namespace })).toEqual({ success: true })
+  expect(await ask({ type: 'get', key: 'cup', namespace }, 1)).toEqual({ success: true, value })
+  expect(await ask({ type: 'exists', key: 'cup', namespace })).toEqual({
     success: true,
     exists: true,
   })
-  expect(await ask({ type: 'list', namespace: 'shop', limit: 0 })).toEqual({ success: true, keys: ['cup'] })
-  expect(await ask({ type: 'list', namespace: 'other' })).toEqual({ success: true, keys: [] })
-  expect(await ask({ type: 'delete', key: 'cup', namespace: 'shop' })).toEqual({ success: true })
+  expect(await ask({ type: 'list', namespace, limit: 0 })).toEqual({ success: true, keys: ['cup'] })
+  expect(await ask({ type: 'list', namespace: `${namespace}-other` })).toEqual({ success: true, keys: [] })
+  expect(await ask({ type: 'delete', key: 'cup', namespace })).toEqual({ success: true })
   const gone = { success: false, error: 'key not found: cup' }
-  expect(await ask({ type: 'delete', key: 'cup', namespace: 'shop' })).toEqual(gone)
-  expect(await ask({ type: 'get', key: 'cup', namespace: 'shop' })).toEqual(gone)
+  expect(await ask({ type: 'delete', key: 'cup', namespace })).toEqual(gone)
+  expect(await ask({ type: 'get', key: 'cup', namespace })).toEqual(gone)
 })
 
 test('storage protocol - a key proves its namespace, and reaches no other', async () => {
   const { text: api_key } = await cluster
     .client()
     .keys()
-    .issue({ rights: ['read'] }, { namespace: 'shop' })
+    .issue({ rights: ['read'] }, { namespace })
   expect(await ask({ type: 'exists', key: 'a', api_key })).toEqual({ success: true, exists: false })
-  expect(await ask({ type: 'get', key: 'a', api_key, namespace: 'other' })).toEqual({
-    ...{ success: false, error: expect.stringContaining('for the namespace "shop" only') },
+  expect(await ask({ type: 'get', key: 'a', api_key, namespace: `${namespace}-other` })).toEqual({
+    ...{ success: false, error: expect.stringContaining(`for the namespace "${namespace}" only`) },
   })
   expect(await ask({ type: 'put', key: 'a', value: '', api_key })).toMatchObject({ success: false })
   expect(await ask({ type: 'get', key: 'a', api_key: 'ak_guess:shop' })).toMatchObject({ success: false })

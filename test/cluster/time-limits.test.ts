@@ -47,7 +47,9 @@ test('a restricted write - is stopped by its work, whatever timeout it asks for'
   expect(results).toEqual([exceeding('callerWriteTimeMs')])
 })
 
-test('a photo of 10 MB - fits the defaults, in pieces, and a larger value does not', async () => {
+test('a photo of 10 MB - fits the defaults, in pieces, and a larger value does not', {
+  tags: 'ci',
+}, async () => {
   const insert = async (bytes: number) =>
     (
       await follower.database.execute(

@@ -112,7 +112,9 @@ test('web pages - can only use the protocols meant for them', async () => {
   expect(forMembers).not.toHaveBeenCalled()
 })
 
-test('web pages - connections that are silent, invalid, too large or too many are closed', async () => {
+test('web pages - connections that are silent, invalid, too large or too many are closed', {
+  tags: 'ci',
+}, async () => {
   const { url } = await listen()
   const get = 'GET / HTTP/1.1\r\nHost: a\r\n'
   const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n'

@@ -323,7 +323,8 @@ test('console - a backup says what it leaves out', async () => {
 
 test('console - an endless statement can be stopped', async () => {
   const page = await open('activity')
-  await loseNode()
+  // The page shows one message at a time, so this one must not come after the one that is checked.
+  await Promise.all([page.getByText(/Continuing with node[23]/).waitFor({ state: 'attached' }), loseNode()])
   const leader = await cluster.leader()
   const sql = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n'
   const endless = fetch(`${leader.url}/db/query?timeout=2m`, { method: 'POST', body: JSON.stringify([sql]) })

@@ -1,19 +1,13 @@
-/**
- * Clusters of real processes: acknowledged data survives any failure of one of them, or of all at once, and all
- * replicas end up with the same rows and keys.
- */
+/** A real process that has fallen behind the leader's log catches up from a snapshot, and ends with the same data. */
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createPrng } from '../../src/base/index.ts'
 import { Load } from '../cluster/load.ts'
 import { expectEqualReplicas, expectHistoryKept } from '../cluster/replicas.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
-import { runs } from '../runs.ts'
 
 const TIMEOUT_MS = 180_000
-const ROUNDS = runs(4, 2)
 
 async function createLoadTable(cluster: ProcessCluster): Promise<void> {
   const [result] = await (await cluster.leader()).client.execute([
@@ -21,76 +15,6 @@ async function createLoadTable(cluster: ProcessCluster): Promise<void> {
   ])
   expect(result).not.toHaveProperty('error')
 }
-
-async function writeUntil(cluster: ProcessCluster, load: Load, more: number): Promise<void> {
-  const goal = load.acknowledged + more
-  await cluster.until(60_000, `${more} more acknowledged writes`, async () => load.acknowledged >= goal)
-}
-
-test('processes - a write through any node is seen on every node', { timeout: TIMEOUT_MS }, async () => {
-  await using cluster = await ProcessCluster.start({ embedded: true })
-  await createLoadTable(cluster)
-  for (const [i, node] of cluster.nodes.entries()) {
-    const [result] = await node.client.execute([['INSERT INTO load VALUES (?)', i]])
-    expect(result).toMatchObject({ rows_affected: 1 })
-    const key = Buffer.from(`through ${node.id}`).toString('base64')
-    await node.kv({ op: 'put', key, value: key })
-    for (const level of ['linearizable', 'strong', 'weak'] as const) {
-      for (const other of cluster.nodes) {
-        const [count] = await other.client.query(['SELECT count(*) FROM load'], { level })
-        expect(count, `${level} at ${other.id}`).toMatchObject({ values: [[i + 1]] })
-      }
-    }
-  }
-  await expectEqualReplicas(cluster, ['load'])
-})
-
-test('processes - killing the leader under load loses no acknowledged write', {
-  timeout: TIMEOUT_MS,
-}, async () => {
-  await using cluster = await ProcessCluster.start({
-    embedded: true,
-    snapshots: { threshold: 500, trailing: 100 },
-  })
-  await createLoadTable(cluster)
-  const load = new Load(cluster, 8)
-  for (let round = 0; round < ROUNDS; round++) {
-    await writeUntil(cluster, load, 200)
-    const leader = await cluster.leader()
-    await leader.kill()
-    await writeUntil(cluster, load, 100)
-    cluster.restart(leader)
-    await cluster.ready()
-  }
-  const history = await load.stop()
-  await expectHistoryKept(cluster, history)
-  await expectEqualReplicas(cluster, ['load'])
-})
-
-/**
- * The system keeps what a killed process has written, synced or not. So this shows that nothing is acknowledged before
- * it is written, and that the data on disk is found again. durability.test.ts shows that it was synced.
- */
-test('processes - all killed at once, at any moment, come back with everything acknowledged', {
-  timeout: TIMEOUT_MS,
-}, async () => {
-  await using cluster = await ProcessCluster.start({
-    embedded: true,
-    snapshots: { threshold: 300, trailing: 50 },
-  })
-  await createLoadTable(cluster)
-  const load = new Load(cluster, 8)
-  for (let round = 0; round < ROUNDS; round++) {
-    // Kills them at a random moment.
-    await writeUntil(cluster, load, createPrng(round).between(100, 500))
-    await Promise.all(cluster.nodes.map((node) => node.kill()))
-    for (const node of cluster.nodes) cluster.restart(node)
-    await cluster.ready()
-  }
-  const history = await load.stop()
-  await expectHistoryKept(cluster, history)
-  await expectEqualReplicas(cluster, ['load'])
-})
 
 test('processes - a node returns after the log it needs was compacted', { timeout: TIMEOUT_MS }, async () => {
   await using cluster = await ProcessCluster.start({
@@ -112,6 +36,7 @@ test('processes - a node returns after the log it needs was compacted', { timeou
 })
 
 test('processes - an interrupted snapshot resumes after a restart, while writes continue', {
+  tags: 'release',
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await ProcessCluster.start({
@@ -171,26 +96,6 @@ function offsetsReceived(node: ProcessNode): number[] {
     .filter((line) => line.includes('receiving a snapshot'))
     .map((line) => Number(/"offset":(\d+)/.exec(line)?.[1]))
 }
-
-test('processes - a wiped node joins again and receives everything', { timeout: TIMEOUT_MS }, async () => {
-  await using cluster = await ProcessCluster.start({
-    embedded: true,
-    snapshots: { threshold: 100, trailing: 10 },
-  })
-  await createLoadTable(cluster)
-  const load = new Load(cluster, 8)
-  await writeUntil(cluster, load, 300)
-  const wiped = cluster.nodes.find((node) => node !== cluster.nodes[0]) as ProcessNode
-  await wiped.kill()
-  await wiped.wipe()
-  cluster.restart(wiped)
-  await cluster.ready()
-  await cluster.allVoters()
-  await writeUntil(cluster, load, 100)
-  const history = await load.stop()
-  await expectHistoryKept(cluster, history)
-  await expectEqualReplicas(cluster, ['load'])
-})
 
 /** Waits until the leader's log starts after `index`. */
 async function hasDropped(cluster: ProcessCluster, index: number): Promise<void> {

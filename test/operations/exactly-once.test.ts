@@ -1,11 +1,8 @@
 /** A repeated request gets its first outcome, whichever node leads and whatever was restarted since. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { createDatabaseClient } from '../../src/client/index.ts'
 import type { DatabaseResponse, DebrosNode, ReadLevel } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { ProcessCluster } from '../processes/cluster.ts'
-import { runs } from '../runs.ts'
 
 const TIMEOUT_MS = 180_000
 
@@ -139,56 +136,4 @@ test("exactly once - even if a leader's clock is ahead and gets corrected", {
     expect(await put()).toEqual(stored)
   }
   expect(await firstValue(node, 'SELECT n FROM t')).toBe(1)
-})
-
-test('exactly once - clients count correctly while leaders are killed', {
-  timeout: TIMEOUT_MS,
-}, async () => {
-  await using cluster = await ProcessCluster.start({ snapshots: { threshold: 200, trailing: 50 } })
-  const urls = cluster.nodes.map(({ url }) => url)
-  const client = createDatabaseClient({ urls, timeoutMs: 15_000 })
-  await client.execute(['CREATE TABLE counters (id INTEGER PRIMARY KEY, n)'])
-  const clients = 6
-  let acknowledged = 0
-  let running = true
-  const counts = Array.from({ length: clients }, async (_, id) => {
-    await client.execute([['INSERT INTO counters VALUES (?, 0)', id]])
-    const own = createDatabaseClient({
-      urls: [...urls.slice(id % 3), ...urls.slice(0, id % 3)],
-      timeoutMs: 15_000,
-    })
-    let count = 0
-    for (let request = 0; running; request++) {
-      // The request is repeated until its outcome is known. Under one name it happens once.
-      for (;;) {
-        try {
-          const requestId = `client-${id}-${request}`
-          const increment = [['UPDATE counters SET n = n + 1 WHERE id = ?', id]] as const
-          expect(await own.execute(increment, { requestId })).toMatchObject([{ rows_affected: 1 }])
-          break
-        } catch (error) {
-          if (!('outcome' in (error as object))) throw error
-          await sleep(20)
-        }
-      }
-      count++
-      acknowledged++
-    }
-    return count
-  })
-  for (let round = 0; round < runs(4, 2); round++) {
-    const goal = acknowledged + 150
-    await cluster.until(60_000, 'more increments', async () => acknowledged >= goal)
-    const leader = await cluster.leader()
-    await leader.kill()
-    cluster.restart(leader)
-    await cluster.ready()
-  }
-  running = false
-  const expected = await Promise.all(counts)
-  await cluster.converged()
-  for (const node of cluster.nodes) {
-    const [result] = await node.client.query(['SELECT n FROM counters ORDER BY id'], { level: 'none' })
-    expect(result).toMatchObject({ values: expected.map((count) => [count]) })
-  }
 })

@@ -11,8 +11,9 @@ import { createPrng, type Prng, silentLogger } from '../../src/base/index.ts'
 import { Bootstrap, type BootstrapQuestion, type Heard } from '../../src/cluster/membership/bootstrap.ts'
 import type { WaitingNode } from '../../src/p2p/index.ts'
 import type { FoundingRecord } from '../../src/raft/index.ts'
+import { runs } from '../runs.ts'
 
-const SEEDS = 600
+const SEEDS = runs(600)
 const ROUND_MS = 1_000
 const STEP_MS_MAX = 400
 /** How long a node waits for an answer. */

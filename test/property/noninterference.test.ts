@@ -25,6 +25,7 @@ function report({ seed, problem, sql, scripts }: Finding): string {
 }
 
 test('noninterference - hidden rows affect nothing that a restricted caller observes, and stay unchanged', {
+  tags: 'ci',
   timeout: (SECONDS + 600) * 1_000,
 }, async () => {
   const counts = new Map(REACHED.map((what) => [what, 0]))
@@ -51,6 +52,6 @@ test.each([
   ['a REPLACE that removes a hidden row', 36, /hidden row of pages/],
   ['an error that depends on a hidden row', 22, /results differ.*malformed JSON/s],
   ['a conflict clause that reaches into a trigger', 3, /bought without paying/],
-])('noninterference - at feature level 4, finds %s', async (_, seed, problem) => {
+])('noninterference - at feature level 4, finds %s', { tags: 'ci' }, async (_, seed, problem) => {
   expect((await runSeed(seed, { level: 4 }))?.problem).toMatch(problem)
 })

@@ -455,7 +455,7 @@ describe('sql determinism', () => {
     )
   })
 
-  it('running an entry again in a fresh instance gives the same result', async () => {
+  it('running an entry again in a fresh instance gives the same result', { tags: 'ci' }, async () => {
     const step = fc.record({ command, request })
     await fc.assert(
       fc.asyncProperty(

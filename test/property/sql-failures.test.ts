@@ -211,7 +211,9 @@ describe('failing statements', () => {
     await fc.assert(property, { numRuns: runs(40) })
   })
 
-  it('have one result under tight budgets, in batches and under rules, and say whether they kept changes', async () => {
+  it('have one result under tight budgets, in batches and under rules, and say whether they kept changes', {
+    tags: 'ci',
+  }, async () => {
     const property = fc.asyncProperty(
       setting(NEWEST_LEVEL),
       some(anyEntry(NEWEST_LEVEL)),

@@ -19,7 +19,7 @@ import { COSTLY_CALLS, count, database, WORKLOADS } from './sql-workloads.ts'
 const LIMITS = { countsWork: true, valueBytesMax: 16 * 2 ** 20, transaction: true }
 const TIMEOUT = { kind: 'error', message: 'execute timeout' }
 
-describe('work is charged', () => {
+describe('work is charged', { tags: 'ci' }, () => {
   const db = database()
   const lastOf = (statements: readonly Statement[], stepsMax: number) =>
     db.apply(statements, { ...LIMITS, stepsMax }).at(-1)

@@ -1,6 +1,6 @@
 /**
- * Runs the samples in the documents, as a reader would: on the cluster of `make run`, page after page, and then all of
- * them again. `node test/samples/main.ts docs/gateway.md` runs those of one page. Uses the ports of `make run`.
+ * Runs the samples in the documents, as a reader would: on the cluster of `make run`, page after page, and with ALL_RUNS=1
+ * all of them again. `node test/samples/main.ts docs/gateway.md` runs those of one page. Uses the ports of `make run`.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,6 +9,7 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { format } from 'node:util'
+import { runs } from '../runs.ts'
 import { documentPages } from '../tidy/sources.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { ended, printed, runNodes } from './nodes.ts'
@@ -17,6 +18,8 @@ import { newProject } from './project.ts'
 
 /** How long the process may take to end once all samples have. */
 const END_MS = 15_000
+
+const ROUNDS = [1, 2].slice(0, runs(2, 1))
 
 const given = process.argv.slice(2)
 const pages = given.length > 0 ? given : documentPages
@@ -37,13 +40,13 @@ Object.assign(globalThis, {
 
 // They take the ports of the cluster, so they go first.
 const nodes = pages.flatMap(samplesOf).filter(({ mark }) => mark === 'nodes')
-for (const sample of [...nodes, ...nodes]) await runNodes(sample)
+for (const sample of ROUNDS.flatMap(() => nodes)) await runNodes(sample)
 
 const cluster = spawn(join(ROOT, 'bin/debros'), ['dev'], { stdio: ['ignore', 'pipe', 'inherit'] })
 process.once('SIGTERM', () => void stop().then(() => process.exit(1)))
 try {
   await printed(cluster, 'The cluster is ready')
-  for (const round of [1, 2]) {
+  for (const round of ROUNDS) {
     for (const page of pages) await runPage(page, round)
   }
 } catch (error) {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { inOwnNetwork } from '../processes/own-network.ts'
+import { runs } from '../runs.ts'
 import { documentPages } from '../tidy/sources.ts'
 import { ROOT } from './pages.ts'
 import { COMPILER_OPTIONS, newProject, writePrograms } from './project.ts'
@@ -30,15 +31,11 @@ function temporaryProject(): string {
   return project
 }
 
-test(
-  'samples - all run on the cluster of "make run", in the order of the pages, and again',
-  TIMEOUT,
-  async () => {
-    const main = [process.execPath, '--no-sparkplug', '--no-warnings', 'test/samples/main.ts']
-    const output = await run(inOwnNetwork(main) ?? main)
-    expect(output).toMatch(/^README.md, round 2/m)
-  },
-)
+test('samples - all run on the cluster of "make run", in the order of the pages', TIMEOUT, async () => {
+  const main = [process.execPath, '--no-sparkplug', '--no-warnings', 'test/samples/main.ts']
+  const output = await run(inOwnNetwork(main) ?? main)
+  expect(output).toMatch(new RegExp(`^README.md, round ${runs(2, 1)}`, 'm'))
+})
 
 test(
   'samples - those in TypeScript compile with strict types, and the tests among them pass',

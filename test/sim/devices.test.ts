@@ -50,12 +50,20 @@ test('devices - each write does what its user meant, once, or is listed', () => 
 test('devices - no device undoes a restore, and each lists what the restore undid', () =>
   simulate('restores'))
 
-test('devices - a new cluster gets lost writes again, and nothing is applied twice', () =>
-  simulate('disasters', 'applied again in a new cluster'))
+test('devices - a new cluster gets lost writes again, and nothing is applied twice', { tags: 'ci' }, () =>
+  simulate('disasters', 'applied again in a new cluster'),
+)
 
-test('devices - one that goes back to its own backup repeats nothing, and loses no later write', () =>
-  simulate('clones'))
+test(
+  'devices - one that goes back to its own backup repeats nothing, and loses no later write',
+  { tags: 'ci' },
+  () => simulate('clones'),
+)
 
-test.skipIf(process.env.SEEDS)('devices - each kind of event has occurred in these runs', () => {
-  expect(EVENTS.filter((event) => !seen.has(event))).toEqual([])
-})
+test.skipIf(process.env.SEEDS)(
+  'devices - each kind of event has occurred in these runs',
+  { tags: 'ci' },
+  () => {
+    expect(EVENTS.filter((event) => !seen.has(event))).toEqual([])
+  },
+)

@@ -16,7 +16,7 @@ test('simulation - with all faults, nothing forbidden happens', async () => {
   const happened: Record<string, number> = {}
   let undecided = 0
   // `release:check` simulates hundreds more.
-  const seeds = runs(80)
+  const seeds = runs(80, 5)
   for (let seed = 1; seed <= seeds; seed++) {
     const report = await new World({ seed, nodes: 1 + (seed % 7) }).run()
     for (const [what, count] of Object.entries(report.happened))
@@ -74,7 +74,7 @@ test.each<WorldInit>([
   { seed: 7, nodes: 5, machines: 'fingerprint' },
   { seed: 8, nodes: 4, machines: 'kv' },
   { seed: 9, nodes: 3, machines: 'sql' },
-])('simulation - a seed always gives the same run, with $machines', async (init) => {
+])('simulation - a seed always gives the same run, with $machines', { tags: 'ci' }, async (init) => {
   const run = async (): Promise<{ hash: string; lines: number; events: number }> => {
     let lines = 0
     const { traceHash, events } = await new World({ ...init, trace: () => lines++ }).run()

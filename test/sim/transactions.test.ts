@@ -23,7 +23,7 @@ test('simulation - interactive transactions are strictly serializable', async ()
   expect(paths.filter((what) => !happened.has(what))).toEqual([])
 })
 
-test('simulation - a seed always gives the same run, with transactions', async () => {
+test('simulation - a seed always gives the same run, with transactions', { tags: 'ci' }, async () => {
   const run = () => new World({ seed: 4, ...INIT, faultPhaseMs: 2_500 }).run()
   expect(await run()).toEqual(await run())
 })

@@ -48,7 +48,7 @@ describe('the checks themselves', () => {
     // Titles from a `test.each`, from a contract that the file only calls, and of a test with options.
     [unit('unit/raft/log', 'log - of 3/2, a log ending in 4/2 is up to date: true'), true],
     [unit('unit/raft/log/segment-log', 'compact - keeps what is asked to be kept'), true],
-    [unit('faults/survival', 'processes - a write through any node is seen on every node'), true],
+    [unit('faults/survival', 'processes - a node returns after the log it needs was compacted'), true],
     [unit('unit/raft/quorum', 'quorum - learners do count'), false],
     [unit('unit/raft/nowhere', 'quorum - learners do not count'), false],
   ])('mutants - %o exists: %s', (catcher, exists) => {

@@ -87,7 +87,9 @@ test('key statements - a replaced key ends after the overlap, and never later th
   expect(replica.ring.get('next')?.expiresMs).toBeUndefined()
 })
 
-test('key statements - ended keys are forgotten after a time, or when there are too many', () => {
+test('key statements - ended keys are forgotten after a time, or when there are too many', {
+  tags: 'ci',
+}, () => {
   const replica = new Replica()
   replica.issue('kept', 0)
   replica.issue('old', 1, { lifetime: 10 })

@@ -230,7 +230,9 @@ test('a node that ends the exchange - is not waited for', async () => {
   }
 })
 
-test('a stranger that proves nothing - has one attempt per connection, and a limited time', async () => {
+test('a stranger that proves nothing - has one attempt per connection, and a limited time', {
+  tags: 'ci',
+}, async () => {
   await using cleanup = new Cleanup()
   const b = await start(cleanup, certificate())
   const stranger = await startHost(cleanup)

@@ -246,7 +246,7 @@ test('rpc - an abandoned call counts until its handler is done', async () => {
   await call()
 })
 
-test('rpc - requests in progress from one member are bounded in bytes', async () => {
+test('rpc - requests in progress from one member are bounded in bytes', { tags: 'ci' }, async () => {
   await using cleanup = new Cleanup()
   const { a, b } = await startPair(cleanup)
   const open = Promise.withResolvers<void>()

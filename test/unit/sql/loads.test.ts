@@ -393,7 +393,7 @@ describe('loading text', () => {
     ])
   })
 
-  test('longer than the part examined at once - wherever the parts end', () => {
+  test('longer than the part examined at once - wherever the parts end', { tags: 'ci' }, () => {
     const engine = new TestEngine()
     const value = "żó;łw''s -- \n /* ".repeat(30)
     const row = `INSERT INTO t VALUES ('${value}', 1.5); -- a comment; with 'quotes\n`

@@ -44,7 +44,7 @@ function withTable(build: SqliteBinary): TestEngine {
 }
 
 describe('sql out of memory', () => {
-  it('an instance that was used - a fresh one may have enough', () => {
+  it('an instance that was used - a fresh one may have enough', { tags: 'ci' }, () => {
     const scarce = new Scarce(false)
     const engine = withTable(scarce)
     const [instance] = scarce.made.slice(-1)
@@ -57,7 +57,7 @@ describe('sql out of memory', () => {
     expect(engine.digest()).toBe(free.digest())
   })
 
-  it('no instance has enough - the statement fails, those around it do not', () => {
+  it('no instance has enough - the statement fails, those around it do not', { tags: 'ci' }, () => {
     const engine = withTable(new Scarce(true))
     expect(engine.execute('INSERT INTO t VALUES (1)', LARGE, 'INSERT INTO t VALUES (2)')).toEqual([
       write(1, 1),
@@ -68,7 +68,7 @@ describe('sql out of memory', () => {
     expect(engine.execute('SELECT total_changes()')).toMatchObject([{ kind: 'write' }])
   })
 
-  it('in a session - the request ends there, and none of it is kept', () => {
+  it('in a session - the request ends there, and none of it is kept', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     const results = engine.execute(
       'INSERT INTO t VALUES (1)',
@@ -82,7 +82,7 @@ describe('sql out of memory', () => {
     expect(engine.rows('SELECT x FROM t')).toEqual([[3]])
   })
 
-  it('in a transaction - it is undone to the last statement', () => {
+  it('in a transaction - it is undone to the last statement', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     const results = engine.apply(['INSERT INTO t VALUES (1)', LARGE, 'INSERT INTO t VALUES (2)'], {
       transaction: true,
@@ -92,7 +92,9 @@ describe('sql out of memory', () => {
     expect(engine.value('PRAGMA integrity_check')).toBe('ok')
   })
 
-  it('replicas agree, whatever they have done before, and whoever waits for the rows', () => {
+  it('replicas agree, whatever they have done before, and whoever waits for the rows', {
+    tags: 'release',
+  }, () => {
     const used = withTable(new Scarce(true))
     const restarted = withTable(new Scarce(true))
     const rows = 'SELECT hex(zeroblob(12000000)), hex(zeroblob(12000000))'
@@ -107,7 +109,7 @@ describe('sql out of memory', () => {
     expect(restarted.snapshot().equals(used.snapshot())).toBe(true)
   })
 
-  it('is remembered with the request', () => {
+  it('is remembered with the request', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     const options = { request: tag('once') }
     expect(engine.apply([LARGE, 'INSERT INTO t VALUES (1)'], options)).toEqual([OUT_OF_MEMORY, write(1, 1)])
@@ -115,7 +117,7 @@ describe('sql out of memory', () => {
     expect(engine.rows('SELECT x FROM t')).toEqual([[1]])
   })
 
-  it('undone changes are not reported', () => {
+  it('undone changes are not reported', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     engine.engine.configureChanges({ serviceId: '', rowIdsOnly: false, tableFilter: '' }, 1)
     engine.execute('INSERT INTO t VALUES (1)', `INSERT INTO t VALUES (7), (8); ${LARGE}`)
@@ -123,7 +125,7 @@ describe('sql out of memory', () => {
     expect(messages.map(({ count }) => count)).toEqual([1])
   })
 
-  it('a text that is loaded - changes nothing', () => {
+  it('a text that is loaded - changes nothing', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     const load: SqlLoad = {
       mode: 'load',
@@ -142,7 +144,7 @@ describe('sql out of memory', () => {
     expect(engine.execute('INSERT INTO t VALUES (2)')).toEqual([write(1, 1)])
   })
 
-  it('a read - fails, and the next one does not', () => {
+  it('a read - fails, and the next one does not', { tags: 'release' }, () => {
     const engine = withTable(new Scarce(true))
     const read = 'SELECT length(x) FROM (SELECT hex(zeroblob(6000000)) AS x ORDER BY 1)'
     expect(engine.query(read, 'SELECT 1')).toMatchObject([{ kind: 'error' }, { kind: 'rows' }])

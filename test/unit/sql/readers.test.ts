@@ -295,13 +295,15 @@ describe('reader threads', () => {
     await expect(reads[0]).rejects.toMatchObject({ code: 'CALL_ABORTED' })
   })
 
-  it('a read that takes too long ends with an error, and its thread continues', async () => {
+  it('a read that takes too long ends with an error, and its thread continues', { tags: 'ci' }, async () => {
     const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 3_000 } })
     await expect(read(machine, ENDLESS)).rejects.toMatchObject({ code: 'SQL_READ_TIMEOUT' })
     expect(await count(machine)).toMatchObject({ values: [[0]] })
   })
 
-  it('a read that cannot be interrupted is ended with its thread, and another takes its place', async () => {
+  it('a read that cannot be interrupted is ended with its thread, and another takes its place', {
+    tags: 'ci',
+  }, async () => {
     // Long enough for the reads behind it to be taken by a new thread on a busy machine.
     const machine = await started({ worker: faulty, reads: { readersMax: 1, readTimeoutMs: 3_000 } })
     const hanging = read(machine, 'hang')
@@ -312,7 +314,7 @@ describe('reader threads', () => {
     expect(await count(machine)).toMatchObject({ values: [[1]] })
   })
 
-  it('a read that nobody waits for is ended with its thread, too', async () => {
+  it('a read that nobody waits for is ended with its thread, too', { tags: 'ci' }, async () => {
     const machine = await started({ worker: faulty, reads: { readersMax: 1, readTimeoutMs: 0 } })
     const hanging = read(machine, 'hang', AbortSignal.timeout(50))
     await expect(hanging).rejects.toMatchObject({ code: 'CALL_ABORTED' })

@@ -145,7 +145,9 @@ test('archive - drops what is older than wanted, once a newer state leads to the
   expect(await wayTo(archive, 7)).toMatchObject({ state: 'state 6', indexes: [7] })
 })
 
-test('archive - stays within its share of the disk if a state does not fit, and says so', async () => {
+test('archive - stays within its share of the disk if a state does not fit, and says so', {
+  tags: 'release',
+}, async () => {
   const MB = 1024 * 1024
   let [nowMs, index, stateBytes] = [START_MS, 0, 30 * MB]
   const archive = archiveIn({ now: () => nowMs, bytesMax: 40 * MB })

@@ -46,7 +46,7 @@ const timelinesIn = async (directory: string) => (await opened(directory)).timel
 describe.each([
   ['before finalize', { mayUpgrade: () => false }],
   ['after finalize', {}],
-])('archive copy, %s', (_, level) => {
+])('archive copy, %s', { tags: 'ci' }, (_, level) => {
   test('grows with the archive, and the next leader continues it', async () => {
     const directory = temporary()
     const archive = nodeWith(entriesFrom(1, 5))

@@ -181,6 +181,7 @@ describe('large values', () => {
     [true, true],
   ])(
     'come in pieces of bounded length, and read like whole ones - associative %s, blob_array %s',
+    { tags: 'ci' },
     (associative, blobArray) => {
       const result = rowsResult(
         columns,
@@ -215,7 +216,9 @@ describe('large values', () => {
     },
   )
 
-  test('a blob that indentation makes too long for a string takes no more memory than its pieces', () => {
+  test('a blob that indentation makes too long for a string takes no more memory than its pieces', {
+    tags: 'release',
+  }, () => {
     const value = new Uint8Array(20_000_000)
     const result = rowsResult(['b'], ['blob'], [[value]])
     const options = {

@@ -23,7 +23,7 @@ function capturingWith(binary: SqliteBinary | undefined, ...schema: string[]): T
 
 describe('change capture', () => {
   // As JSON, each of these characters takes six, which is more than a string can hold.
-  it('reports that a change is missing if it could not be captured at all', () => {
+  it('reports that a change is missing if it could not be captured at all', { tags: 'release' }, () => {
     const engine = capturing('CREATE TABLE t (x, y)')
     const insert = "INSERT INTO t VALUES (replace(hex(zeroblob(45000000)), '0', char(1)), 1)"
     expect(engine.execute(insert)).toMatchObject([{ kind: 'write' }])

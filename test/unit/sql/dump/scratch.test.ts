@@ -307,7 +307,9 @@ describe('a virtual table in a file', () => {
   })
 })
 
-test('a copy with a directory - is checked, compacted and dumped without being in memory', () => {
+test('a copy with a directory - is checked, compacted and dumped without being in memory', {
+  tags: 'release',
+}, () => {
   const directory = mkdtempSync(join(tmpdir(), 'debros-scratch-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const rows = 120

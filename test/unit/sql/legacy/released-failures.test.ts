@@ -20,7 +20,7 @@ function expectReplay(state: 'cold' | 'warm'): void {
   }
 }
 
-it('the logs of 0.2.0 - replay on a cold replica as they did', () => expectReplay('cold'))
+it('the logs of 0.2.0 - replay on a cold replica as they did', { tags: 'ci' }, () => expectReplay('cold'))
 
 it('the logs of 0.2.0 - replay on a warm replica as on one of 0.2.0 that has just started', () =>
   expectReplay('warm'))
