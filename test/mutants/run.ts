@@ -89,10 +89,18 @@ function distinct(catchers: readonly Catcher[]): Catcher[] {
   return [...new Map(catchers.map((catcher) => [JSON.stringify(catcher), catcher])).values()]
 }
 
-/** One group for each test file, and one for each range of seeds, with the long ones first. */
+/** Starting Vitest takes longer than most catchers. */
+const FILES_PER_RUN = 10
+
+/** One group for each range of seeds, first because they take longest, and one for every few test files. */
 function groupsOf(catchers: readonly Catcher[]): Catcher[][] {
-  const groups = Map.groupBy(catchers, (each) => (each.kind === 'test' ? each.file : JSON.stringify(each)))
-  return [...groups.values()].sort((a, b) => Number(a[0]?.kind === 'test') - Number(b[0]?.kind === 'test'))
+  const seeds = catchers.filter((each) => each.kind === 'seeds').map((each) => [each])
+  const tests = catchers.filter((each) => each.kind === 'test')
+  const files = [...new Set(tests.map(({ file }) => file))]
+  return [
+    ...seeds,
+    ...Map.groupBy(tests, ({ file }) => Math.floor(files.indexOf(file) / FILES_PER_RUN)).values(),
+  ]
 }
 
 /** The compiler takes longer than most catchers, so mutants of different files share a run. Returns those that passed. */

@@ -1,9 +1,11 @@
 /** Checks the list of mutants itself. `npm run mutants` proves that each is caught. */
+import { matchesGlob } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { applyEdits } from '../mutants/apply.ts'
 import { BUGS, BUGS_COUNT, MUTANTS } from '../mutants/bugs.ts'
 import { catcherExists, findGaps } from '../mutants/gaps.ts'
 import { edit, script, unit } from '../mutants/mutant.ts'
+import { EXTERNAL, PROCESSES, RELEASE } from '../tiers.ts'
 
 describe('this tree', () => {
   test('mutants - every bug of the list has a mutant or an explanation, every edit applies, every test named exists', () => {
@@ -54,4 +56,12 @@ describe('the checks themselves', () => {
   ])('mutants - %o exists: %s', (catcher, exists) => {
     expect(catcherExists(catcher)).toBe(exists)
   })
+})
+
+test('mutants - their catchers run in "make test", except those of syncs in a whole cluster', () => {
+  const files = new Set(MUTANTS.flatMap(({ caughtBy }) => caughtBy.flatMap(({ file = [] }) => file)))
+  const later = [...PROCESSES, ...RELEASE, ...EXTERNAL]
+  expect([...files].filter((file) => later.some((pattern) => matchesGlob(file, pattern)))).toEqual([
+    'test/faults/durability.test.ts',
+  ])
 })
