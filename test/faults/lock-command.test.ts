@@ -9,8 +9,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { newClient } from '../../src/client/index.ts'
 import { removeDirectory, spawnTracked, temporaryDirectory } from '../processes/children.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
+import { runs } from '../runs.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 
@@ -100,8 +102,16 @@ test("lock command - its holder's node is paused: the job keeps running", async 
   })
   await cluster.until(60_000, 'the job to run', async () => written > 0)
   first?.pause()
-  // Without another node, it would be ended after 15 seconds at the latest.
-  await sleep(17_000)
+  const bootstrapPeers = [`/ip4/${cluster.nodes[1].clientAddress.replace(':', '/tcp/')}`]
+  await using client = newClient({ appName: 'default', bootstrapPeers })
+  // After three renewals, the job has also outlived the TTL with which it started.
+  let [renewals, leftMs] = [0, Number.POSITIVE_INFINITY]
+  await cluster.until(90_000, 'the lock to be renewed through another node', async () => {
+    const [ticket] = await Array.fromAsync(client.storage().entries({ prefix: 'lock/steady/' }))
+    if (ticket.ttlMs > leftMs + 3_000) renewals++
+    leftMs = ticket.ttlMs
+    return renewals === runs(3, 1)
+  })
   const before = written
   await cluster.until(60_000, 'the job to go on', async () => written > before)
   first?.resume()

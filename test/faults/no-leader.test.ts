@@ -1,5 +1,3 @@
-/** Subscriptions of clients while there is no leader for longer than the timeout of a call. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { startCluster } from '../../src/testing/index.ts'
 
@@ -20,7 +18,9 @@ test('no leader - subscriptions resume by themselves, however long it takes', {
     for await (const event of feed) if (event.type === 'changes') return heard.push('change')
   })()
   for (const position of [0, 1]) await cluster.kill(position)
-  await sleep(3_000)
+  await expect.poll(() => cluster.nodes[2].node.cluster.leader()).toBeUndefined()
+  // The subscriptions' attempts to resume have the same timeout as these calls.
+  for (let i = 0; i < 4; i++) await expect(client.storage().get('k')).rejects.toThrow()
   for (const position of [0, 1]) await cluster.restart(position)
   await client.pubsub().publish('news', 'hello', patient)
   await client.storage().put('k', 'v', patient)

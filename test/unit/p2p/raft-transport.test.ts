@@ -171,11 +171,13 @@ test('raft transport - reconnects when the member returns, from either side', as
 
 test('raft transport - reports that a member closed its connection, and only then', async () => {
   await using cleanup = new Cleanup()
+  // Otherwise both sides dial on a busy machine, and the one that cancels its dial has closed a connection.
+  const timings = { dialHeadStartMs: 60_000 }
   const [a, b, c, d] = [
-    await startNode(cleanup, 'a'),
-    await startNode(cleanup, 'b'),
-    await startNode(cleanup, 'c'),
-    await startNode(cleanup, 'd'),
+    await startNode(cleanup, 'a', { timings }),
+    await startNode(cleanup, 'b', { timings }),
+    await startNode(cleanup, 'c', { timings }),
+    await startNode(cleanup, 'd', { timings }),
   ]
   connect(a, b, c, d)
   await linked(a, b, c, d)
