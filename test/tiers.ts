@@ -8,7 +8,7 @@ export const PROCESSES = [
   // Real processes and browsers.
   'test/{browser,faults,operations}/**/*.test.ts',
   'test/cluster/{auto-node,command,device-writes,gateway-process,proxy,reload,shell}.test.ts',
-  'test/unit/cli/{process,dev/dev,rqlited/start}.test.ts',
+  'test/unit/cli/{process,rqlited/start}.test.ts',
   'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',
   'anchat/test/page.test.ts',
@@ -40,6 +40,11 @@ export const RELEASE = [
   // Load and soak tests.
   'test/faults/{gateway,gateway-feeds,pubsub,vanished-clients}.test.ts',
   'test/operations/{following,large-reads,large-requests}.test.ts',
+  // Long scenarios under faults. Earlier tiers have the simulator and the fault suite for the same guarantees.
+  'test/faults/{kept-topics,survival}.test.ts',
+  'test/operations/{archive-timelines,moments,rows-mirrored}.test.ts',
+  // Starts a process for every command that the console offers to copy.
+  'test/faults/console-copied.test.ts',
 ]
 
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
@@ -50,5 +55,8 @@ export const EXTERNAL = [
 
 export const TAGS = [
   { name: 'ci', description: 'Takes seconds, so `make test` leaves it to `.ci/run`.' },
-  { name: 'release', description: 'Tests memory, size or load, so only `release:check` runs it.' },
+  {
+    name: 'release',
+    description: 'Tests memory, size or load, or is very slow, so only `release:check` runs it.',
+  },
 ]

@@ -3,7 +3,7 @@
  * through the option `timing` of a node or a client, which is not part of the public types.
  */
 export interface Timing {
-  /** The monotonic clock by which request rates refill. */
+  /** The monotonic clock by which the request rates of namespaces and their callers refill. */
   readonly nowMs: () => number
   /** How long a node waits to catch up on credentials, such as an API key that it does not know yet. */
   readonly credentialsWaitMs: number

@@ -188,6 +188,7 @@ test('copies - what cannot be copied is refused with the reason', async () => {
   })
   // A migration may create it in a moment, so the client retries until its timeout.
   const impatient = clientOf('refusals', { timeoutMs: 4_000 })
+  await impatient.connect({ timeoutMs: 60_000 })
   await expect(firstOf({ device, tables: [{ name: 'gone' }] }, impatient)).rejects.toMatchObject({
     code: 'FEED_FILTER_INVALID',
     retryable: true,

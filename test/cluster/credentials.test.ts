@@ -289,7 +289,9 @@ describe('credentials - every door refuses those that are not valid, and strange
     }
   }
   for (const [name, place] of Object.entries(PLACES)) {
-    const tags = place.from === undefined ? ['ci'] : []
+    const tags = ['another machine', 'a page from elsewhere', 'a proxy that is not named'].includes(name)
+      ? []
+      : ['ci']
     test(`from ${name}`, { tags }, () => knockEverywhere(place))
   }
   const reached = Object.entries(PLACES).filter(([, { isNamed }]) => !isNamed)

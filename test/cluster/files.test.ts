@@ -229,28 +229,23 @@ test('files - cached ones need no token, and are closed to another caller', asyn
   await expect(read(bob.client, unseen)).rejects.toMatchObject({ code: 'REPLICA_OWNER_OTHER' })
 })
 
-test(
-  'files - 10 MB fit the default limits of a restricted caller',
-  { tags: 'release' },
-  async () => {
-    const ann = await newUser()
-    const [first, second] = [randomBytes(10 * 2 ** 20), randomBytes(10 * 2 ** 20)]
-    const local = await ann.open()
-    for (const write of [
-      sql`INSERT INTO tasks VALUES ('large', caller(), '', ${first})`,
-      sql`UPDATE tasks SET title = 'renamed' WHERE id = 'large'`,
-      sql`UPDATE tasks SET photo = ${second} WHERE id = 'large'`,
-    ])
-      expect.soft(await (await local.write(write)).outcome, write.sql).toEqual({ kind: 'done', counts: [1] })
-    const sources = [local, ann.client.database()]
-    for (const file of await Promise.all(sources.map((source) => source.file(photo('large'))))) {
-      expect(second.equals(await file.blob.bytes())).toBe(true)
-      file.revoke()
-    }
-    expect(await (await local.write("DELETE FROM tasks WHERE id = 'large'")).outcome).toMatchObject({
-      kind: 'done',
-    })
-    expect(await cachedIn(local)).toBe(0)
-  },
-  120_000,
-)
+test('files - 10 MB fit the default limits of a restricted caller', { tags: 'release' }, async () => {
+  const ann = await newUser()
+  const [first, second] = [randomBytes(10 * 2 ** 20), randomBytes(10 * 2 ** 20)]
+  const local = await ann.open()
+  for (const write of [
+    sql`INSERT INTO tasks VALUES ('large', caller(), '', ${first})`,
+    sql`UPDATE tasks SET title = 'renamed' WHERE id = 'large'`,
+    sql`UPDATE tasks SET photo = ${second} WHERE id = 'large'`,
+  ])
+    expect.soft(await (await local.write(write)).outcome, write.sql).toEqual({ kind: 'done', counts: [1] })
+  const sources = [local, ann.client.database()]
+  for (const file of await Promise.all(sources.map((source) => source.file(photo('large'))))) {
+    expect(second.equals(await file.blob.bytes())).toBe(true)
+    file.revoke()
+  }
+  expect(await (await local.write("DELETE FROM tasks WHERE id = 'large'")).outcome).toMatchObject({
+    kind: 'done',
+  })
+  expect(await cachedIn(local)).toBe(0)
+})

@@ -17,7 +17,7 @@ let leader: DebrosNode
 let follower: DebrosNode
 
 beforeAll(async () => {
-  cluster = await startCluster({ timing: PATIENT_CATCH_UP, nodes: 2, http: true })
+  cluster = await startCluster({ nodes: 2, http: true })
   const position = await cluster.leader()
   leader = cluster.nodes[position].node
   follower = cluster.nodes[1 - position].node
@@ -177,6 +177,9 @@ test('namespace erase - needs confirmation, and says that restore points are gon
 })
 
 test('namespace erase - works after the last key of a namespace was deleted', async () => {
+  await using patient = await startCluster({ nodes: 2, timing: PATIENT_CATCH_UP })
+  const { multiaddrs } = patient.nodes[1 - (await patient.leader())].node
+  const debros = (line: string) => debrosWith('', line.split(' '), { BOOTSTRAP_PEERS: multiaddrs[0] })
   await debros('storage put --namespace emptied key value')
   await debros('storage delete --namespace emptied key')
   expect(await debros('namespace erase emptied --yes')).toMatchObject({

@@ -47,6 +47,7 @@ test('replicas - a partial replica with a local schema, whose tables come and go
   await expect.poll(() => local.status.closedTables).toBeUndefined()
   // A missing table is reported after the client's timeout.
   const impatient = cluster.client({ timeoutMs: 4_000 })
+  await impatient.connect({ timeoutMs: 60_000 })
   const typo = new AbortController()
   const onStatus = ({ problem }) => problem && typo.abort(new Error(problem.message))
   await expect(

@@ -9,6 +9,12 @@ import { PATIENT_CATCH_UP, PATIENT_READS } from './timing.ts'
 
 let files = 0
 
+/** The namespaces that belong to no file, such as `default`, with their sizes. */
+const common = (namespaces) =>
+  namespaces
+    .filter(({ name }) => !/^file\d+-app/.test(name))
+    .map(({ name, storedBytes }) => [name, storedBytes])
+
 /** Call this at the top level of a file. Further namespaces must have `namespace` as their prefix. */
 export async function sharedCluster() {
   kept.cluster ??= await startCluster({
@@ -18,13 +24,12 @@ export async function sharedCluster() {
   })
   const { cluster } = kept
   const namespace = `file${++files}-app`
-  const names = async () => (await cluster.nodes[0].node.namespaces.list()).map(({ name }) => name)
-  const before = await names()
+  const list = () => cluster.nodes[0].node.namespaces.list()
+  const before = await list()
   const clients = []
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.disconnect()))
-    const foreign = (await names()).filter((name) => !before.includes(name) && !name.startsWith(namespace))
-    expect(foreign, 'namespaces that other files could use, too').toEqual([])
+    expect(common(await list()), 'namespaces that other files could use, too').toEqual(common(before))
   })
   return {
     namespace,

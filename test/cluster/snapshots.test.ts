@@ -55,52 +55,49 @@ test('snapshot - a node that joins late receives one, and restarts from it', asy
   expect(await countAt(nodeAt(cluster, joined))).toBe(20)
 })
 
-test(
-  'snapshot - a follower that was away for long is sent only the blocks that differ',
-  { tags: 'ci' },
-  async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'debros-snapshots-'))
-    onTestFinished(() => rm(directory, { recursive: true }))
-    const received: { readonly sizeBytes: number; readonly receivedBytes: number }[] = []
-    const info = (fields: object, message: string): void => {
-      if (message === 'received a snapshot') received.push(fields as (typeof received)[number])
-    }
-    const logger: Logger = { ...silentLogger, info, child: () => logger }
-    const raft = { trailingEntries: 0, catchUpMs: 0 }
-    await using cluster = await startCluster({ directory, raft, logger })
-    const leader = nodeAt(cluster, await cluster.leader())
-    const away = [0, 1, 2].find((position) => nodeAt(cluster, position) !== leader) as number
-    await leader.database.execute(['CREATE TABLE t (id INTEGER PRIMARY KEY, v)'])
-    const fill = `INSERT INTO t (v) WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT 1000)
+test('snapshot - a follower that was away for long is sent only the blocks that differ', {
+  tags: 'ci',
+}, async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'debros-snapshots-'))
+  onTestFinished(() => rm(directory, { recursive: true }))
+  const received: { readonly sizeBytes: number; readonly receivedBytes: number }[] = []
+  const info = (fields: object, message: string): void => {
+    if (message === 'received a snapshot') received.push(fields as (typeof received)[number])
+  }
+  const logger: Logger = { ...silentLogger, info, child: () => logger }
+  const raft = { trailingEntries: 0, catchUpMs: 0 }
+  await using cluster = await startCluster({ directory, raft, logger })
+  const leader = nodeAt(cluster, await cluster.leader())
+  const away = [0, 1, 2].find((position) => nodeAt(cluster, position) !== leader) as number
+  await leader.database.execute(['CREATE TABLE t (id INTEGER PRIMARY KEY, v)'])
+  const fill = `INSERT INTO t (v) WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT 1000)
     SELECT hex(randomblob(2000)) FROM r`
-    for (let i = 0; i < 4; i++) await leader.database.execute([fill])
-    await cluster.converged()
-    await nodeAt(cluster, away).cluster.snapshot({})
-    await cluster.stop(away)
-    await leader.database.execute(['UPDATE t SET v = 1 WHERE id BETWEEN 1000 AND 1020'])
-    // Its last entries are no longer in the log.
-    await expect
-      .poll(
-        async () => {
-          await leader.database.execute(['UPDATE t SET v = v + 1 WHERE id = 1000'])
-          await leader.cluster.snapshot({ trailingEntries: 0 })
-          return (await leader.cluster.status()).raft.logEntries
-        },
-        { timeout: 60_000 },
-      )
-      .toBe(0)
-    await cluster.restart(away)
-    await cluster.converged()
-    expect(received).toHaveLength(1)
-    expect(received[0]?.sizeBytes).toBeGreaterThan(16_000_000)
-    expect(received[0]?.receivedBytes).toBeLessThan(1_000_000)
-    const sum = ['SELECT count(*), sum(length(v)), sum(unicode(substr(v, id % 4000))) FROM t']
-    const [here, there] = await Promise.all(
-      [leader, nodeAt(cluster, away)].map((node) => node.database.query(sum, { level: 'none' })),
+  for (let i = 0; i < 4; i++) await leader.database.execute([fill])
+  await cluster.converged()
+  await nodeAt(cluster, away).cluster.snapshot({})
+  await cluster.stop(away)
+  await leader.database.execute(['UPDATE t SET v = 1 WHERE id BETWEEN 1000 AND 1020'])
+  // Its last entries are no longer in the log.
+  await expect
+    .poll(
+      async () => {
+        await leader.database.execute(['UPDATE t SET v = v + 1 WHERE id = 1000'])
+        await leader.cluster.snapshot({ trailingEntries: 0 })
+        return (await leader.cluster.status()).raft.logEntries
+      },
+      { timeout: 60_000 },
     )
-    expect(there?.results[0]).toMatchObject({
-      values: here?.results[0]?.kind === 'rows' && here.results[0].values,
-    })
-  },
-  120_000,
-)
+    .toBe(0)
+  await cluster.restart(away)
+  await cluster.converged()
+  expect(received).toHaveLength(1)
+  expect(received[0]?.sizeBytes).toBeGreaterThan(16_000_000)
+  expect(received[0]?.receivedBytes).toBeLessThan(1_000_000)
+  const sum = ['SELECT count(*), sum(length(v)), sum(unicode(substr(v, id % 4000))) FROM t']
+  const [here, there] = await Promise.all(
+    [leader, nodeAt(cluster, away)].map((node) => node.database.query(sum, { level: 'none' })),
+  )
+  expect(there?.results[0]).toMatchObject({
+    values: here?.results[0]?.kind === 'rows' && here.results[0].values,
+  })
+})

@@ -10,5 +10,5 @@ export const PATIENT_CONNECTS: Partial<Timing> = { connectMsMin: LONG_MS }
 export const LONG_LEASES: Partial<Timing> = {
   leaseMs: { ...TIMING.leaseMs, idle: LONG_MS, contended: LONG_MS },
 }
-/** Request rates allow their burst, and never refill. */
+/** The request rates of namespaces and their callers allow their burst, and never refill. */
 export const STOPPED_CLOCK: Partial<Timing> = { nowMs: () => 0 }

@@ -36,7 +36,6 @@ test('processes - a node returns after the log it needs was compacted', { timeou
 })
 
 test('processes - an interrupted snapshot resumes after a restart, while writes continue', {
-  tags: 'release',
   timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = await ProcessCluster.start({

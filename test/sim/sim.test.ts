@@ -16,7 +16,7 @@ test('simulation - with all faults, nothing forbidden happens', async () => {
   const happened: Record<string, number> = {}
   let undecided = 0
   // `release:check` simulates hundreds more.
-  const seeds = runs(80, 5)
+  const seeds = runs(80, 7)
   for (let seed = 1; seed <= seeds; seed++) {
     const report = await new World({ seed, nodes: 1 + (seed % 7) }).run()
     for (const [what, count] of Object.entries(report.happened))
@@ -24,7 +24,7 @@ test('simulation - with all faults, nothing forbidden happens', async () => {
     undecided += report.undecided
   }
   // A history that no checker can decide proves nothing, so there may be hardly any.
-  expect(undecided).toBeLessThanOrEqual(2)
+  expect(undecided).toBeLessThanOrEqual(runs(2, 0))
   if (seeds < 80) return
   // A path that never ran was not tested. `npm run sim` has the complete list, for longer runs.
   for (const what of [

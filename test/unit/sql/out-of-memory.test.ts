@@ -93,7 +93,7 @@ describe('sql out of memory', () => {
   })
 
   it('replicas agree, whatever they have done before, and whoever waits for the rows', {
-    tags: 'release',
+    tags: 'ci',
   }, () => {
     const used = withTable(new Scarce(true))
     const restarted = withTable(new Scarce(true))

@@ -161,7 +161,7 @@ describe('ports', () => {
   })
 })
 
-describe('cluster', () => {
+describe('cluster', { tags: 'ci' }, () => {
   const fakeProgram = fileURLToPath(new URL('fake-debros.mjs', import.meta.url))
 
   async function start(env: Record<string, string> = {}) {
