@@ -45,8 +45,6 @@ build-anchat: build anchat/node_modules/.package-lock.json ## Build the chat: bi
 run-anchat: build-anchat ## Chat with everybody on the cluster, as NAME; WEB=1 opens it as a web page
 	@bin/anchat $(if $(WEB),--web) $(NAME)
 
-# Tests start many short-lived threads. Keeping freed memory, in huge pages, saves page faults.
-test: export GLIBC_TUNABLES = glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216:glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=268435456
 test: install ## Build and run the first tier of tests; see docs/internals/testing.md for the others
 	npm test
 	@echo 'Not run: real processes, browsers, upgrades and faults. ".ci/run" adds them.'

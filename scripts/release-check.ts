@@ -45,7 +45,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   },
   conformance: {
     what: 'software written for rqlite, libSQL, go-libp2p, wallets, proxies and cloud storage works',
-    check: command('npx vitest run --project external test/conformance'),
+    check: command('npx vitest run --project external --project processes test/conformance'),
   },
   test: { what: 'the tests of "make test"', check: command('npm test') },
   long: {

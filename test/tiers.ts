@@ -12,16 +12,19 @@ export const PROCESSES = [
   'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',
   'anchat/test/page.test.ts',
+  'test/conformance/libsql/*.test.ts',
   // Each of these tests starts several I/O workers.
   'test/cluster/front-*.test.ts',
   'test/unit/server/workers/peers/front-threads.test.ts',
   // Compatibility with other versions, and tests that run the compiler.
   'test/cluster/{foreign-keys,revision,released-programs,released-stored,released-types}.test.ts',
-  'test/unit/api/access/authorize.test.ts',
+  'test/unit/api/{access/authorize,row-types}.test.ts',
   // Each of these tests replays an archive.
   'test/cluster/table-history.test.ts',
   // Corrupt disks, and failures that must outlast real timeouts.
-  'test/cluster/{clients-failures,corrupt-archive,cut-off-clients,leader-priority,read-levels}.test.ts',
+  'test/cluster/{clients-failures,clients-renewal,corrupt-archive,cut-off-clients,leader-priority,read-levels,replica-tables,thin-link}.test.ts',
+  'test/unit/p2p/snapshot-resume.test.ts',
+  'test/unit/backup/stores/{gcs-storage,object-store}.test.ts',
   'test/unit/kv/damaged-files.test.ts',
 ]
 
@@ -50,11 +53,11 @@ export const RELEASE = [
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
 export const EXTERNAL = [
   'test/release/**/*.test.ts',
-  'test/conformance/{rqlite,gateway,libp2p,libsql,storage}/**/*.test.ts',
+  'test/conformance/{rqlite,gateway,libp2p,storage}/**/*.test.ts',
 ]
 
 export const TAGS = [
-  { name: 'ci', description: 'Takes seconds, so `make test` leaves it to `.ci/run`.' },
+  { name: 'ci', description: 'Takes about a second or more, so `make test` leaves it to `.ci/run`.' },
   {
     name: 'release',
     description: 'Tests memory, size or load, or is very slow, so only `release:check` runs it.',

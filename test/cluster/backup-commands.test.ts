@@ -66,7 +66,9 @@ test('backup - a failure leaves no file, and keeps the previous one', async () =
   expect(gunzipSync(readFileSync(file)).toString()).toBe('yesterday')
 })
 
-test('backup --all - is a secret file that says what it holds, and restores the cluster', async () => {
+test('backup --all - is a secret file that says what it holds, and restores the cluster', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ nodes: 1, http: true })
   const { node } = cluster.nodes[0]!
   const api = ['--api', node.apiUrl!]
@@ -162,7 +164,9 @@ test('restore - SQL text with --replace replaces, and one with only comments is 
   expect(await debros(['restore', comments, ...api])).toMatchObject({ code: 0, error: '' })
 })
 
-test('backup verify - rejects every database that a load rejects, also inside a full backup', async () => {
+test('backup verify - rejects every database that a load rejects, also inside a full backup', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ nodes: 1, http: true })
   const { node } = cluster.nodes[0]!
   const rows =

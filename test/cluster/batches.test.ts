@@ -236,7 +236,9 @@ describe('transactions', () => {
     expect(await rows()).toEqual([100])
   })
 
-  test('an idle transaction loses the lease, and fails only if what it read has changed', async () => {
+  test('an idle transaction loses the lease, and fails only if what it read has changed', {
+    tags: 'ci',
+  }, async () => {
     const { namespace, rows } = await database()
     const [first, second, third] = [0, 1, 2].map((at) => connect({ namespace }, at))
     await first.run('BEGIN', 'SELECT n FROM t WHERE id = 1')
@@ -320,7 +322,7 @@ describe('transactions', () => {
     expect([await rowsIn('earlier'), await rowsIn('later')]).toEqual([[0], await rowsIn(namespace)])
   })
 
-  test('a read replica has transactions, and forwards those of others', async () => {
+  test('a read replica has transactions, and forwards those of others', { tags: 'ci' }, async () => {
     const { namespace, rows } = await database()
     const init = { joinAddresses: [nodeAt(0).raftAddress], clusterSecret: cluster.secret, voter: false }
     const replica = await createNode({ ...init, dataDir: new MemoryDataDir() })

@@ -231,7 +231,9 @@ test('cluster backup - has everything as of one log entry, while clients write',
   await writing
 })
 
-test('cluster backup - two can overlap, such as a scheduled and a requested one, each with its own state', async () => {
+test('cluster backup - two can overlap, such as a scheduled and a requested one, each with its own state', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!
   await node.database.execute(['CREATE TABLE t (v)'])

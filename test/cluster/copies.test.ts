@@ -54,7 +54,9 @@ function follow(client: NetworkClient, copy: DeviceCopy, tables: CopyRequest['ta
 
 const NOTES = [{ name: 'notes' }]
 
-test('copies - continue at another node with the changes alone, and equal the cluster', async () => {
+test('copies - continue at another node with the changes alone, and equal the cluster', {
+  tags: 'ci',
+}, async () => {
   const client = clientOf('plane')
   const database = client.database()
   await database.createTable('CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT UNIQUE, size REAL)')
@@ -160,7 +162,7 @@ test('copies - the outcome of a write comes together with what it has changed', 
   await following
 })
 
-test('copies - what cannot be copied is refused with the reason', async () => {
+test('copies - what cannot be copied is refused with the reason', { tags: 'ci' }, async () => {
   const client = clientOf('refusals', { timeoutMs: 10_000 })
   await client
     .database()

@@ -104,7 +104,9 @@ test('cluster - restarts from memory and from disk find the stored data', { tags
   }
 })
 
-test('cluster - a leader that stops cleanly hands over; nobody waits for an election timeout', async () => {
+test('cluster - a leader that stops cleanly hands over; nobody waits for an election timeout', {
+  tags: 'ci',
+}, async () => {
   // With such long timeouts, only a handover can produce a new leader in time.
   await using cluster = await startCluster({ raft: { heartbeatMs: 1_000, electionTimeoutMs: 60_000 } })
   const old = await cluster.leader()

@@ -200,7 +200,7 @@ describe('locks', () => {
     await taken.release()
   })
 
-  test('the leader dies - the lock stays with its holder', async () => {
+  test('the leader dies - the lock stays with its holder', { tags: 'ci' }, async () => {
     const lock: NetworkLock = await client.locks().acquire('steady', { ttlMs: 12_000 })
     const endMs = (): number => performance.now() + lock.leftMs
     await cluster.kill(await cluster.leader())

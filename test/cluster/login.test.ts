@@ -43,7 +43,9 @@ beforeAll(async () => {
 })
 afterAll(() => three.close())
 
-test("login - a new cluster's first nonces are valid everywhere, even if all nodes make them at once", async () => {
+test("login - a new cluster's first nonces are valid everywhere, even if all nodes make them at once", {
+  tags: 'ci',
+}, async () => {
   const wallet = ethereumWallet()
   const challenges = await Promise.all([0, 1, 2].map((position) => login(position).challenge()))
   const logins = challenges.map(({ nonce }, position) =>

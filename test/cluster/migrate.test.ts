@@ -150,7 +150,9 @@ test.each([
   expect(await values('SELECT seq FROM sqlite_sequence')).toEqual([counter])
 })
 
-test('migrate - finds lost indexes, and views and triggers that no longer compile', async () => {
+test('migrate - finds lost indexes, and views and triggers that no longer compile', {
+  tags: 'ci',
+}, async () => {
   await values(`${LOG} CREATE TABLE t (a UNIQUE, b, c); CREATE UNIQUE INDEX b ON t (b); CREATE INDEX c ON t (c);
     CREATE TABLE u (a, b, c AS (a)); CREATE VIEW old AS SELECT * FROM gone`)
   const remake = (columns) => `DROP TABLE t; CREATE TABLE t (${columns});`
@@ -178,7 +180,7 @@ test("migrate - the starter's migrations need no flags", async () => {
   expect(await migrate()).toMatchObject({ code: 0, error: '' })
 })
 
-test('migrate - the rehearsal finds damage, and nothing else', async () => {
+test('migrate - the rehearsal finds damage, and nothing else', { tags: 'ci' }, async () => {
   await migrate({ '1.sql': BLOG + TRIGGER })
   await client.database().transaction(['PRAGMA foreign_keys=OFF', 'INSERT INTO posts VALUES (99)'])
   const cases: [first: string, second: string, ...checks: string[]][] = [
@@ -343,7 +345,7 @@ test('migrate - a node without rehearsals would reject the rule check', async ()
   expect(results[1]).toMatchObject({ kind: 'error' })
 })
 
-test('migrate - concurrent runners apply each file once', async () => {
+test('migrate - concurrent runners apply each file once', { tags: 'ci' }, async () => {
   write({ '1.sql': LOG, '2.sql': ADD, '3.sql': ADD })
   const runs = await Promise.all([migrate(), migrate(), migrate(), migrate()])
   expect(runs.map(({ code }) => code)).toEqual([0, 0, 0, 0])
@@ -384,7 +386,7 @@ test('migrate - a file that fails after its rehearsal is rolled back', async () 
   expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
 })
 
-test('migrate - files that exceed a draft only together are rehearsed in turns', async () => {
+test('migrate - files that exceed a draft only together are rehearsed in turns', { tags: 'ci' }, async () => {
   await client.namespaces().limit(namespace, { writeTimeMs: 100 })
   const slow =
     'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 40000) SELECT max(i) FROM n'

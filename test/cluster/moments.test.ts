@@ -95,7 +95,7 @@ test('a moment - of the whole cluster goes into a file', async () => {
   expect(await names(namespace)).toEqual(['x'])
 })
 
-test('a repeated request is applied once in the past, too', async () => {
+test('a repeated request is applied once in the past, too', { tags: 'ci' }, async () => {
   const namespace = 'once'
   await node.database.execute(['CREATE TABLE items (id INTEGER PRIMARY KEY, name)'], { namespace })
   const insert = () =>
@@ -109,7 +109,7 @@ test('a repeated request is applied once in the past, too', async () => {
   expect(await names('once-more')).toEqual(['x', 'y'])
 })
 
-test('history - counts rows that triggers change, and shows what is gone', async () => {
+test('history - counts rows that triggers change, and shows what is gone', { tags: 'ci' }, async () => {
   const namespace = 'traces'
   await node.database.execute(
     [
@@ -183,7 +183,7 @@ test('a time in the future or an index beyond the log is rejected, but a clock m
   for (const at of [after(3_000), '9999-12-31T00:00:00.000Z']) expect(await statusAt(at), at).toBe(200)
 })
 
-test('a misspelt namespace is rejected, and replaces nothing', async () => {
+test('a misspelt namespace is rejected, and replaces nothing', { tags: 'ci' }, async () => {
   const namespace = 'store'
   const { raftIndex } = await node.database.execute(
     ['CREATE TABLE items (id, name)', "INSERT INTO items VALUES (1, 'tea')"],

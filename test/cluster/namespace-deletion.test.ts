@@ -148,7 +148,9 @@ test('deleting - takes data and access, ends feeds, spares branches, and is undo
   await expectAgreement()
 })
 
-test('deleting - is finished by the next leader, and a new API key reopens the name', async () => {
+test('deleting - is finished by the next leader, and a new API key reopens the name', {
+  tags: 'ci',
+}, async () => {
   const namespace = 'big'
   await logIn(namespace)
   await fill(namespace, 3_000)

@@ -152,7 +152,9 @@ test('request rates - count the lists of a wallet, because they ask every member
   expect(calls.at(-1)).toMatchObject({ reason: { code: 'LIMIT_EXCEEDED' } })
 })
 
-test('limits - for callers apply to wallets that may do everything only because all wallets may', async () => {
+test('limits - for callers apply to wallets that may do everything only because all wallets may', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
   const leading = await cluster.leader()
   const [leader, follower] = [cluster.nodes[leading]!.node, cluster.nodes[1 - leading]!.node]

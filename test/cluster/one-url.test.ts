@@ -141,7 +141,7 @@ describe.each([
     await fails(clientAt(await via(url, 'Origin: https://other.example')), /allowed_origins does not list it/)
   })
 
-  test('limits count real addresses, until their clients leave', async () => {
+  test('limits count real addresses, until their clients leave', { tags: 'ci' }, async () => {
     const url = await start({ trustedProxies: ['127.0.0.1'] })
     const office = await via(url, `X-Forwarded-For: ${network}.1`)
     const clients = Array.from({ length: PER_ADDRESS }, () => clientAt(office))
@@ -213,7 +213,9 @@ test('a standalone gateway skips dead nodes, and those with another peer id', as
   await fails(clientAt(await standalone({}, other)), /no node is responding/)
 })
 
-test('a standalone gateway gives up on a silent node, and its open tunnels outlast that timeout', async () => {
+test('a standalone gateway gives up on a silent node, and its open tunnels outlast that timeout', {
+  tags: 'ci',
+}, async () => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume())
   await once(silent.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void silent.close())
@@ -227,7 +229,7 @@ test('a standalone gateway gives up on a silent node, and its open tunnels outla
   expect(sockets.length).toBe(connections)
 })
 
-test.runIf(process.platform === 'linux')('I/O workers carry clients', async () => {
+test.runIf(process.platform === 'linux')('I/O workers carry clients', { tags: 'ci' }, async () => {
   const pool = openIoWorkers()
   let isInWorker = false
   const workers = httpWorkers((data, listener) => {
@@ -256,7 +258,7 @@ test('a local replica follows a load balancer to another gateway', async () => {
     await vi.waitUntil(async () => (await side.query('SELECT * FROM notes')).rows.length === 2, PATIENT)
 })
 
-test('a client asks the load balancer again if its node knows no leader', async () => {
+test('a client asks the load balancer again if its node knows no leader', { tags: 'ci' }, async () => {
   const [clusterSecret, raft] = [randomBytes(32).toString('hex'), { electionTimeoutMs: 300, heartbeatMs: 50 }]
   const first = await startNode({ clusterSecret, raft })
   const second = await startNode({ clusterSecret, raft, joinAddresses: [first.node.raftAddress] })

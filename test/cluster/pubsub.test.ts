@@ -161,7 +161,9 @@ test('pubsub - subscribers learn what they missed while their node was cut off',
   expect(accounted).toBe(6)
 })
 
-test('pubsub - only when a publisher dies may some of its messages not have arrived', async () => {
+test('pubsub - only when a publisher dies may some of its messages not have arrived', {
+  tags: 'ci',
+}, async () => {
   const three = await wholeCluster()
   const subscription = await at(three, 0).subscribe('dying', { presence: true })
   for (const node of [1, 2]) {

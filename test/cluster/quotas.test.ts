@@ -224,7 +224,7 @@ async function claim(...namespaces: string[]) {
   })
 }
 
-test('quotas - the namespaces of wallets have one cap together', async () => {
+test('quotas - the namespaces of wallets have one cap together', { tags: 'ci' }, async () => {
   await claim('w1', 'w2', 'w3')
   await node().namespaces.limit('_wallets', { storedBytes: MIB })
   const { database, storage } = node()

@@ -136,6 +136,7 @@ function replay(rows, event) {
 }
 
 test('rows by rules - at every index, followers have what a filter of all rows finds, and are told nothing else', {
+  tags: 'ci',
   timeout: 240_000,
 }, async () => {
   const steps = fc.array(fc.tuple(fc.array(step, { minLength: 1, maxLength: 3 }), fc.boolean()), {

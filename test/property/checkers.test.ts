@@ -216,7 +216,7 @@ describe('linearizability', () => {
     })
   })
 
-  test('checkers - ten thousand operations are within the budget, right or wrong', () => {
+  test('checkers - ten thousand operations are within the budget, right or wrong', { tags: 'ci' }, () => {
     const large = { operations: 10_000, clients: 10, unknown: 0.02, fail: 0.02 }
     const history = execute(createPrng(1), {
       ...kvRun,

@@ -233,7 +233,10 @@ function device(database, me, { seed, where = false }) {
   }
 }
 
-test('copies - equal the cluster at every cursor, however they come back', { timeout: 600_000 }, async () => {
+test('copies - equal the cluster at every cursor, however they come back', {
+  tags: 'ci',
+  timeout: 600_000,
+}, async () => {
   const history = fc.array(fc.tuple(transaction, fc.constantFrom('tell', 'tell', 'wait', 'disconnect')), {
     minLength: 3,
     maxLength: 25,

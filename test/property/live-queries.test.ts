@@ -271,6 +271,7 @@ async function hold(database, statement, afresh) {
 }
 
 test('live queries - whatever happens to tables, views, indexes and triggers, they end with what the query answers', {
+  tags: 'ci',
   timeout: 240_000,
 }, async () => {
   const step = fc.tuple(fc.subarray(CHANGES, { minLength: 1, maxLength: 3 }), fc.boolean(), fc.boolean())

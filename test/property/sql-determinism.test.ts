@@ -416,7 +416,9 @@ describe('sql determinism', () => {
     )
   })
 
-  it('replicas that change to another build at the same entry stay the same, also if one starts in between', async () => {
+  it('replicas that change to another build at the same entry stay the same, also if one starts in between', {
+    tags: 'ci',
+  }, async () => {
     const step = fc.record({ command, request, disturbance })
     const steps = fc.array(step, { minLength: 1, maxLength: 12, size: 'max' })
     await fc.assert(

@@ -235,15 +235,19 @@ describe('failing statements', () => {
     await fc.assert(property, { numRuns: runs(40) })
   })
 
-  it.each([3, 4, 5])('have one result at feature level %i, however warm a replica is', async (level) => {
-    const property = fc.asyncProperty(setting(level), some(anyEntry(level)), async (given, random) => {
-      await turn()
-      const entries = [setUp(given), ...(level < 5 ? [] : [RULES]), ...random]
-      applyEverywhere(
-        given,
-        entries.map((entry, i) => itemOf(entry, i, level)),
-      )
-    })
-    await fc.assert(property, { numRuns: runs(8) })
-  })
+  it.each([3, 4, 5])(
+    'have one result at feature level %i, however warm a replica is',
+    { tags: 'ci' },
+    async (level) => {
+      const property = fc.asyncProperty(setting(level), some(anyEntry(level)), async (given, random) => {
+        await turn()
+        const entries = [setUp(given), ...(level < 5 ? [] : [RULES]), ...random]
+        applyEverywhere(
+          given,
+          entries.map((entry, i) => itemOf(entry, i, level)),
+        )
+      })
+      await fc.assert(property, { numRuns: runs(8) })
+    },
+  )
 })

@@ -113,7 +113,7 @@ describe('sql scripts', () => {
     sqlJs = await initSqlJs({ useOldExtensionFunctions: false } as object)
   })
 
-  it('have the same results as on a connection of SQLite', async () => {
+  it('have the same results as on a connection of SQLite', { tags: 'ci' }, async () => {
     const scripts = fc.array(request, { minLength: 1, maxLength: 4 })
     await fc.assert(
       fc.asyncProperty(scripts, fc.boolean(), sizes, async (scripts, foreignKeys, sizes) => {

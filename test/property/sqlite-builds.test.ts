@@ -150,7 +150,7 @@ const EXAMPLES: [string[][], boolean][] = [
   ],
 ]
 
-it('the first build - does what sql.js did, instruction by instruction', () => {
+it('the first build - does what sql.js did, instruction by instruction', { tags: 'ci' }, () => {
   const statement = fc.oneof(data, data, more, more, reading, temporary, transaction, setting)
   fc.assert(
     fc.property(scriptOf(statement), fc.boolean(), (script, foreignKeys) => {
@@ -173,7 +173,7 @@ it('the first build - does what sql.js did, instruction by instruction', () => {
   )
 })
 
-it('the first build - calculates and formats as sql.js did', () => {
+it('the first build - calculates and formats as sql.js did', { tags: 'ci' }, () => {
   const [made, expected] = [ours(), sqlJs()]
   const number = fc.oneof(
     fc.double(),

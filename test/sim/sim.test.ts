@@ -12,7 +12,10 @@ const CLOCKS = {
   machines: 'kv',
 } as const
 
-test('simulation - with all faults, nothing forbidden happens', async () => {
+test('simulation - with all faults, nothing forbidden happens', {
+  timeout: 240_000,
+  tags: 'ci',
+}, async () => {
   const happened: Record<string, number> = {}
   let undecided = 0
   // `release:check` simulates hundreds more.
@@ -42,7 +45,7 @@ test('simulation - with all faults, nothing forbidden happens', async () => {
   ]) {
     expect(happened[what], what).toBeGreaterThan(0)
   }
-}, 240_000)
+})
 
 test('simulation - weak reads keep their bound when leaders are paused', async () => {
   let heldBack = 0

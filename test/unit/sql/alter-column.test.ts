@@ -26,7 +26,9 @@ function engineWith(...statements: string[]): TestEngine {
 
 const schemaOf = (engine: TestEngine) => engine.rows('SELECT name, sql FROM sqlite_schema ORDER BY name')
 
-test('alter column - the result is that of inserting the rows into a new table, or nothing changes', () => {
+test('alter column - the result is that of inserting the rows into a new table, or nothing changes', {
+  tags: 'ci',
+}, () => {
   const definitions = fc
     .tuple(
       fc.constantFrom('INTEGER', 'INT', 'TEXT', 'REAL', 'BLOB', 'ANY', 'DECIMAL(10, 2)'),

@@ -243,7 +243,7 @@ describe('sql state that SQLite keeps in memory', () => {
     expect(a.query(plan)).toEqual(expected)
   })
 
-  it('a full-text index forgets a setting that was rolled back', () => {
+  it('a full-text index forgets a setting that was rolled back', { tags: 'ci' }, () => {
     const [a, b] = [new TestEngine(), new TestEngine()]
     const words = (from: number): string =>
       Array.from({ length: 6000 }, (_, i) => `w${(from * 7919 + i * 104_729) % 500_003}`).join(' ')

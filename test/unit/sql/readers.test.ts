@@ -235,7 +235,7 @@ describe('reader threads', () => {
   const count = async (machine: SqlMachine) => (await read(machine, 'SELECT count(*) FROM t'))[0]
   const faulty = new URL('./faulty-worker.ts', import.meta.url)
 
-  it('large results arrive complete, including blobs and errors', async () => {
+  it('large results arrive complete, including blobs and errors', { tags: 'ci' }, async () => {
     const machine = await started()
     const sql = (rows: number, then = 'x') =>
       `WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r LIMIT ${rows}) SELECT x, ${then} FROM r`
@@ -251,7 +251,9 @@ describe('reader threads', () => {
     expect(results).toEqual(new TestEngine().query(...statements))
   })
 
-  it('long reads hold up neither writes nor other reads, as long as there are threads', async () => {
+  it('long reads hold up neither writes nor other reads, as long as there are threads', {
+    tags: 'ci',
+  }, async () => {
     const machine = await started({ reads: { readersMax: 3 } })
     const abort = new AbortController()
     const reads = [1, 2].map(() => read(machine, ENDLESS, abort.signal))
@@ -264,7 +266,9 @@ describe('reader threads', () => {
     for (const end of await ends) expect(end).toMatchObject({ reason: { code: 'CALL_ABORTED' } })
   })
 
-  it('short reads pass while slow ones occupy all threads, and longer ones start again', async () => {
+  it('short reads pass while slow ones occupy all threads, and longer ones start again', {
+    tags: 'ci',
+  }, async () => {
     const machine = await started({ reads: { readersMax: 1, readTimeoutMs: 0 } })
     const abort = new AbortController()
     const ends = Promise.allSettled([1, 2, 3].map(() => read(machine, ENDLESS, abort.signal)))

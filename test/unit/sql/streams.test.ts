@@ -41,7 +41,7 @@ async function begun(machine: SqlMachine, sql = numbers(1_000_000)) {
   return { first, rows }
 }
 
-test('a result has any size', { timeout: 60_000 }, async () => {
+test('a result has any size', { tags: 'ci', timeout: 60_000 }, async () => {
   const machine = await started()
   const sql = numbers(300, 'zeroblob(1000000)')
   let read = 0
@@ -80,7 +80,10 @@ test('a statement that fails after some rows says why', async () => {
   expect(await count(machine)).toMatchObject({ values: [[0]] })
 })
 
-test('a slow reader holds up nobody else, and sees the database as it was', { timeout: 60_000 }, async () => {
+test('a slow reader holds up nobody else, and sees the database as it was', {
+  tags: 'ci',
+  timeout: 60_000,
+}, async () => {
   const machine = await started({ reads: { readersMax: 1 } })
   await write(machine, 2, `INSERT INTO t ${numbers(100_000)}`)
   const slow = await Promise.all([1, 2, 3].map(() => begun(machine, 'SELECT x FROM t')))
@@ -118,7 +121,10 @@ test('the time limit of a read ends one that finds no rows', async () => {
   await expect(given.next()).rejects.toMatchObject({ code: 'SQL_FAILED', message: 'query timeout' })
 })
 
-test('too many large results are refused, until one is given up', { timeout: 60_000 }, async () => {
+test('too many large results are refused, until one is given up', {
+  tags: 'ci',
+  timeout: 60_000,
+}, async () => {
   const machine = await started({ reads: { streamsMax: 2 } })
   const open = []
   for (let i = 0; i < 2; i++) open.push(await begun(machine))

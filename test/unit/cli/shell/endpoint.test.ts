@@ -205,7 +205,7 @@ describe('streamed bodies', () => {
   })
 })
 
-test('an answer that is too large - is refused', async () => {
+test('an answer that is too large - is refused', { tags: 'ci' }, async () => {
   const chunk = Buffer.alloc(16 * 1024 * 1024)
   const { host } = await listen((_, response) => {
     const more = (): void => {

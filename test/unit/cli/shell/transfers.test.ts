@@ -84,7 +84,7 @@ describe('.backup and .dump', () => {
     expect(readFileSync(join(dir, 'b.db'), 'utf8')).toBe('yesterday')
   })
 
-  test('a shell that is stopped - leaves nothing, and exit code 1', async () => {
+  test('a shell that is stopped - leaves nothing, and exit code 1', { tags: 'ci' }, async () => {
     const { port } = await fakeServer(() => ({ body: sqliteFile(), hangs: true }))
     const dir = temporaryDirectory()
     const child = spawn(process.execPath, [MAIN, 'shell', '-p', String(port)], {

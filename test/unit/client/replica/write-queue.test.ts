@@ -48,7 +48,9 @@ function newQueue() {
 const named = (number: number) => ({ id: `${number}`, timeMs: number })
 const refusal = (number: number) => ({ number, code: 'A', message: 'b' })
 
-test('write queue - no refusal is dropped before it is dismissed, and they count against the limit', async () => {
+test('write queue - no refusal is dropped before it is dismissed, and they count against the limit', {
+  tags: 'ci',
+}, async () => {
   const { queue, reopen, add } = newQueue()
   const last = add(1_001)
   queue.decide({ last, mark: '', refused: queue.waiting.map(({ number }) => refusal(number)) })

@@ -178,7 +178,7 @@ describe('request bodies', () => {
     ])
   })
 
-  test('size - a long unfinished body is refused quickly', () => {
+  test('size - a long unfinished body is refused quickly', { tags: 'ci' }, () => {
     expect(() => parseStatements(`["${'\\"'.repeat(5_000_000)}`)).toThrow('invalid JSON body')
     expect(() => parseStatements('['.repeat(5_000_000))).toThrow()
   })

@@ -138,7 +138,7 @@ test('a checkpoint without any page - is one to start from, too', async () => {
   next.execute('CREATE TABLE t (x)')
 })
 
-test('threads read what is on disk', { timeout: 120_000 }, async () => {
+test('threads read what is on disk', { tags: 'ci', timeout: 120_000 }, async () => {
   const machines = [0, 1].map((i) =>
     createSqlMachine({ logger: silentLogger }, i === 0 ? { cache: { directory, bytes: 1 } } : {}),
   )

@@ -264,7 +264,9 @@ describe('all threads together', () => {
   })
 })
 
-test('I/O workers - start for frequent reads, and take only the connections that read', async () => {
+test('I/O workers - start for frequent reads, and take only the connections that read', {
+  tags: 'ci',
+}, async () => {
   const handle = ({ url }) => ({ ...fine(), isRead: url === '/read' })
   const { workers, ask } = await serve(handle, {}, 'for reads')
   const [reader, writer] = [1, 2].map(() => new http.Agent({ keepAlive: true, maxSockets: 1 }))
