@@ -35,7 +35,7 @@ export async function sharedCluster() {
     namespace,
     nodes: cluster.nodes,
     leader: () => cluster.leader(),
-    converged: () => cluster.converged(),
+    converged: (timeoutMs) => cluster.converged(timeoutMs),
     client(config = {}) {
       const client = cluster.client({ appName: namespace, ...config })
       clients.push(client)
