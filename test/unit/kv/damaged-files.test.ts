@@ -5,12 +5,19 @@ import { once } from 'node:events'
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
 import { createKvMachine, levelDatabase } from '../../../src/kv/index.ts'
 import { put, run } from '../../conformance/kv.ts'
 import { runs } from '../../runs.ts'
 import { type Findings, writeStore } from './damaged-store.ts'
+
+/** Checks of tables wait for this. */
+const checks = vi.hoisted(() => ({ allowed: Promise.resolve() }))
+vi.mock('../../../src/kv/leveldb/table-file.ts', async (load) => {
+  const real = await load()
+  return { ...real, checkTableFile: (...call) => checks.allowed.then(() => real.checkTableFile(...call)) }
+})
 
 const READER = join(import.meta.dirname, 'damaged-store.ts')
 
@@ -118,7 +125,10 @@ it('a store that a process left when it crashed - is checked while it is used, a
   await writeFile(table, bytes)
   await writeFile(join(dir, 'open'), '')
 
-  machine = await started()
+  // A check that overtook the start would make it discard the store immediately.
+  const { promise, resolve } = Promise.withResolvers<void>()
+  checks.allowed = promise
+  machine = await started().finally(resolve)
   expect(machine.appliedIndex).toBe(1)
   await expect
     .poll(() => machine.exists('default', Buffer.from('unknown')).catch((error: unknown) => error))
