@@ -277,7 +277,13 @@ export const MACHINES: readonly Bug[] = [
       },
       {
         what: 'the digest of a step leaves out the details of its error',
-        edits: [edit('src/sql/batches/recording.ts', '!this.#isLegacy && result.details', 'undefined')],
+        edits: [
+          edit(
+            'src/sql/batches/recording.ts',
+            '!this.#isLegacy && result.details',
+            'undefined as typeof result.details',
+          ),
+        ],
         caughtBy: [
           unit(
             'unit/sql/batches/recording',

@@ -59,7 +59,7 @@ describe('a file that is checked', () => {
       'CREATE TABLE "a b" (k PRIMARY KEY, g AS (k || k), x) WITHOUT ROWID; INSERT INTO "a b" VALUES (zeroblob(70000000), zeroblob(70000001))',
       /table a b has 140000001 bytes, .* column x; .* at most 134217728\./,
     ],
-  ])('%s that could not be read later is refused, and found', { tags: 'ci' }, (_, sql, message) => {
+  ])('%s that could not be read later is refused, and found', (_, sql, message) => {
     expect(() => checked(stockFile(sql))).toThrow(
       expect.objectContaining({ code: 'SQL_IMAGE_INVALID', message: expect.stringMatching(message) }),
     )
