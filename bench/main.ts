@@ -1,11 +1,11 @@
 /** `npm run bench`: measures debros and its peers side by side. See --help. */
-import { join, relative, resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describeMachine, warningsAbout } from './machine.ts'
 import { type BenchCommand, OPTIONS_HELP, parseCommand, UsageError } from './options.ts'
 import { renderProfiles } from './report/profile.ts'
 import { type Destination, outOfDate, publish } from './report/publish.ts'
-import { mergeScenarios, readReport } from './report/store.ts'
+import { readReport } from './report/store.ts'
 import { renderScenario, renderTargets } from './report/table.ts'
 import type { ScenarioReport } from './report/types.ts'
 import { runScenario } from './run.ts'
@@ -26,8 +26,6 @@ the same load from the same generator, in turns.
   npm run bench -- [options] [scenario...]   runs these scenarios, or all of them
   npm run bench -- report [--check]          updates README.md, docs/performance.md, bench/results/README.md
                                              and the plots from the results, or only checks them
-
-Running a scenario again replaces its results and keeps those of the others.
 
 ${OPTIONS_HELP}
 
@@ -57,29 +55,34 @@ async function main(): Promise<void> {
       process.exit(INTERRUPTED)
     })
   }
-  const to = destinationOf(command)
-  const names = SCENARIOS.map(({ name }) => name)
-  // Profiles change the timings, and a few rows must not replace the published ones.
-  const isStored = command.profile === undefined && (command.only === undefined || to.pages === undefined)
-  const measured = await measure(command, scenarios, interrupted.signal, (report) => {
-    if (!isStored) return
-    const kept = mergeScenarios(readReport(to.results), [report], names)
-    publish(kept, SCENARIOS, to)
-  })
+  const measured = await measure(command, scenarios, interrupted.signal)
   console.log(command.json ? JSON.stringify(measured, undefined, 2) : renderTargets(measured))
   if (command.profile !== undefined) console.log(renderProfiles(command.profile))
-  if (isStored) note(`kept in ${relative(process.cwd(), to.results)}`)
+  if (command.out !== undefined) store(command, measured)
   if (measured.some(({ failure }) => failure !== undefined)) process.exitCode = 1
+}
+
+function store(command: BenchCommand, scenarios: readonly ScenarioReport[]): void {
+  const to = destinationOf(command)
+  const isPlain = command.only === undefined && command.profile === undefined
+  const isComplete = ({ name, failure, missing }: ScenarioReport): boolean =>
+    name === 'overview' && failure === undefined && Object.keys(missing).length === 0
+  if (to.pages !== undefined && !(isPlain && scenarios.some(isComplete))) {
+    note('the published results are unchanged: only a complete overview with etcd and rqlite replaces them')
+    return
+  }
+  publish({ format: 1, scenarios }, to)
+  note(`the results are in ${command.out}`)
 }
 
 function report(command: BenchCommand): void {
   const at = destinationOf(command)
   const kept = readReport(at.results)
   if (!command.check) {
-    publish(kept, SCENARIOS, at)
+    publish(kept, at)
     return
   }
-  const stale = outOfDate(kept, SCENARIOS, at)
+  const stale = outOfDate(kept, at)
   if (stale.length === 0) return
   console.error(`out of date: ${stale.join(', ')}\nrun: npm run bench -- report`)
   process.exitCode = 1
@@ -99,12 +102,10 @@ function chosen({ scenarios: names, short }: BenchCommand): readonly Scenario[] 
   })
 }
 
-/** Stores each scenario's report as soon as it is ready, so that an interrupted run keeps them. */
 async function measure(
   command: BenchCommand,
   scenarios: readonly Scenario[],
   signal: AbortSignal,
-  keep: (report: ScenarioReport) => void,
 ): Promise<readonly ScenarioReport[]> {
   const { against, etcd, rqlited, nats, seconds, warmUpSeconds, pairs, clients, only, gigabytes, short } =
     command
@@ -129,7 +130,6 @@ async function measure(
       ...(command.profile !== undefined && { profileTo: resolve(command.profile) }),
     })
     reports.push(report)
-    keep(report)
     if (!command.json) console.log(`\n${renderScenario(report)}`)
   }
   return reports

@@ -13,7 +13,7 @@ export interface BenchCommand extends BenchOptions {
   readonly profile?: string
   readonly fetchPeers: boolean
   readonly json: boolean
-  /** @default bench/results */
+  /** @default a run stores nothing, and `report` reads bench/results */
   readonly out?: string
   /** For `report`: only check, and write nothing. */
   readonly check: boolean
@@ -29,8 +29,7 @@ export const OPTIONS_HELP = `  --short            shorter samples, and fewer sce
   --seconds N        length of a sample (default ${LONG.seconds}, short ${SHORT.seconds})
   --pairs N          samples of each system, taken in turn (default ${LONG.pairs}, short ${SHORT.pairs})
   --clients A,B,...  how many clients write, or read (default: see each scenario)
-  --only A,B,...     only the rows whose ids have these parts: "gateway-rls", "leader-1"; stores nothing
-                     without --out
+  --only A,B,...     only the rows whose ids have these parts: "gateway-rls", "leader-1"
   --gigabytes N      size of the database in "large" (default 1); needs seven times as much disk
   --against DIR      another working copy of debros, built, to compare with as a peer
   --twin             also measure a second cluster of this build (A/A), which shows the noise
@@ -38,7 +37,7 @@ export const OPTIONS_HELP = `  --short            shorter samples, and fewer sce
   --fetch-peers      if there is no etcd, unpack Debian's package into ~/.cache/debros-bench; installs nothing
   --rqlited PATH     the rqlited program; without it rqlite is not measured
   --nats PATH        the nats-server program; without it NATS is not measured
-  --out DIR          where the results go (default bench/results)
+  --out DIR          store the results there, replacing earlier ones; bench/results also updates the manual
   --profile DIR      take CPU profiles of the debros nodes and show where time goes; slows them down
   --json             print the results as JSON as well
   --help             this text`

@@ -1,7 +1,7 @@
 /**
  * A B B A: machines are noisy, so the systems are measured in turns within one run, and compared pair by pair. Every
- * other round runs in reverse order, and the order rotates, so that each system has every place equally often. All clusters stay up, with warm caches and
- * compiled code. Those that are not being measured are stopped (SIGSTOP), so that their heartbeats do not disturb the others.
+ * other round runs in reverse order, and the order rotates, so that each system has every place equally often.
+ * No cluster is suspended between its turns: that raises its p99 latency.
  */
 import type { Cluster } from './systems/types.ts'
 import type { Bench, SystemName } from './types.ts'
@@ -15,7 +15,7 @@ export async function inTurns<T>(...given: Parameters<typeof alternate<T>>): Pro
   return new Map(clusters.map(({ system }, i) => [system, samples[i] ?? []]))
 }
 
-/** Takes `pairs` samples of each cluster, in turns. All clusters are running again at the end. */
+/** Takes `pairs` samples of each cluster, in turns. */
 export async function alternate<T>(
   bench: Bench,
   clusters: readonly Cluster[],
@@ -23,19 +23,15 @@ export async function alternate<T>(
   pairs = bench.options.pairs,
 ): Promise<readonly (readonly T[])[]> {
   const samples = clusters.map((): T[] => [])
-  if (clusters.length > 1) for (const cluster of clusters) cluster.pause()
   for (let pair = 0; pair < pairs; pair++) {
     const entries = [...clusters.entries()]
     const first = Math.floor(pair / 2) % entries.length
     const order = [...entries.slice(first), ...entries.slice(0, first)]
     for (const [i, cluster] of pair % 2 === 0 ? order : order.reverse()) {
       bench.signal.throwIfAborted()
-      if (clusters.length > 1) await cluster.resume()
       samples[i]?.push(await measure(cluster))
-      if (clusters.length > 1) cluster.pause()
     }
   }
-  await Promise.all(clusters.map((cluster) => cluster.resume()))
   return samples
 }
 

@@ -2,8 +2,8 @@
 import type { LoadProcess } from './load/load-process.ts'
 import type { Cluster, ClusterInit } from './systems/types.ts'
 
-/** `against` is another build of debros, `twin` a second cluster of this build, and `floor` a bare Node program. */
-export type SystemName = 'debros' | 'against' | 'twin' | 'floor' | PeerName
+/** `against` is another build of debros, and `twin` a second cluster of this build. */
+export type SystemName = 'debros' | 'against' | 'twin' | PeerName
 
 /** Other databases. */
 export type PeerName = 'etcd' | 'rqlite' | 'nats'
@@ -17,8 +17,6 @@ export interface Scenario {
   readonly method: string
   /** The systems to measure. Those that are not available are reported as not measured. `against` implies `twin`. */
   readonly systems: readonly SystemName[]
-  /** The expected results, in words, for when it was not measured. @default none */
-  readonly targets?: readonly string[]
   /** Whether it is part of a run with `--short` that names no scenario. */
   readonly short: boolean
   run(bench: Bench): Promise<Findings>
@@ -47,6 +45,10 @@ export interface Row {
   readonly target?: Target
   /** The CPU time of each request on all nodes together, in microseconds, in the same order. */
   readonly cpu?: Readonly<Partial<Record<SystemName, readonly number[]>>>
+  /** The 99th percentile of each sample's latencies, in milliseconds. */
+  readonly p99?: Row['samples']
+  /** Resident memory of the largest node after each sample, in MB. */
+  readonly memory?: Row['samples']
   /** Other details of the samples: `p50 1.9 ms, p99 4.1 ms, no errors`, by system. */
   readonly details?: Readonly<Partial<Record<SystemName, string>>>
   /** Why there are no samples. */

@@ -9,7 +9,7 @@ import type { Api, ClusterNode } from '../systems/types.ts'
 const INTERVAL_MS = 3
 const GIVE_UP_MS = 30_000
 
-export const TRIES_TABLE = 'CREATE TABLE tries (value INTEGER PRIMARY KEY)'
+export const TRIES_TABLE = 'CREATE TABLE IF NOT EXISTS tries (value INTEGER PRIMARY KEY)'
 
 export interface Tries {
   readonly api: Api

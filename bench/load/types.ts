@@ -45,6 +45,9 @@ export interface LoadResult {
   readonly doneInAll: number
   /** CPU time of all nodes per request, in microseconds. Undefined if it was not measured. */
   readonly cpuMicroseconds?: number
+  /** Resident memory of the largest node afterwards. */
+  readonly memoryMb?: number | undefined
+  readonly warmUp?: WarmUp | undefined
   readonly latency: Latency
   /** Each single one, so that results can be added up. */
   readonly latencies?: readonly number[]
@@ -54,6 +57,14 @@ export interface LoadResult {
   readonly firstError?: string
   /** CPU seconds that the generator used during `seconds`. Near 1 per second, the generator is the bottleneck. */
   readonly generatorCpuSeconds: number
+}
+
+/** The load before a row's samples. */
+export interface WarmUp {
+  readonly seconds: number
+  readonly requests: number
+  /** False if the warm-up reached its time limit. */
+  readonly isSteady: boolean
 }
 
 /** In milliseconds. In an open loop, measured from when the request was due. */

@@ -1,9 +1,9 @@
-/** The main table in docs/performance.md and the README, from one run of `overview`. The text around it is not generated. */
-import type { Row, SystemName } from '../types.ts'
+/** The tables in docs/performance.md and the README, from one run of `overview`. The text around them is not generated. */
+import type { PeerName, Row, SystemName } from '../types.ts'
 import type { Column } from './columns.ts'
 import { describeHardware, rowsTable } from './markdown.ts'
-import { betterPeer, PEERS, pairRatios, summarize } from './statistics.ts'
-import { formatJudgement, formatMedian, formatRatio } from './text.ts'
+import { summarize } from './statistics.ts'
+import { formatMedian } from './text.ts'
 import type { Report, ScenarioReport } from './types.ts'
 
 const BEGIN = '<!-- Generated from bench/results/latest.json by "npm run bench -- report"; do not edit. -->\n'
@@ -12,68 +12,19 @@ const GENERATED = new RegExp(`${BEGIN}[\\s\\S]*?${END}`)
 
 export type Form = 'full' | 'short'
 
-/** `against` is the name of an option. */
-function nameOf(system: SystemName): string {
-  return system === 'against' ? 'baseline' : system
-}
+const PEERS: Readonly<Record<Form, readonly PeerName[]>> = { full: ['rqlite', 'etcd'], short: ['rqlite'] }
+const UNITS = { p99: 'ms', memory: 'MB' } as const
 
-/** A row with failed requests must not look like any other. Rejections under overload are not among them. */
-const WORK: Column = {
-  head: 'Work',
-  cell: ({ label, details = {} }) => {
-    const failed = Object.entries(details).filter(([, text]) => text.includes('FAILED'))
-    const names = failed.map(([system]) => nameOf(system as SystemName))
-    return names.length === 0 ? label : `${label} (**errors**: ${names.join(', ')})`
-  },
-}
-
-const TO_PEER: Column = {
-  head: '/ better peer',
-  cell: (row) => {
-    const peer = betterPeer(row)
-    return peer === undefined ? '' : `${medianRatio(row, peer)} x ${peer}`
-  },
-}
-
-const WANTED: Column = {
-  head: 'Wanted',
-  cell: (row) => {
-    if (row.target === undefined) return ''
-    const verdict = betterPeer(row) === undefined ? 'no peer' : formatJudgement(row)
-    return `${row.target.at === 'least' ? '>=' : '<='} ${row.target.bound}: ${verdict.replace('missed', '**missed**')}`
-  },
-}
-
-const TO_BASELINE: Column = { head: '/ baseline', cell: (row) => medianRatio(row, 'against') }
-const NOISE: Column = {
-  head: 'A/A',
-  cell: (row) => (row.samples.twin === undefined ? '' : formatRatio(row, 'twin')),
-}
-
-const COLUMNS: Readonly<Record<Form, readonly Column[]>> = {
-  full: [
-    WORK,
-    ...(['debros', 'against', ...PEERS, 'floor'] as const).map(valuesOf),
-    TO_BASELINE,
-    TO_PEER,
-    WANTED,
-    NOISE,
-  ],
-  short: [WORK, valuesOf('debros'), TO_PEER, WANTED, NOISE],
-}
-
-function valuesOf(system: SystemName): Column {
-  return {
-    head: nameOf(system),
-    cell: ({ samples, unit }) => (samples[system] === undefined ? '' : formatMedian(samples[system], unit)),
-  }
-}
-
-function medianRatio(row: Row, system: SystemName): string {
-  if (row.samples[system] === undefined) return ''
-  const { median } = summarize(pairRatios(row, system))
-  return Number.isFinite(median) ? median.toFixed(2) : '-'
-}
+/** The README's rows are fixed, so that it shows wins and losses alike. */
+const HEADLINES: readonly { id: string; label: string; of?: keyof typeof UNITS }[] = [
+  { id: 'app-rqlite-mixed-32', label: 'App, 10 % writes, 32 clients' },
+  { id: 'app-rqlite-mixed-32', label: 'App, p99 latency', of: 'p99' },
+  { id: 'writes-64', label: 'Inserts, 64 clients' },
+  { id: 'reads-leader-weak', label: 'Point reads, 1 client' },
+  { id: 'kill', label: 'Failover after `kill -9` of the leader' },
+  { id: 'app-rqlite-cold', label: 'App, the first 5 s after a restart' },
+  { id: 'app-rqlite-mixed-32', label: 'App, memory of the largest node', of: 'memory' },
+]
 
 /** Returns `page` with the part between its two marks replaced. */
 export function renderDocument(page: string, report: Report, form: Form): string {
@@ -86,24 +37,76 @@ export function renderDocument(page: string, report: Report, form: Form): string
 }
 
 function renderOverview(overview: ScenarioReport, form: Form): string {
-  // The short form has the rows with a target.
-  const rows = overview.rows.filter(({ target }) => form === 'full' || target !== undefined)
-  return [circumstances(overview, form), rowsTable(rows, COLUMNS[form])]
-    .filter((text) => text !== '')
-    .join('\n')
+  const systems = ['debros', ...PEERS[form]] as const
+  const columns = [work(systems), ...systems.map(valuesOf), ...PEERS[form].map(ratioTo)]
+  const table =
+    form === 'short'
+      ? rowsTable(headlines(overview.rows), [...columns, { head: 'Better is', cell: ({ better }) => better }])
+      : rowsTable(overview.rows, [
+          ...columns,
+          beside('p99', 'p99', systems),
+          beside('Memory', 'memory', systems),
+        ])
+  return `${circumstances(overview, systems)}\n${table}`
+}
+
+function headlines(rows: readonly Row[]): Row[] {
+  return HEADLINES.flatMap(({ id, label, of }): Row[] => {
+    const row = rows.find((found) => found.id === id)
+    if (row === undefined) return []
+    if (of === undefined) return [{ ...row, label }]
+    return [{ ...row, label, samples: row[of] ?? {}, unit: UNITS[of], better: 'lower' }]
+  })
+}
+
+/** A row with failed requests, or without a steady state, must not look like any other. */
+function work(systems: readonly SystemName[]): Column {
+  const flag = ({ details }: Row, mark: string, text: string): string => {
+    const names = systems.filter((system) => details?.[system]?.includes(mark))
+    return names.length === 0 ? '' : ` (**${text}**: ${names.join(', ')})`
+  }
+  return {
+    head: 'Work',
+    cell: (row) => row.label + flag(row, 'FAILED', 'errors') + flag(row, 'NOT STEADY', 'still warming up'),
+  }
+}
+
+function valuesOf(system: SystemName): Column {
+  return {
+    head: system,
+    cell: ({ samples, unit }) => (samples[system] === undefined ? '' : formatMedian(samples[system], unit)),
+  }
+}
+
+/** Of the two medians, so that readers can check it against the figures beside it. */
+function ratioTo(peer: PeerName): Column {
+  return {
+    head: `debros / ${peer}`,
+    cell: ({ samples }) => {
+      const ratio = summarize(samples.debros ?? []).median / summarize(samples[peer] ?? []).median
+      return Number.isFinite(ratio) ? ratio.toFixed(2) : ''
+    },
+  }
+}
+
+function beside(name: string, of: keyof typeof UNITS, systems: readonly SystemName[]): Column {
+  return {
+    head: `${name}, ${UNITS[of]}`,
+    cell: (row) =>
+      systems
+        .filter((system) => row[of] !== undefined && system in row.samples)
+        .map((system) => formatMedian(row[of]?.[system], ''))
+        .join(' / '),
+  }
 }
 
 /** `One run on 2026-01-31 (a processor, 2 cores, 4 GiB, ext4): debros 0.2.0, etcd 3.7.4. Not measured: rqlite.` */
-function circumstances({ measuredAt, machine, versions, failure }: ScenarioReport, form: Form): string {
-  const systems: readonly SystemName[] = [
-    'debros',
-    ...(form === 'full' ? ['against' as const] : []),
-    ...PEERS,
-  ]
-  const measured = systems.flatMap((system) =>
-    system in versions ? [`${nameOf(system)} ${versions[system]}`] : [],
-  )
-  const missing = PEERS.filter((peer) => versions[peer] === undefined)
+function circumstances(
+  { measuredAt, machine, versions, failure }: ScenarioReport,
+  systems: readonly SystemName[],
+): string {
+  const measured = systems.flatMap((system) => (system in versions ? [`${system} ${versions[system]}`] : []))
+  const missing = systems.filter((system) => versions[system] === undefined)
   return [
     `One run on ${measuredAt.slice(0, 10)} (${describeHardware(machine)}):\n${measured.join(', ')}.`,
     ...(missing.length === 0 ? [] : [` **Not measured: ${missing.join(', ')}.**`]),

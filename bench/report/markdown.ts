@@ -1,10 +1,8 @@
 /** The common parts of the two pages with results. */
 import type { Machine } from '../machine.ts'
-import type { Row, Scenario } from '../types.ts'
+import type { Row } from '../types.ts'
 import { type Column, withoutEmpty } from './columns.ts'
-import { measuredPeers } from './statistics.ts'
 import { formatJudgement, formatMeasured, formatTarget } from './text.ts'
-import type { Report } from './types.ts'
 
 /** `>= 1.4 x better peer: **missed**`, and the decisive number if the row shows another one. */
 export const TARGET: Column = {
@@ -18,21 +16,6 @@ export const TARGET: Column = {
   },
 }
 
-export interface RowsByPeers {
-  /** Rows in which at least one other database was also measured. */
-  readonly compared: readonly Row[]
-  readonly alone: readonly Row[]
-}
-
-/** Each row is labelled with its scenario. */
-export function rowsByPeers({ scenarios }: Report): RowsByPeers {
-  const rows = scenarios.flatMap((scenario) =>
-    scenario.rows.map((row) => ({ ...row, label: `${shortTitle(scenario)}: ${row.label}` })),
-  )
-  const isCompared = ({ samples }: Row): boolean => measuredPeers(samples).length > 0
-  return { compared: rows.filter(isCompared), alone: rows.filter((row) => !isCompared(row)) }
-}
-
 /** Omits empty columns. '' if there are no rows. */
 export function rowsTable(rows: readonly Row[], all: readonly Column[]): string {
   if (rows.length === 0) return ''
@@ -43,16 +26,11 @@ export function rowsTable(rows: readonly Row[], all: readonly Column[]): string 
   )
 }
 
-export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const lines = [head, head.map(() => '---'), ...rows]
   return lines
     .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`)
     .join('')
-}
-
-/** `Writes` of `Writes: one row per HTTP request`. */
-export function shortTitle({ title }: Pick<Scenario, 'title'>): string {
-  return title.split(':')[0] as string
 }
 
 export function describeHardware({ cpu, cores, memoryMiB, fileSystem }: Machine): string {

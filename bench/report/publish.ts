@@ -1,10 +1,8 @@
 /** Generates the files that depend on the results. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Scenario } from '../types.ts'
 import { renderDetails } from './details.ts'
 import { renderDocument } from './document.ts'
-import { peersOnly } from './peers-only.ts'
 import { DETAILS_FILE, plotFile, RESULTS_FILE, removeOtherPlots, renderReport, writeFiles } from './store.ts'
 import { renderPlot } from './svg/plot.ts'
 import type { Report } from './types.ts'
@@ -15,16 +13,16 @@ export interface Destination {
   readonly pages?: { readonly performance: string; readonly readme: string }
 }
 
-export function publish(report: Report, scenarios: readonly Scenario[], to: Destination): void {
+export function publish(report: Report, to: Destination): void {
   const text = renderReport(report)
   // Generated from the stored results, so that the files are reproducible.
-  const files = filesOf(JSON.parse(text) as Report, scenarios, to)
+  const files = filesOf(JSON.parse(text) as Report, to)
   writeFiles(new Map([[join(to.results, RESULTS_FILE), text], ...files]))
   removeOtherPlots(to.results, files)
 }
 
 /** Files that do not match the results. */
-export function outOfDate(report: Report, scenarios: readonly Scenario[], at: Destination): string[] {
+export function outOfDate(report: Report, at: Destination): string[] {
   const differs = ([file, text]: [string, string]): boolean => {
     try {
       return readFileSync(file, 'utf8') !== text
@@ -32,20 +30,18 @@ export function outOfDate(report: Report, scenarios: readonly Scenario[], at: De
       return true
     }
   }
-  return [...filesOf(report, scenarios, at)].filter(differs).map(([file]) => file)
+  return [...filesOf(report, at)].filter(differs).map(([file]) => file)
 }
 
-function filesOf(kept: Report, scenarios: readonly Scenario[], to: Destination): Map<string, string> {
-  const report = to.pages === undefined ? kept : peersOnly(kept)
-  const files = new Map<string, string>()
+function filesOf(report: Report, to: Destination): Map<string, string> {
+  const files = new Map([[join(to.results, DETAILS_FILE), renderDetails(report)]])
   for (const { name, plots = [] } of report.scenarios) {
     for (const plot of plots) files.set(join(to.results, plotFile(name, plot.name)), renderPlot(plot))
   }
   if (to.pages !== undefined) {
     const { performance, readme } = to.pages
-    files.set(performance, renderDocument(readFileSync(performance, 'utf8'), kept, 'full'))
-    files.set(readme, renderDocument(readFileSync(readme, 'utf8'), kept, 'short'))
-    files.set(join(to.results, DETAILS_FILE), renderDetails(report, scenarios))
+    files.set(performance, renderDocument(readFileSync(performance, 'utf8'), report, 'full'))
+    files.set(readme, renderDocument(readFileSync(readme, 'utf8'), report, 'short'))
   }
   return files
 }

@@ -3,7 +3,7 @@ import type { PeerName, Row, SystemName, Target } from '../types.ts'
 /** The databases. */
 export const PEERS: readonly PeerName[] = ['etcd', 'rqlite']
 /** Measured like peers, but no target refers to them. */
-export const CONTROLS: readonly SystemName[] = ['twin', 'against', 'floor']
+export const CONTROLS: readonly SystemName[] = ['twin', 'against']
 /** In the order of the reports. */
 export const SYSTEMS: readonly SystemName[] = ['debros', ...CONTROLS, ...PEERS, 'nats']
 

@@ -1,7 +1,7 @@
 /** The results on disk: a JSON file, plots as SVG, and the pages that show them. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { Report, ScenarioReport } from './types.ts'
+import type { Report } from './types.ts'
 
 export const RESULTS_FILE = 'latest.json'
 export const DETAILS_FILE = 'README.md'
@@ -27,16 +27,6 @@ export function renderReport(report: Report): string {
   return `${JSON.stringify(report, shorten, 2)}\n`
 }
 
-/** In the order of `names`, whatever the order of the measurements. Drops scenarios that no longer exist. */
-export function mergeScenarios(
-  report: Report,
-  measured: readonly ScenarioReport[],
-  names: readonly string[],
-): Report {
-  const all = new Map([...report.scenarios, ...measured].map((scenario) => [scenario.name, scenario]))
-  return { format: 1, scenarios: names.flatMap((name) => all.get(name) ?? []) }
-}
-
 /** Overwrites existing files. */
 export function writeFiles(files: ReadonlyMap<string, string>): void {
   for (const [file, text] of files) {
@@ -45,7 +35,7 @@ export function writeFiles(files: ReadonlyMap<string, string>): void {
   }
 }
 
-/** Removes the plots of scenarios that no longer exist. */
+/** Removes the plots of earlier runs. */
 export function removeOtherPlots(directory: string, files: ReadonlyMap<string, string>): void {
   for (const name of readdirSync(directory)) {
     const file = join(directory, name)

@@ -2,12 +2,14 @@
 import type { newClient as NewClient } from '../../src/client/index.ts'
 import { APP_RULES, appSchema, TEAMS } from '../load/app-data.ts'
 import type { AppApi, AppWork } from '../load/app-plan.ts'
+import type { LoadResult } from '../load/types.ts'
 import type { Work } from '../load/work.ts'
 import { isSelected } from '../options.ts'
-import { inSlices } from '../slices.ts'
+import { inSlices, type WorkOf } from '../slices.ts'
 import type { Cluster, ClusterInit, ClusterNode } from '../systems/types.ts'
+import { inTurns, type Turns } from '../turns.ts'
 import type { Bench, Findings, Row, Scenario } from '../types.ts'
-import { execute, libraryOf } from './common.ts'
+import { execute, libraryOf, nextNumbers, withCpu } from './common.ts'
 import { countOf, rateRow, ratioTarget } from './load-rows.ts'
 
 export const WITH_GATEWAY: ClusterInit = { settings: [], gateway: true }
@@ -21,9 +23,9 @@ const APIS: Readonly<Record<AppApi, string>> = {
 
 /** `wanted` is the ratio to rqlite, over its API. */
 const MIXES = [
-  { withWrites: false, clients: 32, wanted: 1.3 },
-  { withWrites: true, clients: 32, wanted: 1.2 },
-  { withWrites: true, clients: 4, wanted: 1 },
+  { withWrites: true, clients: 32, wanted: 1.3 },
+  { withWrites: true, clients: 4, wanted: 1.1 },
+  { withWrites: false, clients: 32, wanted: 1.8 },
 ] as const
 
 export interface AppCase extends Pick<Row, 'id' | 'label'> {
@@ -32,10 +34,19 @@ export interface AppCase extends Pick<Row, 'id' | 'label'> {
   readonly withWrites: boolean
   readonly clients: number
   readonly wanted: number
+  /** Measures the first seconds after a restart of all nodes, instead of the steady state. */
+  readonly isCold?: boolean
+}
+
+const COLD_SECONDS = 5
+const COLD_SAMPLES_MAX = 3
+const COLD: AppCase = {
+  ...{ id: 'rqlite-cold', label: `${APIS.rqlite}, the first ${COLD_SECONDS} s after a restart` },
+  ...{ api: 'rqlite', withRules: false, withWrites: true, clients: 32, wanted: 0.7, isCold: true },
 }
 
 /** rqlite's API has no restricted callers. */
-export const APP_CASES: readonly AppCase[] = (Object.keys(APIS) as AppApi[]).flatMap((api) =>
+const STEADY: readonly AppCase[] = (Object.keys(APIS) as AppApi[]).flatMap((api) =>
   (api === 'rqlite' ? [false] : [false, true]).flatMap((withRules) =>
     MIXES.map((mix) => ({
       ...{ api, withRules, ...mix },
@@ -45,12 +56,13 @@ export const APP_CASES: readonly AppCase[] = (Object.keys(APIS) as AppApi[]).fla
   ),
 )
 
+export const APP_CASES: readonly AppCase[] = [COLD, ...STEADY]
+
 export const app: Scenario = {
   name: 'app',
   title: 'App: users, tasks and comments',
   method:
     "Three indexed tables hold 200,000 rows. Half of the reads are lists of 20 rows with a join, a fifth are counts, and the rest are lookups, all at the API's default read level. A write inserts a comment and updates its task in one transaction. With row-level security (RLS), each client has its own API key, and every table the rule `team = caller()`. All results are checked.",
-  targets: ['against rqlite: >= 1.3 without writes; with writes >= 1.2 at 32 clients, >= 1 at 4'],
   systems: ['debros', 'against', 'rqlite'],
   short: false,
   run,
@@ -74,23 +86,47 @@ export async function appRows(
   for (const [i, appCase] of selected.entries()) {
     const { id, label, api, wanted } = appCase
     bench.note(label)
-    const turns = await inSlices(
-      bench,
-      [...installed.keys()].filter(({ root }) => api === 'rqlite' || root !== undefined),
-      (cluster, leader) => workOf(appCase, cluster, leader, installed.get(cluster) as Installed),
-      warmUpOf(appCase, selected[i - 1]),
-    )
+    const serving = [...installed.keys()].filter(({ root }) => api === 'rqlite' || root !== undefined)
+    const work: WorkOf = (cluster, leader) =>
+      workOf(appCase, cluster, leader, installed.get(cluster) as Installed)
+    const turns = appCase.isCold
+      ? await afterRestarts(bench, serving, work)
+      : await inSlices(bench, serving, work, warmUpOf(appCase, selected[i - 1]))
     const target = api === 'rqlite' && { target: ratioTarget(wanted, ['rqlite']) }
     rows.push(rateRow({ id, label, ...target }, turns))
   }
   return rows
 }
 
-/** In seconds: longer if the row uses code that the previous one did not. */
+/** In requests: more if the row uses code that the previous one did not. */
 function warmUpOf({ api, withWrites, withRules }: AppCase, previous?: AppCase): number {
-  if (previous === undefined) return 8
-  if (api !== previous.api || (withWrites && !previous.withWrites)) return 5
-  return withRules === previous.withRules ? 0 : 2
+  if (previous === undefined || previous.isCold) return 120_000
+  if (api !== previous.api || (withWrites && !previous.withWrites)) return 50_000
+  return withRules === previous.withRules ? 0 : 15_000
+}
+
+/** Each sample starts when all nodes are ready, and is not interrupted: V8 would compile during other systems' turns. */
+async function afterRestarts(
+  bench: Bench,
+  clusters: readonly Cluster[],
+  of: WorkOf,
+): Promise<Turns<LoadResult>> {
+  const process = bench.loadProcess()
+  const run = async (cluster: Cluster, seconds: number): Promise<LoadResult> => {
+    const work = of(cluster, await cluster.leader())
+    const slice = { work, seconds, warmUpSeconds: 0, firstNumber: nextNumbers() }
+    const result = await withCpu(cluster, () => process.run(slice))
+    await process.disconnect()
+    return result
+  }
+  // Warms up the load generator.
+  for (const cluster of clusters) await run(cluster, 1)
+  const restart = async (cluster: Cluster): Promise<LoadResult> => {
+    await Promise.all(cluster.nodes.map((node) => node.stop()))
+    for (const node of cluster.nodes) node.start()
+    return await run(cluster, COLD_SECONDS)
+  }
+  return await inTurns(bench, clusters, restart, Math.min(bench.options.pairs, COLD_SAMPLES_MAX))
 }
 
 interface Installed {

@@ -16,7 +16,6 @@ export const archive: Scenario = {
   method:
     'The load of "Writes" on a cluster with the archive and one with `--archive-keep 0`, both at the same time, because the speed of a machine changes by more than the archive costs. Equal clusters differ by more, too, so each pair is a new one, started in alternating order. The figures are ratios, with the archive to without: the time per write, and the CPU time including background work.',
   systems: ['debros'],
-  targets: [`everything: <= ${COST_MAX} times`],
   short: false,
   run,
 }

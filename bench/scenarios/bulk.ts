@@ -16,7 +16,6 @@ export const bulk: Scenario = {
   name: 'bulk',
   title: 'Bulk writes',
   method: `Rows per second through the leader: transactions of ${ROWS} INSERTs, and single ones with \`?queue\`.`,
-  targets: ['rows/s in 1,000-row requests: >= 150,000'],
   systems: ['debros', 'against', 'rqlite'],
   short: true,
   run,

@@ -30,7 +30,6 @@ export const clients: Scenario = {
   title: 'Client library: the client protocol',
   method: `Instances of the client library, each with its own connection to the leader, insert a row, put 100 bytes or get one of ${KEYS} keys (linearizable). etcd gets the same requests over HTTP, and rqlite inserts or reads a row. The library's own work shares the cores. INSERTs are compared with the HTTP API twice: with the shared load generator, which uses very little CPU, and with fetch in a comparable client process.`,
   systems: ['debros', 'etcd', 'rqlite'],
-  targets: ['INSERTs/s against the HTTP API: >= 1', 'everything against etcd: >= 1'],
   short: true,
   run,
 }

@@ -1,6 +1,7 @@
 /** The common parts of scenarios with load. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { residentMb } from '../../test/processes/linux.ts'
 import { cpuSeconds } from '../cpu.ts'
 import { runLoad } from '../load/run-load.ts'
 import { etcdPut, type Level, TABLE } from '../load/templates.ts'
@@ -61,10 +62,6 @@ export async function loadAt(
   return await withCpu(cluster, () => load(bench, [node], plan))
 }
 
-/**
- * Node.js compiles frequently used code step by step. After 2 s of writes, debros reaches 40 % of its speed after 12 s,
- * and then stays there.
- */
 const WARM_CLIENTS = 32
 const WARM_SECONDS: Readonly<Record<Place, number>> = { follower: 4, leader: 12 }
 /** A quick try with samples of a fraction of a second should not wait for more than this many. */
@@ -72,14 +69,14 @@ const WARM_SAMPLES = 8
 /** In turns, because otherwise the first cluster would be idle while the others warm up, and only that one. */
 const WARM_TURNS = 2
 
-export function warmSeconds({ options }: Bench, wanted: number): number {
+function warmSeconds({ options }: Bench, wanted: number): number {
   return Math.min(wanted, WARM_SAMPLES * options.seconds)
 }
 
 /** For a new client process, whose requests take longer. */
 export const CLIENT_WARM_UP_SECONDS = 8
 
-/** Brings all clusters, including the peers', to their steady state, because the start is not what is measured. */
+/** Warms up the leader and a follower of every cluster for a fixed time. Only `inSlices` waits for the steady state. */
 export async function warm(
   bench: Bench,
   clusters: readonly Cluster[],
@@ -95,13 +92,14 @@ export async function warm(
   }
 }
 
-/** Adds the CPU time of the requests, on all nodes of the cluster together. */
+/** Adds the CPU time of the requests, on all nodes of the cluster together, and their memory. */
 export async function withCpu(cluster: Cluster, run: () => Promise<LoadResult>): Promise<LoadResult> {
   const before = cpuSeconds(cluster)
   const result = await run()
   const after = cpuSeconds(cluster)
   if (before === undefined || after === undefined || result.doneInAll === 0) return result
-  return { ...result, cpuMicroseconds: (1e6 * (after - before)) / result.doneInAll }
+  const memoryMb = Math.max(...cluster.nodes.map(({ pid, running }) => (running ? residentMb(pid) : 0)))
+  return { ...result, memoryMb, cpuMicroseconds: (1e6 * (after - before)) / result.doneInAll }
 }
 
 /** The table for the requests in load/templates.ts. */

@@ -23,7 +23,6 @@ export const eventLoop: Scenario = {
   name: 'event-loop',
   title: 'Event loop: delay under load',
   method: 'The delay of a 10 ms timer on the main thread under load: the 99.9th percentile.',
-  targets: ['p99.9 of the main thread under load: <= 10 ms'],
   systems: ['debros', 'against'],
   short: true,
   run,

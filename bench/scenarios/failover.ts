@@ -1,4 +1,5 @@
 /** How long writes stop when the leader fails, in all possible ways. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { longestGap, TRIES_TABLE } from '../load/tries.ts'
 import { Network } from '../network.ts'
 import { quantile } from '../report/statistics.ts'
@@ -9,14 +10,14 @@ import { execute, query } from './common.ts'
 
 const ROUNDS = 25
 const ROUNDS_SHORT = 5
+const LEAD_IN_MS = 500
 
 export const failover: Scenario = {
   name: 'failover',
   title: 'Failover: time without writes after losing the leader',
   method:
-    'The time from the moment the leader is killed, stopped, suspended or cut off until another node acknowledges a write that began after that. At the end every acknowledged write must be on every node.',
+    'After half a second of writes, the time from the moment the leader is killed, stopped, suspended or cut off until another node acknowledges a write that began after that. At the end every acknowledged write must be on every node.',
   systems: ['debros', 'against', 'etcd', 'rqlite'],
-  targets: ['kill -9 of the leader: median <= 120 ms, p99 <= 1,000 ms', 'clean stop: <= 50 ms'],
   short: true,
   run,
 }
@@ -29,13 +30,13 @@ interface Failure {
   readonly undo: (leader: ClusterNode) => unknown
 }
 
-const KILL: Failure = {
+export const KILL: Failure = {
   id: 'kill',
   label: 'kill -9',
   happen: (leader) => leader.kill(),
   undo: (leader) => leader.start(),
 }
-const STOP: Failure = {
+export const STOP: Failure = {
   id: 'stop',
   label: 'clean stop',
   happen: (leader) => leader.stop(),
@@ -77,12 +78,16 @@ async function run(bench: Bench): Promise<Findings> {
   return { rows, plots: [plotOf(rows)] }
 }
 
-export async function cleanStopRow(bench: Bench, clusters: readonly Cluster[]): Promise<Row> {
+export async function failoverRow(
+  bench: Bench,
+  clusters: readonly Cluster[],
+  failure: Failure,
+): Promise<Row> {
   const rounds = new Rounds(bench)
   await rounds.prepare(clusters)
-  const turns = await rounds.of(STOP, clusters)
+  const turns = await rounds.of(failure, clusters)
   await rounds.checkNothingLost(clusters)
-  return gapRow(STOP, turns)
+  return gapRow(failure, turns)
 }
 
 class Rounds {
@@ -109,8 +114,10 @@ class Rounds {
   async #round(cluster: Cluster, failure: Failure): Promise<number> {
     const leader = await cluster.leader()
     const nodes = cluster.nodes.filter((node) => node !== leader)
+    // A follower's very first writes are slow for other reasons than the failover.
+    const leadIn = await longestGap({ api: cluster.api, nodes }, () => sleep(LEAD_IN_MS))
     const { ms, acknowledged } = await longestGap({ api: cluster.api, nodes }, () => failure.happen(leader))
-    this.#acknowledged.get(cluster)?.push(...acknowledged)
+    this.#acknowledged.get(cluster)?.push(...leadIn.acknowledged, ...acknowledged)
     failure.undo(leader)
     await cluster.leader()
     return ms

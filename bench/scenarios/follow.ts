@@ -18,7 +18,6 @@ export const follow: Scenario = {
   title: 'Change feeds: watching keys',
   method: `The time from the acknowledgement of a write to its event, at ${PER_SECOND} writes a second. Each subscriber watches its own prefix, and every write matches one prefix. All clients are in one process.`,
   systems: ['debros', 'against'],
-  targets: [`p99 from commit to event, at ${PER_SECOND}/s: <= ${TARGET.bound} ms`],
   short: false,
   run,
 }

@@ -26,7 +26,6 @@ export const growth: Scenario = {
   title: 'Growth: what a write costs',
   method: `CPU time of all nodes per acknowledged insert, with ${CLIENTS} clients and a growing number of rows, log entries, nodes, and namespaces (written by a program that embeds the leader).`,
   systems: ['debros'],
-  targets: ['cost per write at 10,000,000 rows / at 1,000: <= 1.2'],
   short: false,
   run,
 }

@@ -20,7 +20,6 @@ export const inside: Scenario = {
   name: 'inside',
   title: 'In process: no HTTP',
   method: `The program that embeds the leader inserts single rows, puts 100 bytes, and gets one of ${KEYS} keys.`,
-  targets: ['commits/s, 1,024 in flight: >= 50,000'],
   systems: ['debros', 'against'],
   short: true,
   run,

@@ -31,7 +31,6 @@ export const large: Scenario = {
   title: 'Large databases',
   method: `Three nodes with \`--cache ${CACHE}\` get a table of random bytes (\`--gigabytes\`). Memory is the most that a node had after any ${STEP_MB} MB, or during the load. Bytes per insert are those that a node writes, against the same before the table was filled. For restarts, a follower is killed while ${CLIENTS} clients insert, and the time runs until it answers a linearizable read. The consistency check is off, because its first run reads all data once, which would fall into some samples and not into others.`,
   systems: ['debros'],
-  targets: ['with 10 GB: memory <= 600 MB, restart <= 3 s, bytes per insert <= 3 times those without'],
   short: false,
   run,
 }

@@ -33,7 +33,9 @@ export function rateRow({ id, label, target, each = 1 }: LoadRowInit, turns: Tur
     better: 'higher',
     samples: samplesOf(turns, ({ perSecond }) => perSecond * each),
     ...(target !== undefined && { target }),
-    cpu: cpuOf(turns, each),
+    cpu: measured(turns, ({ cpuMicroseconds }) => cpuMicroseconds && cpuMicroseconds / each),
+    p99: measured(turns, ({ latency }) => latency.p99),
+    memory: measured(turns, ({ memoryMb }) => memoryMb),
     details: Object.fromEntries([...turns].map(([system, results]) => [system, describeLoad(results)])),
   }
 }
@@ -57,15 +59,23 @@ function describeAnswered(results: readonly LoadResult[]): string {
   const worst = Math.max(...results.map(({ latency }) => latency.max))
   const busy = middle.generatorCpuSeconds / middle.seconds
   const limit = busy > GENERATOR_BUSY ? `, load generator at ${(100 * busy).toFixed(0)} % of a core` : ''
-  return `${describeLatency(middle.latency)}, max ${worst.toFixed(0)} ms${limit}`
+  const memory = middle.memoryMb === undefined ? '' : `, ${middle.memoryMb.toFixed(0)} MB`
+  return `${describeLatency(middle.latency)}, max ${worst.toFixed(0)} ms${memory}${describeWarmUp(middle)}${limit}`
 }
 
-/** Omitted for systems whose CPU time was not measured. */
-function cpuOf(turns: Turns<LoadResult>, each: number): NonNullable<Row['cpu']> {
-  const counted = [...turns].filter(([, results]) =>
-    results.every(({ cpuMicroseconds }) => cpuMicroseconds !== undefined),
-  )
-  return samplesOf(new Map(counted), ({ cpuMicroseconds = 0 }) => cpuMicroseconds / each)
+function describeWarmUp({ warmUp }: LoadResult): string {
+  if (warmUp === undefined) return ''
+  const { isSteady, seconds, requests } = warmUp
+  return `, ${isSteady ? 'steady' : 'NOT STEADY'} after ${seconds.toFixed(0)} s (${requests.toLocaleString('en-US')} requests)`
+}
+
+/** Omits the systems for which it was not measured. */
+function measured(
+  turns: Turns<LoadResult>,
+  pick: (result: LoadResult) => number | undefined,
+): Row['samples'] {
+  const samples = samplesOf(turns, (result) => pick(result) ?? Number.NaN)
+  return Object.fromEntries(Object.entries(samples).filter(([, values]) => values.every(Number.isFinite)))
 }
 
 function describeLatency({ p50, p99 }: Latency): string {

@@ -19,7 +19,6 @@ export const memory: Scenario = {
   title: 'Memory: of one node',
   method: `Resident memory of a node after its start, with ${ROWS.toLocaleString('en-US')} rows of about 130 bytes, and with ${CONNECTIONS.toLocaleString('en-US')} idle HTTP connections.`,
   systems: ['debros', 'against', 'etcd', 'rqlite'],
-  targets: ['idle: <= 150 MB per node'],
   short: true,
   run,
 }

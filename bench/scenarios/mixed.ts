@@ -41,7 +41,7 @@ async function mix(bench: Bench, clusters: readonly Cluster[], level: Level): Pr
   return rateRow({ id: level, label: `reads at ${level}` }, turns)
 }
 
-export function mixOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
+function mixOf({ api }: Cluster, level: Level): readonly WeightedTemplate[] {
   return api === 'etcd' ? etcdRequests(level) : sqlRequests(level)
 }
 

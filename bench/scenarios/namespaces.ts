@@ -22,7 +22,6 @@ export const namespaces: Scenario = {
   title: 'Namespaces: a database for each tenant',
   method: `${COUNT.toLocaleString('en-US')} namespaces get a table with one row. Then one client reads from ${READS} of them that nobody has read from, and from each a second time: the median, over HTTP. Memory is that of each node afterwards.`,
   systems: ['debros'],
-  targets: ['memory <= 400 MB, first read <= 1 ms'],
   short: false,
   run,
 }

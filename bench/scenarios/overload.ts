@@ -68,10 +68,6 @@ async function run(bench: Bench): Promise<Findings> {
 }
 
 /** Only the first row, on clusters that have the table. */
-export async function admittedRow(bench: Bench, clusters: readonly Cluster[]): Promise<Row> {
-  return admitted(await inTurns(bench, clusters, (cluster) => flood(bench, cluster)))
-}
-
 function admitted(turns: Turns<Flood>): Row {
   const share = ({ before, during }: Flood): number => during.perSecond / before.perSecond
   return row('admitted', 'acknowledged writes / capacity', turns, '', 'higher', share, describe)

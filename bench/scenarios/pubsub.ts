@@ -25,10 +25,6 @@ export const pubsub: Scenario = {
   title: 'Pub/sub',
   method: `One client publishes through the leader to subscribers on all three nodes. Delivery latency is measured at ${PER_SECOND} messages per second; for throughput, a message counts when every subscriber has it. All clients are in one process, which limits throughput with many subscribers. NATS is one server.`,
   systems: ['debros', 'nats'],
-  targets: [
-    `p99 until a message arrives, at ${PER_SECOND}/s, against NATS: <= ${LATENCY.bound}`,
-    `messages/s against NATS: >= ${RATE.bound}`,
-  ],
   short: false,
   run,
 }

@@ -20,9 +20,6 @@ export const reads: Scenario = {
   name: 'reads',
   title: 'Reads: one row by its key, over HTTP',
   method: `Each client reads one of ${ROWS} rows by primary key, and repeats (etcd: a key; serializable reads for none and weak).`,
-  targets: [
-    'reads/s against the better of etcd and rqlite: >= 1 at 1 client, >= 1.1 at 16, >= 1.2 at 64 and 256',
-  ],
   systems: ['debros', 'against', 'etcd', 'rqlite'],
   short: true,
   run,

@@ -18,7 +18,6 @@ export const reconnect: Scenario = {
   title: 'Reconnecting: thousands of library clients at once',
   method: `${CLIENTS.toLocaleString('en-US')} instances of the client library (or \`--clients\`) connect to the leader, 500 at a time, and retry until a read succeeds. Then that node is killed and restarted, and they all do so again. Meanwhile another client writes through that node over HTTP. The clients share one process, and the cores of the nodes.`,
   systems: ['debros'],
-  targets: ['elections while clients connect: 0'],
   short: false,
   run,
 }

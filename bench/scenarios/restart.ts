@@ -13,7 +13,6 @@ export const restart: Scenario = {
   title: 'Restart: with a million rows',
   method: `The time from the start of a killed node with ${ROWS.toLocaleString('en-US')} rows until it answers a linearizable read, and a first write. "From a snapshot": a snapshot was taken just before the kill. "With log replay": with whatever snapshots and log the inserts left behind.`,
   systems: ['debros', 'against', 'rqlite'],
-  targets: ['time to serve: <= 1.5 s'],
   short: true,
   run,
 }

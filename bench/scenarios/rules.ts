@@ -26,10 +26,6 @@ export const rules: Scenario = {
   title: 'Row-level security',
   method: `Instances of the client library read one of ${ROWS} rows by its key, or insert one, alternately without and with a rule for the table. One client also looks up one of a million rows by its key, with a condition on JSON that could fail. The figure is the time with the rule divided by the time without.`,
   systems: ['debros'],
-  targets: [
-    `reads and INSERTs: <= ${COST_MAX} times as long`,
-    `among a million rows: <= ${LARGE_COST_MAX} times as long`,
-  ],
   short: false,
   run,
 }

@@ -24,7 +24,6 @@ export const stalls: Scenario = {
   title: 'Stalls: writes during heavy work',
   method: `How much slower the slowest of ${WRITES_PER_SECOND} inserts per second is during the event than just before it, with a database of ${DATABASE_MB} MB.`,
   systems: ['debros', 'against', 'rqlite'],
-  targets: [`slowest write during a snapshot of ${DATABASE_MB} MB: <= 50 ms above normal`],
   short: true,
   run,
 }

@@ -27,7 +27,6 @@ export const teamRules: Scenario = {
   title: 'Team rules: a write that concerns ten of many devices',
   method: `Devices in teams of ${TEAM}, each with its own API key and connection, sync a table from a cluster of one node under the rule \`${RULE}\`. A client updates one team's row ${WRITES} times, and each time waits until that team has the change: first with that team alone, then with ${DEVICES.toLocaleString('en-US')} devices (or \`--clients\`). The figures are the node's CPU time, including the upkeep of idle connections.`,
   systems: ['debros'],
-  targets: [`CPU time with all devices / with ten: <= ${COST_MAX}`],
   short: false,
   run,
 }

@@ -35,7 +35,6 @@ export const tenants: Scenario = {
   title: 'Hostile tenants',
   method: `${CLIENTS} instances of the client library use one namespace at the leader, alternately alone and beside hostile tenants: one restricted caller, or ${WALLETS} wallets that have each claimed a namespace. Those loop concurrently over queries with huge blobs, endless writes and reads, 1,000 live queries, unread results, and rows of 100 MB. All limits have their defaults.`,
   systems: ['debros'],
-  targets: [`rate beside them / alone: >= ${RATE_MIN}`, `p99 beside them: <= ${P99_MS_MAX} ms`],
   short: false,
   run,
 }

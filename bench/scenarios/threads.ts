@@ -23,7 +23,6 @@ export const threads: Scenario = {
   title: 'I/O workers: serving clients from several threads',
   method: `${CLIENTS} clients use clusters with \`--http-threads\` ${THREADS.join(', ')}, in turns. They read rows by key at level weak, or insert rows. Main-thread CPU is per request, on the leader; for the client library, it includes connection setup. More threads than cores do not help.`,
   systems: ['debros'],
-  targets: [`main-thread CPU, with I/O workers: <= ${MAIN_READ.bound} us per read`],
   short: false,
   run,
 }

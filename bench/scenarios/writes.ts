@@ -25,9 +25,6 @@ export const writes: Scenario = {
   title: 'Writes: one row per HTTP request',
   method:
     'Each client inserts a row of about 110 bytes (etcd: a put of the same size), waits for the response, and repeats.',
-  targets: [
-    'INSERTs/s against the better of etcd and rqlite: >= 1 at 1 client, >= 1.2 at 16, >= 1.4 at 64 and 256; through a follower >= 0.9, 1.1 and 1.2',
-  ],
   systems: ['debros', 'against', 'etcd', 'rqlite'],
   short: true,
   run,

@@ -2,7 +2,6 @@ import { resolve } from 'node:path'
 import type { SystemName } from '../types.ts'
 import { debros } from './debros.ts'
 import { etcd } from './etcd.ts'
-import { floor } from './floor.ts'
 import { nats } from './nats.ts'
 import { rqlite } from './rqlite.ts'
 import type { System } from './types.ts'
@@ -24,7 +23,6 @@ export function systemsAt(paths: SystemPaths): ReadonlyMap<SystemName, System> {
     ['debros', debros('debros', paths.root)],
     ...(paths.against === undefined ? [] : [['against', debros('against', resolve(paths.against))] as const]),
     ...(paths.twin === true ? [['twin', debros('twin', paths.root)] as const] : []),
-    ['floor', floor],
     ['etcd', etcd(paths.etcd)],
     ['rqlite', rqlite(paths.rqlited)],
     ['nats', nats(paths.nats)],

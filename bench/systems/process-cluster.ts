@@ -92,17 +92,6 @@ export class MeasuredCluster implements Cluster {
     return await waitFor(`a leader of ${this.system}`, look, { servers: this.nodes })
   }
 
-  pause(): void {
-    // rqlite's timeouts follow the clock, so a pause would cost it its leader.
-    if (this.system === 'rqlite') return
-    for (const node of this.nodes) node.pause()
-  }
-
-  async resume(): Promise<void> {
-    for (const node of this.nodes) node.resume()
-    await this.leader()
-  }
-
   async close(): Promise<void> {
     await Promise.all(this.nodes.map((node) => (this.#endedBy === 'SIGTERM' ? node.stop() : node.kill())))
     await removeDirectory(this.#directory)

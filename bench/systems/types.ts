@@ -47,10 +47,6 @@ export interface Cluster extends AsyncDisposable {
   readonly nodes: readonly ClusterNode[]
   /** Waits until one of the running nodes leads. */
   leader(): Promise<ClusterNode>
-  /** Stops the processes of all nodes (SIGSTOP), so that they use no CPU until `resume`. */
-  pause(): void
-  /** Continues the processes, and waits until there is a leader. */
-  resume(): Promise<void>
   close(): Promise<void>
 }
 

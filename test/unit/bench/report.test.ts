@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { renderDetails } from '../../../bench/report/details.ts'
 import { renderDocument } from '../../../bench/report/document.ts'
-import { peersOnly } from '../../../bench/report/peers-only.ts'
-import { mergeScenarios, renderReport } from '../../../bench/report/store.ts'
+import { renderReport } from '../../../bench/report/store.ts'
 import { renderScenario } from '../../../bench/report/table.ts'
 import { formatJudgement, formatNumber, formatRatio, formatSamples } from '../../../bench/report/text.ts'
 import type { Report, ScenarioReport } from '../../../bench/report/types.ts'
-import type { Row, Scenario } from '../../../bench/types.ts'
+import type { Row } from '../../../bench/types.ts'
 
 const MACHINE = {
   cpu: 'a processor',
@@ -57,16 +56,6 @@ function overviewOf(row: Partial<Row>): ScenarioReport {
   return { ...WRITES, name: 'overview', title: 'Overview', rows: [{ ...WRITES.rows[0]!, ...row }] }
 }
 
-const FAILOVER: Scenario = {
-  name: 'failover',
-  title: 'Failover',
-  method: 'Kills.',
-  targets: ['median <= 0.3 s'],
-  systems: ['debros'],
-  short: false,
-  run: () => Promise.resolve({ rows: [] }),
-}
-
 const GENERATED =
   '<!-- Generated from bench/results/latest.json by "npm run bench -- report"; do not edit. -->\nold\n<!-- End of what is generated. -->\n'
 
@@ -108,32 +97,45 @@ describe('reports', () => {
     expect(text).toContain(
       '(a processor, 2 cores, 4 GiB, ext4):\ndebros 0.1.0 (abc), etcd 3.4. **Not measured: rqlite.**',
     )
-    expect(text.match(/^\| .*64 clients.*/gm)).toEqual([
-      '| 64 clients | 2,000/s | 1,000/s | 2.00 x etcd | >= 2.5: **missed** |',
-    ])
+    expect(text.match(/^\| .*64 clients.*/gm)).toEqual(['| 64 clients | 2,000/s | 1,000/s | 2.00 |'])
     expect(renderDocument(text, report, 'full')).toBe(text)
     expect(renderDocument(GENERATED, { format: 1, scenarios: [WRITES] }, 'full')).toContain(
       'Not measured yet',
     )
   })
 
-  test('document - a row without a peer has no verdict, and one with errors says so', () => {
-    const row = { samples: { debros: [2], against: [1] }, details: { against: 'FAILED: 1 x a wrong result' } }
-    expect(renderDocument(GENERATED, { format: 1, scenarios: [overviewOf(row)] }, 'full')).toContain(
-      '| 64 clients (**errors**: baseline) | 2.00/s | 1.00/s | 2.00 | >= 2.5: no peer |',
+  test('document - marks a row with errors, or without a steady state', () => {
+    const details = { debros: 'NOT STEADY after 97 s', etcd: 'FAILED: 1 x a wrong result' }
+    expect(renderDocument(GENERATED, { format: 1, scenarios: [overviewOf({ details })] }, 'full')).toContain(
+      '| 64 clients (**errors**: etcd) (**still warming up**: debros) |',
     )
   })
 
-  test('details - have ratios and targets, and a section for each build', () => {
-    const later = { ...overviewOf({}), measuredAt: '2026-12-01T00:00:00.000Z', versions: { debros: '0.2.0' } }
-    const text = renderDetails({ format: 1, scenarios: [WRITES, later] }, [])
-    expect(text).toContain(
-      '| Writes: 64 clients | 2,000/s (1,000-3,000) | 1,000/s (1,000-1,000) | 2.00 x etcd (1.00-3.00) | >= 2.5 x better peer: **missed** |',
-    )
-    expect(text.match(/^## 2.*/gm)).toEqual([
-      '## 2026-12-01, debros 0.2.0',
-      '## 2026-11-28, debros 0.1.0 (abc)',
+  test('README - shows wins and losses, with ratios of the figures beside them', () => {
+    const overview = overviewOf({
+      id: 'app-rqlite-mixed-32',
+      samples: { debros: [100, 300, 400], rqlite: [200, 100, 800], twin: [1, 1, 1] },
+      p99: { debros: [10], rqlite: [40] },
+      memory: { debros: [500], rqlite: [100] },
+    })
+    expect(
+      renderDocument(GENERATED, { format: 1, scenarios: [overview] }, 'short').match(/^\| App.*/gm),
+    ).toEqual([
+      '| App, 10 % writes, 32 clients | 300/s | 200/s | 1.50 | higher |',
+      '| App, p99 latency | 10.0 ms | 40.0 ms | 0.25 | lower |',
+      '| App, memory of the largest node | 500 MB | 100 MB | 5.00 | lower |',
     ])
+  })
+
+  test('details - have ranges, targets, the command, and what was not measured', () => {
+    const text = renderDetails({ format: 1, scenarios: [WRITES] })
+    expect(text).toContain(
+      '| 64 clients | 2,000/s (1,000-3,000) | 1,000/s (1,000-1,000) | 2.00 x etcd (1.00-3.00) | >= 2.5 x better peer: **missed** | 400 us',
+    )
+    expect(text).toContain('[Plot](writes.svg)')
+    expect(text).toContain('| packets dropped | not measured: needs root |')
+    expect(text).toContain('- rqlite was not measured: no rqlited was given\n')
+    expect(text).toContain('`npm run bench -- writes --short --seconds 2 --pairs 2 --clients 64`')
   })
 
   test('a p99 row - shows the percentile of each system, and the peer that is better by it', () => {
@@ -143,33 +145,9 @@ describe('reports', () => {
     } as const
     const scenario: ScenarioReport = { ...WRITES, name: 'failover', title: 'Failover', rows: [row] }
     const report: Report = { format: 1, scenarios: [scenario] }
-    const line = '| Failover: p99 | 108 ms | 590 ms | 216 ms | 0.50 x rqlite |\n'
-    expect(renderDetails(report, [])).toContain(line)
+    const line = '| p99 | 108 ms | 590 ms | 216 ms | 0.50 x rqlite |\n'
+    expect(renderDetails(report)).toContain(line)
     expect(renderScenario(scenario)).toMatch(/p99 +108 ms +590 ms +216 ms +0\.50 x rqlite/)
-  })
-
-  test('details - have the ranges, what has no peer, and what was not measured', () => {
-    const text = renderDetails({ format: 1, scenarios: [WRITES] }, [FAILOVER])
-    expect(text).toMatch(/^\| Writes: 64 clients \| 2,000\/s \(1,000-3,000\) .* 400 us, .* p50 1 ms \|/m)
-    expect(text).toContain('- `failover`; target: median <= 0.3 s\n')
-    expect(text).toContain('[Plot](writes.svg)')
-    expect(text).toContain('| Writes: packets dropped | not measured: needs root |')
-    expect(text).toContain('- rqlite in `writes`: no rqlited was given\n')
-    expect(text).toContain('`npm run bench -- writes --short --seconds 2 --pairs 2 --clients 64`')
-    expect(text).toContain('a processor, 2 cores, 4 GiB, ext4, Linux 6, Node v24')
-  })
-
-  test('document - each ratio names the better peer, beside the baseline, the floor and the A/A spread', () => {
-    const others = { against: [15, 15], etcd: [10, 10], rqlite: [20, 20], floor: [60, 60] }
-    const samples = { debros: [30, 30], twin: [25, 30], ...others }
-    const versions = { debros: '0.2.0', against: '0.1.0', etcd: '3.7.4', rqlite: '10.0.1' }
-    const report: Report = { format: 1, scenarios: [{ ...overviewOf({ samples }), versions }] }
-    const page = renderDocument(GENERATED, report, 'full')
-    expect(page).toContain('debros 0.2.0, baseline 0.1.0, etcd 3.7.4, rqlite 10.0.1.\n')
-    const ratios = '1.50 x rqlite | >= 2.5: **missed** | 1.10 (1.00-1.20) |\n'
-    expect(page).toContain(`| 30.0/s | 15.0/s | 10.0/s | 20.0/s | 60.0/s | 2.00 | ${ratios}`)
-    expect(renderDocument(GENERATED, report, 'short')).toContain(`| 64 clients | 30.0/s | ${ratios}`)
-    expect(renderDetails(peersOnly(report), [])).not.toContain('against 0.1.0')
   })
 
   test('targets - met against one peer counts only for that one while the other is missing', () => {
@@ -189,19 +167,6 @@ describe('reports', () => {
     const kept = JSON.parse(text) as Report
     expect(kept.scenarios[0]?.rows[0]?.samples.debros).toEqual([1234.6, 0.00012346, 1_234_567])
     expect(renderReport(kept)).toBe(text)
-  })
-
-  test('merging - a repeated scenario replaces only its own results', () => {
-    const kept = {
-      format: 1,
-      scenarios: [{ ...WRITES, name: 'reads' }, WRITES, { ...WRITES, name: 'gone' }],
-    } as const
-    const again = { ...WRITES, tookSeconds: 99 }
-    const { scenarios } = mergeScenarios(kept, [again], ['writes', 'reads', 'failover'])
-    expect(scenarios.map(({ name, tookSeconds }) => [name, tookSeconds])).toEqual([
-      ['writes', 99],
-      ['reads', 10],
-    ])
   })
 })
 

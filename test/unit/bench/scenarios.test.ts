@@ -38,9 +38,8 @@ function benchWith(options: BenchOptions): Bench {
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
   const nodes = ['n1', 'n2'].map((id) => ({ id, address, running: true, pid: process.pid }) as ClusterNode)
   const cluster = {
-    ...{ system: 'debros', api: 'rqlite', nodes, pause: () => {} },
+    ...{ system: 'debros', api: 'rqlite', nodes },
     leader: () => Promise.resolve(nodes[0]),
-    resume: () => Promise.resolve(),
   } as unknown as Cluster
   const load = new LoadProcess()
   onTestFinished(() => load[Symbol.asyncDispose]())

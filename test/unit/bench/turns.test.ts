@@ -19,8 +19,6 @@ function fakeSystem(name: SystemName, happened: string[], version: () => Promise
     api: 'rqlite',
     nodes: [],
     leader: () => Promise.reject(new Error('nobody leads')),
-    pause: did('paused'),
-    resume: did('resumed'),
     close: did('closed'),
     [Symbol.asyncDispose]: did('closed'),
   }
@@ -44,7 +42,7 @@ async function runWith(happened: string[], run: (bench: Bench) => Promise<Findin
   })
 }
 
-test('turns - one after the other while the rest stand still; a missing system is named', async () => {
+test('turns - one after the other; a missing system is named', async () => {
   const happened: string[] = []
   let sample = 0
   const report = await runWith(happened, async (bench) => {
@@ -55,11 +53,9 @@ test('turns - one after the other while the rest stand still; a missing system i
     const samples = samplesOf(turns, (value) => 10 * value)
     return { rows: [{ id: 'r', label: 'R', unit: '', better: 'higher', samples }] }
   })
-  const turn = (system: string) => [`${system} resumed`, `${system} measured`, `${system} paused`]
   expect(happened).toEqual([
-    ...['debros paused', 'etcd paused'],
-    ...[turn('debros'), turn('etcd'), turn('etcd'), turn('debros')].flat(),
-    ...['debros resumed', 'etcd resumed', 'debros closed', 'etcd closed'],
+    ...['debros measured', 'etcd measured', 'etcd measured', 'debros measured'],
+    ...['debros closed', 'etcd closed'],
   ])
   expect(report.rows[0]?.samples).toEqual({ debros: [10, 40], etcd: [20, 30] })
   expect(report.versions).toEqual({ debros: 'debros 1', etcd: 'etcd 1' })
