@@ -1,6 +1,6 @@
 /**
  * Fair shares of the reader threads. The cost of a read is unknown until it has run, so shares are kept apart: a thread
- * takes the reads of a second share only while it keeps up, and never mixes those of an untrusted caller with any others.
+ * takes the reads of a second share only while it keeps up, and keeps an untrusted caller's reads apart from all others.
  *
  * Once slow reads occupy all threads of a share, one more thread runs its other reads as trials, with a small budget. So short
  * reads and health checks still pass. A read that exceeds the budget waits for one of the other threads, and starts again.
@@ -8,10 +8,14 @@
  *
  * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get an
  * eighth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
+ *
+ * One wake-up per read would halve the throughput of an app's end users. So while no other share is active, a statement that was
+ * quick the last time takes a light turn: it is a trial, and shares its thread with other light turns of its namespace.
  */
 import { availableParallelism } from 'node:os'
 import { FairScheduler, type Holder } from '../../base/index.ts'
 import { tooManyReads } from '../errors.ts'
+import { Recent } from '../text/recent.ts'
 import type { Read, ReaderThread } from './reader-thread.ts'
 
 /** A read that has run for this long counts as long. */
@@ -20,22 +24,33 @@ const CORES = availableParallelism() / 8
 const WAITING_MAX = 16_384
 export const WAIT_MS = 60_000
 
+/** About the budget of a trial. */
+export const TRIAL_MS = 10
+const QUICK_MS = 2
+const LIGHT_WEIGHT = 1 / 16
+const STATEMENTS_MAX = 512
+const STATEMENT_LENGTH_MAX = 5_000
+
 export function isUntrusted(holder: Holder | undefined): holder is Holder & { readonly caller: string } {
   return holder?.caller !== undefined
 }
 
 export class ReadShares {
   readonly #readersMax: number
+  /** How many full turns, and how many threads, the untrusted callers of a share get. */
+  readonly #shareCapacity: number
   readonly #threads: ReadonlySet<ReaderThread>
   readonly #turns: FairScheduler
+  readonly #statements = new Recent<{ isQuick: boolean }>(STATEMENTS_MAX)
 
   constructor(threads: ReadonlySet<ReaderThread>, readersMax: number) {
     this.#threads = threads
     this.#readersMax = readersMax
+    this.#shareCapacity = Math.max(1, readersMax - 1)
     this.#turns = new FairScheduler({
       capacity: 2 * readersMax,
-      shareCapacity: Math.max(1, readersMax - 1),
-      callerCapacity: 1,
+      shareCapacity: this.#shareCapacity,
+      callerCapacity: LIGHT_WEIGHT, // any one turn fills it
       dutyCycle: CORES,
       waitingMax: WAITING_MAX,
       busy: tooManyReads,
@@ -43,9 +58,25 @@ export class ReadShares {
   }
 
   /** See `FairScheduler.take`. */
-  takeTurn(holder: Holder & { readonly caller: string }, signal: AbortSignal | undefined) {
+  takeTurn(holder: Holder & { readonly caller: string }, signal: AbortSignal | undefined, isLight = false) {
     if (holder.isContended?.() === true) this.#turns.noteOther()
-    return this.#turns.take(holder, { timeoutMs: WAIT_MS, signal })
+    return this.#turns.take(holder, { timeoutMs: WAIT_MS, signal }, isLight ? LIGHT_WEIGHT : 1)
+  }
+
+  mayTakeLightTurn(read: Read): boolean {
+    const key = statementKey(read)
+    if (key === undefined || !mayTry(read) || read.holder?.isContended?.() === true) return false
+    return this.#statements.get(key)?.isQuick === true
+  }
+
+  /** Call this when a read has ended, or has exceeded its trial. A trial is judged by its work, because a busy machine inflates its time. */
+  noteCost(read: Read, usedMs: number): void {
+    const key = statementKey(read)
+    if (key === undefined) return
+    const isQuick = read.isSlow !== true && usedMs < (read.isLight ? LONG_MS : QUICK_MS)
+    const known = this.#statements.get(key)
+    if (known === undefined) this.#statements.set(key, { isQuick })
+    else known.isQuick = isQuick
   }
 
   /** Returns a test for the reads that the thread may get now. `first`: the one that would start its batch. */
@@ -53,12 +84,23 @@ export class ReadShares {
     const { owner } = thread
     const isBehind = thread.behindMs(nowMs) >= LONG_MS
     const slow = this.#slowOwners(nowMs)
+    const others = [...this.#threads].flatMap(
+      (other) => (other !== thread && !other.isStreaming && other.owner) || [],
+    )
+    /** Light reads could otherwise keep the thread busy forever, and overtake one that needs it for itself. */
+    let hasWaiter = false
     return (read, first) => {
+      if (isUntrusted(read.holder) && countInShare(others, read) >= this.#shareCapacity) return false
       if (countInGroup(slow, read) >= this.#threadsMax(read)) return false
       if (!mayTry(read) && this.#isSpare(thread, read, nowMs)) return false
       const ahead = owner ?? first
       if (ahead === undefined || isSameGroup(ahead, read)) return true
-      return !isBehind && !isUntrusted(ahead.holder) && !isUntrusted(read.holder)
+      const mayMix =
+        ahead.isLight && read.isLight
+          ? !hasWaiter && ahead.request.namespace === read.request.namespace
+          : !isUntrusted(ahead.holder) && !isUntrusted(read.holder)
+      hasWaiter ||= !mayMix
+      return mayMix && !isBehind
     }
   }
 
@@ -66,7 +108,7 @@ export class ReadShares {
   markTrials(thread: ReaderThread, reads: Read[], nowMs: number): void {
     let hasTrials = false
     for (const read of reads) {
-      const isTrial = mayTry(read) && (read.isDelayed === true || this.#isSpare(thread, read, nowMs))
+      const isTrial = mayTry(read) && (read.isDelayed || read.isLight || this.#isSpare(thread, read, nowMs))
       if (isTrial || read.request.isTrial === true) read.request = { ...read.request, isTrial }
       hasTrials ||= isTrial
     }
@@ -128,6 +170,18 @@ export class ReadShares {
 /** A stream cannot start again, because its consumer may already have rows. */
 function mayTry({ isSlow, take }: Read): boolean {
   return isSlow !== true && take === undefined
+}
+
+/** Undefined for reads that never take a light turn. Only restricted callers are confined to metered functions. */
+function statementKey({ request }: Read): string | undefined {
+  const { kind, namespace, statements } = request
+  const isRestricted = kind === 'query' && request.options.caller !== undefined
+  const sql = isRestricted && statements.length === 1 ? statements[0]?.sql : undefined
+  return sql === undefined || sql.length > STATEMENT_LENGTH_MAX ? undefined : `${namespace} ${sql}`
+}
+
+function countInShare(reads: readonly Read[], read: Read): number {
+  return reads.filter(({ holder }) => holder?.share === read.holder?.share).length
 }
 
 function countInGroup(reads: readonly Read[], read: Read): number {

@@ -26,7 +26,7 @@ import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { CopyPiece } from '../sync/copy-read.ts'
 import type { RunningRead, SqlActivity, SqlMachine, SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
-import { isUntrusted, LONG_MS, ReadShares } from './read-shares.ts'
+import { isUntrusted, LONG_MS, ReadShares, TRIAL_MS } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
 import {
   CONTROL,
@@ -282,7 +282,7 @@ export class ReaderPool implements SqlActivity {
     { holder, signal, resolve, reject, take }: Asking<K>,
   ): void {
     const flag = signal && this.#flags.follow(signal)
-    const { slow } = this
+    const { shares, slow } = this
     const wasReady = this.#wasReady
     let turn: { readonly end: (usedMs: number) => void; readonly beganMs: number } | undefined
     const endTurn = (usedMs?: number): void => {
@@ -309,6 +309,7 @@ export class ReaderPool implements SqlActivity {
         flag?.release()
         const usedMs = response instanceof Error ? turn && performance.now() - turn.beganMs : response.ms
         holder?.count?.('readTimeMs', usedMs ?? 0)
+        if (turn && 'result' in response) shares.noteCost(read, response.ms)
         endTurn(usedMs)
         // The first ones wait for a thread to start.
         if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
@@ -325,18 +326,30 @@ export class ReaderPool implements SqlActivity {
       enqueue()
       return
     }
-    this.shares.takeTurn(holder, signal).then(
-      (end) => {
-        turn = { end, beganMs: performance.now() }
-        postpone(read)
-        if (this.#stopped === undefined) enqueue()
-        else read.settle(this.#stopped)
-      },
-      (error: unknown) => {
-        if (signal?.aborted !== true) holder.count?.('rejections', 1)
-        read.settle(signal?.aborted === true ? readAbandoned() : toError(error))
-      },
-    )
+    const takeTurn = (isLight: boolean, sinceMs = read.askedMs): void => {
+      read.isLight = isLight
+      this.shares.takeTurn(holder, signal, isLight).then(
+        (end) => {
+          turn = { end, beganMs: performance.now() }
+          postpone(read, sinceMs)
+          if (read.isSettled)
+            endTurn(0) // by a thread from which it was withdrawn
+          else if (this.#stopped === undefined) enqueue()
+          else read.settle(this.#stopped)
+        },
+        (error: unknown) => {
+          if (signal?.aborted !== true) holder.count?.('rejections', 1)
+          read.settle(signal?.aborted === true ? readAbandoned() : toError(error))
+        },
+      )
+    }
+    read.takeFullTurn = () => {
+      const sinceMs = turn?.beganMs
+      if (read.isSlow) shares.noteCost(read, TRIAL_MS)
+      endTurn(read.isSlow ? TRIAL_MS : 0) // it does not pay for the reads that were ahead of it
+      takeTurn(false, sinceMs)
+    }
+    takeTurn(this.shares.mayTakeLightTurn(read))
   }
 
   /** `reason`: the error for pending and later reads. */
@@ -405,7 +418,7 @@ export class ReaderPool implements SqlActivity {
 
   #ready(thread: ReaderThread, left: readonly Read[]): void {
     this.#overdue.delete(thread)
-    this.#queue.unshift(...left)
+    this.#requeue(left)
     // Otherwise, each failed trial would overtake the slow reads that already wait.
     if (left.length > 0) this.#queue.sort((a, b) => a.id - b.id)
     if (!this.#wasReady) for (const read of this.#queue) postpone(read)
@@ -434,7 +447,13 @@ export class ReaderPool implements SqlActivity {
     this.#threads.delete(thread)
     this.#overdue.delete(thread)
     running?.settle(reason)
-    this.#queue.unshift(...left.filter(({ isSettled }) => !isSettled))
+    this.#requeue(left.filter(({ isSettled }) => !isSettled))
+  }
+
+  /** A light turn is good for one thread. Otherwise, the many light turns of a share could occupy all threads. */
+  #requeue(reads: readonly Read[]): void {
+    this.#queue.unshift(...reads.filter(({ isLight }) => !isLight))
+    for (const read of reads) if (read.isLight) read.takeFullTurn?.()
   }
 
   #checkBusy(): void {
@@ -442,7 +461,7 @@ export class ReaderPool implements SqlActivity {
     const now = performance.now()
     for (const thread of [...this.#threads]) {
       const isLong = thread.ranForMs(now) >= LONG_MS
-      if (isLong || this.shares.delaysOthers(thread, now)) this.#queue.unshift(...thread.withdraw())
+      if (isLong || this.shares.delaysOthers(thread, now)) this.#requeue(thread.withdraw())
       if (isLong) this.#endIfOverdue(thread, now)
     }
     const threads = [...this.#threads]
@@ -499,10 +518,10 @@ export class ReaderPool implements SqlActivity {
 }
 
 /** The time limit of a read includes neither the start of the first thread nor the wait for a turn. */
-function postpone(read: Read): void {
+function postpone(read: Read, sinceMs = read.askedMs): void {
   const { request } = read
   if (request.kind !== 'query' || request.options.deadlineMs === undefined) return
-  const deadlineMs = request.options.deadlineMs + performance.now() - read.askedMs
+  const deadlineMs = request.options.deadlineMs + performance.now() - sinceMs
   read.request = { ...request, options: { ...request.options, deadlineMs } }
 }
 

@@ -29,6 +29,10 @@ export interface Read {
   isSlow?: boolean
   /** It has waited with others for an additional thread to start. */
   isDelayed?: boolean
+  /** Its turn is a light one, see `read-shares.ts`. */
+  isLight?: boolean
+  /** Ends its turn, and queues it for a full one. */
+  takeFullTurn?: () => void
   /** Takes the rows of a stream. Call `next` for another piece. @default they are collected for the response */
   readonly take?: ((piece: ResultPiece, next: () => void) => void) | undefined
 }
