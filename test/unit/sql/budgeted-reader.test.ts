@@ -1,6 +1,7 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
-import { NEWEST_LEVEL } from '../../../src/base/index.ts'
+import { Counters, NEWEST_LEVEL } from '../../../src/base/index.ts'
+import { WorkerReads } from '../../../src/server/workers/bridge/reads.ts'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { batchRequest, type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
 import { FileView } from '../../../src/sql/pages/file-view.ts'
@@ -26,7 +27,8 @@ class TwoThreads {
   readonly #state = new PublishedState()
   readonly #words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
   readonly feed = new VersionFeed(this.#state, this.#words, () => {})
-  readonly reader = new BudgetedReader({ sqlite: sqliteCode(), words: this.#words, pageFile: undefined })
+  readonly init = { sqlite: sqliteCode(), words: this.#words, pageFile: undefined }
+  readonly reader = new BudgetedReader(this.init)
   #index = 0
 
   constructor() {
@@ -192,4 +194,43 @@ it('gives up on a batch with large results', () => {
     expect(batch('SELECT filling FROM t')).toBeDefined()
     expect(batch('SELECT filling FROM t', 'SELECT filling FROM t')?.length).toBeUndefined()
   })
+})
+
+it('uses a speculative read only if the main thread admits it at the same version', async () => {
+  const threads = new TwoThreads()
+  const query = vi.spyOn(BudgetedReader.prototype, 'query')
+  let respond = () => {}
+  const call = async (method) => {
+    if (method === 'describe') return { init: threads.init, revision: new Int32Array(1) }
+    await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
+    return respond()
+  }
+  const reads = new WorkerReads({ open: async () => ({ call, tell() {} }) }, new Counters())
+  onTestFinished(() => {
+    reads.close()
+    query.mockRestore()
+  })
+  const grant = (admitted = ['trusted']) => ({ admitted, update: threads.feed.next() })
+  const read = async (response = grant) => {
+    let early = 0
+    query.mockClear()
+    respond = () => {
+      early = query.mock.calls.length
+      return response()
+    }
+    const { results } = await reads.attempt('linearizable', readOf('SELECT max(v) FROM t'), undefined)
+    return { value: results?.[0].values[0][0], early, runs: query.mock.calls.length }
+  }
+  const afterWrite = () => {
+    threads.write('UPDATE t SET v = 7')
+    return grant()
+  }
+  await read()
+  await read()
+  expect(await read()).toEqual({ value: 0, early: 1, runs: 1 })
+  expect(await read(afterWrite)).toEqual({ value: 7, early: 1, runs: 2 })
+  for (const rejection of [() => undefined, () => grant([undefined])]) {
+    expect(await read()).toEqual({ value: 7, early: 0, runs: 1 })
+    expect(await read(rejection)).toEqual({ value: undefined, early: 1, runs: 1 })
+  }
 })

@@ -4,6 +4,9 @@
  *
  * Its response may include a permit: until a word in shared memory changes, trusted callers need no request at all. The main
  * thread changes that word before it acknowledges a write, so every caller reads its own writes.
+ *
+ * Without a permit, a single trusted read runs speculatively during that round trip. Its result only counts if the main thread
+ * then admits it, and names the version that it has read.
  */
 
 import { LOOKUP_PERMIT_MS, type LookupCaller, type LookupLevel } from '../../../api/index.ts'
@@ -50,7 +53,15 @@ interface Group {
   requests: number
   reads: number
   isIdle: boolean
+  /** The last request admitted a trusted caller, without a permit or a new version, so the next probably will too. */
+  isPredictable?: boolean
   permit?: { readonly revision: number | undefined; readonly stamp: number; readonly endsMs: number }
+}
+
+interface Speculation {
+  readonly stamp: number
+  readonly scheduled: NodeJS.Immediate
+  attempt?: ReadAttempt | undefined
 }
 
 export class WorkerReads {
@@ -86,7 +97,13 @@ export class WorkerReads {
     group.isIdle = false
     // The reads of one turn of the event loop share a request, and run together, which keeps SQLite in the CPU's caches.
     if (group.waiting.length === 0) setImmediate(() => void this.#serve(opened, group))
-    return new Promise((resolve) => group.waiting.push({ read, caller, resolve }))
+    return new Promise((settle) => {
+      const resolve = (attempt: ReadAttempt): void => {
+        if (attempt.results !== undefined) this.#counters.add('http', 'lookups')
+        settle(attempt)
+      }
+      group.waiting.push({ read, caller, resolve })
+    })
   }
 
   /** Call this when the thread no longer serves the port. */
@@ -138,23 +155,47 @@ export class WorkerReads {
     })
     if (waiting.length === 0) return
     const endsMs = performance.now() + LOOKUP_PERMIT_MS
+    let speculation: Speculation | undefined
     group.requests++
     try {
       const callers = waiting.map(({ caller }) => caller)
+      const granting = opened.share.call('grant', { level, namespace, callers, reads })
+      speculation = this.#speculate(opened, group, waiting)
+      group.isPredictable = false
       // Updates must be applied in order, so nothing else is awaited before `move`.
-      const grant = await opened.share.call('grant', { level, namespace, callers, reads })
+      const grant = await granting
       if (grant === undefined) return
       const update = grant.update as VersionUpdate
       this.servedBy = grant.servedBy
+      const isTrusted = grant.admitted[0] === 'trusted'
+      group.isPredictable =
+        isTrusted && grant.permitRevision === undefined && update.stamp === group.permit?.stamp
       group.permit = { revision: grant.permitRevision, stamp: update.stamp, endsMs }
-      opened.reader.move(update, () => this.#runAll(opened, waiting, grant.admitted))
+      const early = isTrusted && speculation?.stamp === update.stamp ? speculation.attempt : undefined
+      opened.reader.move(update, () => {
+        if (early === undefined) this.#runAll(opened, waiting, grant.admitted)
+        else waiting[0]?.resolve(early)
+      })
     } catch {
       // The main thread reports why it cannot serve them.
     } finally {
+      clearImmediate(speculation?.scheduled)
       for (const { resolve } of waiting) resolve({})
       group.requests--
       void this.#serve(opened, group)
     }
+  }
+
+  /** Call this after the request for a version, so that the outbox sends that first. */
+  #speculate(opened: Opened, group: Group, [only, other]: readonly Waiting[]): Speculation | undefined {
+    if (!group.isPredictable || group.permit === undefined) return undefined
+    if (only === undefined || only.caller !== undefined || other !== undefined) return undefined
+    const { stamp } = group.permit
+    const scheduled = setImmediate(() => {
+      speculation.attempt = opened.reader.ifCurrent(stamp, () => this.#run(opened, only.read, true))
+    })
+    const speculation: Speculation = { stamp, scheduled }
+    return speculation
   }
 
   #runAll(opened: Opened, waiting: readonly Waiting[], admitted: readonly (string | undefined)[]): void {
@@ -171,7 +212,6 @@ export class WorkerReads {
   #run({ share, reader }: Opened, read: BudgetedRead, isCounted: boolean): ReadAttempt {
     const beganMs = performance.now()
     const results = reader.query(read)
-    if (results !== undefined) this.#counters.add('http', 'lookups')
     if (this.#usage.size === 0) setTimeout(() => this.#report(share), LOOKUP_PERMIT_MS).unref()
     const usage = this.#usage.get(read.namespace) ?? { requests: 0, readTimeMs: 0 }
     this.#usage.set(read.namespace, usage)
