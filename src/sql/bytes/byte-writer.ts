@@ -33,11 +33,6 @@ export class ByteWriter {
     return this.#scratch.subarray(0, this.#length)
   }
 
-  /** The same as a string, with one character for each byte. */
-  latin1(): string {
-    return this.#bytes.toString('latin1', 0, this.#length)
-  }
-
   /** Returns everything written since the last call, in memory that nobody else uses. */
   take(): Uint8Array<ArrayBuffer> {
     const scratch = this.#scratch

@@ -1,11 +1,27 @@
 /** The start-up data of the SQL workers, and how calls travel between them and the main thread. */
 import type { Worker } from 'node:worker_threads'
-import { type Callable, CallClient, type Remote } from '../../base/index.ts'
+import { type CallAnswer, type Callable, CallClient, type CallError, type Remote } from '../../base/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
+import type { PackedItems } from '../engine/apply-batch.ts'
+import type { Publication } from '../engine/publication.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
+import type { ReaderVersions } from '../pages/versions.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
 import type { AnySqlResult, SqlOperations } from '../types.ts'
 import type { ReaderWorkerInit } from './reader-protocol.ts'
+
+export interface ApplyArgs {
+  readonly items: PackedItems
+  /** The versions that readers use now. */
+  readonly readers: ReaderVersions
+}
+
+export type EngineResponse =
+  /** The state to which the following responses refer. */
+  | { readonly published: Publication }
+  /** The engine has failed outside of a call. */
+  | { readonly failed: CallError }
+  | CallAnswer
 
 /** The role of a worker. `scratch.ts` and `known-blocks.ts` describe the last two. */
 export type WorkerInit =

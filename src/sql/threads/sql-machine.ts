@@ -44,10 +44,9 @@ import type {
   SqlStatement,
 } from '../types.ts'
 import { ApplyProgress } from './apply-progress.ts'
-import { type EngineResponse, packRequests, unpackResponses } from './brief-messages.ts'
 import type { BudgetedReaderInit } from './budgeted-reader.ts'
 import { DraftPool } from './draft-pool.ts'
-import { OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
+import { type EngineResponse, OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
 import { ReaderPool, type SpawnReader } from './reader-pool.ts'
 import { FEED, type VersionFeed, type VersionUpdate } from './version-feed.ts'
 import type { EngineCalls } from './worker-host.ts'
@@ -188,9 +187,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     // Calls of one turn of the event loop share a message.
     const outbox = new Outbox<CallMessage>(
       (calls, transfer) => {
-        if (worker !== this.#worker) return
-        if (transfer.length > 0) worker.postMessage(calls, transfer)
-        else worker.postMessage(packRequests(calls))
+        if (worker === this.#worker) worker.postMessage(calls, transfer)
       },
       (flush) => queueMicrotask(flush),
     )
@@ -199,7 +196,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#engine = this.#client.root()
     this.#failure = undefined
     const fail = (error: unknown): void => this.#giveUp(worker, engineFailed('the SQL worker failed', error))
-    worker.on('message', (message) => this.#receive(worker, unpackResponses(message)))
+    worker.on('message', (responses) => this.#receive(worker, responses))
     worker.on('messageerror', fail).on('error', fail)
     worker.on('exit', (code) => fail(new Error(`its thread ended with code ${code}`)))
   }

@@ -17,7 +17,7 @@ import { engineFailed, snapshotInvalid, tooManyDigests } from '../errors.ts'
 import { SQL_DIGESTS_MAX } from '../limits.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
 import type { SqlOperations, SqlResult } from '../types.ts'
-import type { ApplyArgs, EngineResponse } from './brief-messages.ts'
+import type { ApplyArgs, EngineResponse } from './protocol.ts'
 import { OPERATIONS, transferable } from './protocol.ts'
 
 /** One read of a snapshot returns 1 MiB, which takes about a millisecond, or less if it takes longer. */

@@ -9,7 +9,6 @@ import { engineFailed, readFailed } from '../errors.ts'
 import { PageFile } from '../pages/page-disk.ts'
 import { compileByLevel, compileSqlite } from '../sqlite/sqlite-binary.ts'
 import { ApplyProgress } from './apply-progress.ts'
-import { packResponses, unpackRequests } from './brief-messages.ts'
 import { draftCalls } from './draft-thread.ts'
 import { transferable, type WorkerData } from './protocol.ts'
 import { ReadEngine, ReaderHost } from './reader-host.ts'
@@ -44,11 +43,8 @@ function serveEngine(init: Extract<WorkerData, { role: 'engine' }>): void {
     { binary: compileByLevel(sqlite), isShared: true, disk, onEntry: new ApplyProgress(init.progress).begin },
     { foreignKeys, outcomeLimits },
   )
-  const host = new WorkerHost(engine, (responses, transfer) => {
-    if (transfer.length > 0) port.postMessage(responses, transfer)
-    else port.postMessage(packResponses(responses))
-  })
-  port.on('message', (message) => host.handle(unpackRequests(message)))
+  const host = new WorkerHost(engine, (responses, transfer) => port.postMessage(responses, transfer))
+  port.on('message', (calls) => host.handle(calls))
   if (disk === undefined) return
   setInterval(() => host.maintain(() => engine.warmCache()), WARM_MS)
   const reclaim = (): void => {

@@ -4,8 +4,7 @@ import { unpackItems } from '../../../src/sql/engine/apply-batch.ts'
 import { SqlEngine } from '../../../src/sql/engine/engine.ts'
 import { SqlEntryDecoder } from '../../../src/sql/engine/entry-codec.ts'
 import { compileSqlite } from '../../../src/sql/sqlite/sqlite-binary.ts'
-import { type ApplyArgs, unpackRequests } from '../../../src/sql/threads/brief-messages.ts'
-import type { WorkerData } from '../../../src/sql/threads/protocol.ts'
+import type { ApplyArgs, WorkerData } from '../../../src/sql/threads/protocol.ts'
 import { ReadEngine, ReaderHost } from '../../../src/sql/threads/reader-host.ts'
 import type { ReadBatch } from '../../../src/sql/threads/reader-protocol.ts'
 import { WorkerHost } from '../../../src/sql/threads/worker-host.ts'
@@ -24,8 +23,7 @@ function obey(statements: readonly SqlStatement[]): void {
 if (init.role === 'engine') {
   const engine = new SqlEngine({ binary: compileSqlite(init.sqlite.at(-1)), isShared: true }, init)
   const host = new WorkerHost(engine, post)
-  parentPort?.on('message', (message) => {
-    const calls = unpackRequests(message)
+  parentPort?.on('message', (calls) => {
     for (const call of calls) {
       if (call.kind !== 'call' || call.method !== 'apply') continue
       for (const items of unpackItems((call.args as ApplyArgs).items, new SqlEntryDecoder())) {
