@@ -1,7 +1,6 @@
 import { globSync, readFileSync } from 'node:fs'
 import { matchesGlob } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { setFlagsFromString } from 'node:v8'
 import { configDefaults, defineConfig } from 'vitest/config'
 import { generateCodecs } from './scripts/generate-proto.ts'
 import { bundledThreads } from './test/bundled-threads.ts'
@@ -26,10 +25,6 @@ const MOCKS = globSync('test/**/*.test.ts', { cwd: import.meta.dirname }).filter
 
 const isInProcesses = (path: string): boolean => PROCESSES.some((pattern) => matchesGlob(path, pattern))
 
-// See src/cli/v8-tuning.ts. It applies to the programs that run the tests, too.
-const STABLE = '--no-sparkplug'
-setFlagsFromString(STABLE)
-
 /**
  * By default, V8 collects the whole heap after every 64 MB of new buffers, which is a few instances of SQLite. That
  * takes half of the CPU time of tests that create many.
@@ -46,7 +41,7 @@ const THROUGHPUT = ['--single-threaded-gc', '--no-incremental-marking', '--no-fl
 export default defineConfig({
   plugins: [bundledThreads()],
   test: {
-    execArgv: [STABLE, ...LARGE_HEAP, ...THROUGHPUT],
+    execArgv: [...LARGE_HEAP, ...THROUGHPUT],
     // Clusters often wait for timers and disks, so two workers would leave two cores partly idle.
     maxWorkers: 3,
     sequence: { sequencer: FileOrder },

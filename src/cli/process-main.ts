@@ -4,10 +4,10 @@ import { type Command, CommanderError, Help } from 'commander'
 import { CONNECTING, DebrosError, errorMessage, hasErrorCode } from '../base/index.ts'
 import { EXIT_FAILURE, EXIT_OK, EXIT_USAGE, exitCodeOf } from './exit-codes.ts'
 import { type Io, processIo } from './io.ts'
-import { avoidBaselineCompiler } from './v8-tuning.ts'
+import { avoidBaselineCrash } from './v8-tuning.ts'
 
 export async function runProcess(run: (io: Io) => Promise<number>): Promise<void> {
-  avoidBaselineCompiler()
+  avoidBaselineCrash()
   const { autoSelectFamilyAttemptTimeout: timeoutMs } = CONNECTING
   setDefaultAutoSelectFamilyAttemptTimeout(Math.max(getDefaultAutoSelectFamilyAttemptTimeout(), timeoutMs))
   for (const stream of [process.stdout, process.stderr]) {

@@ -47,12 +47,18 @@ export function optimizeSqliteLater(): void {
   setFlagsFromString(`--wasm-tiering-budget=${WASM_TIERING_BUDGET}`)
 }
 
-/**
- * Turns off V8's baseline compiler. With it, Node 24 to 26 occasionally crash in the garbage collector, mostly while a
- * program starts: https://github.com/nodejs/node/issues/62393. Starting does not take longer without it.
- */
-export function avoidBaselineCompiler(): void {
-  setFlagsFromString('--no-sparkplug')
+/** The first minor version of each line whose `BaselineOutOfLinePrologue` was checked to have the fix. */
+const BASELINE_FIXED_IN: Readonly<Record<number, number>> = { 24: 24, 26: 15 }
+
+/** Whether V8's baseline compiler can crash the garbage collector: https://github.com/nodejs/node/issues/62393. */
+export function hasBaselineCrash(version = process.versions.node): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number)
+  return major <= 26 && minor < (BASELINE_FIXED_IN[major] ?? Number.POSITIVE_INFINITY)
+}
+
+/** Where the baseline compiler is safe, it stays on, because it shortens a node's warm-up. */
+export function avoidBaselineCrash(): void {
+  if (hasBaselineCrash()) setFlagsFromString('--no-sparkplug')
 }
 
 /**

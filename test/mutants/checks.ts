@@ -62,7 +62,7 @@ const SIMULATOR = [
   '--experimental-transform-types',
   '--disable-warning=ExperimentalWarning',
   // As in `npm run sim`.
-  ...['--no-sparkplug', '--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024'],
+  ...['--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024'],
   'test/sim/main.ts',
 ]
 

@@ -119,5 +119,5 @@ test.runIf(process.platform === 'linux').each(['18', '20'])(
 
 async function runExample(project: string, name: string, peers = ''): Promise<string> {
   const env = `BOOTSTRAP_PEERS=${peers}`
-  return await run(project, 'env', env, process.execPath, '--no-sparkplug', '--no-warnings', `src/${name}.ts`)
+  return await run(project, 'env', env, process.execPath, '--no-warnings', `src/${name}.ts`)
 }

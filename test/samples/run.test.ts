@@ -32,7 +32,7 @@ function temporaryProject(): string {
 }
 
 test('samples - all run on the cluster of "make run", in the order of the pages', TIMEOUT, async () => {
-  const main = [process.execPath, '--no-sparkplug', '--no-warnings', 'test/samples/main.ts']
+  const main = [process.execPath, '--no-warnings', 'test/samples/main.ts']
   const output = await run(inOwnNetwork(main) ?? main)
   expect(output).toMatch(new RegExp(`^README.md, round ${runs(2, 1)}`, 'm'))
 })
