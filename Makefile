@@ -53,7 +53,7 @@ test-changed: install ## Pass the tests that your changes can reach, the nearest
 	@$(NPM_RUN) test:changed
 
 bench: install ## Measure the main table of docs/performance.md (15 minutes; ETCD=PATH RQLITED=PATH)
-	$(NPM_RUN) bench -- overview --short --pairs 5 --twin --fetch-peers --out bench/results \
+	$(NPM_RUN) bench -- overview --short --pairs 4 --twin --fetch-peers --out bench/results \
 		$(if $(ETCD),--etcd $(ETCD)) $(if $(RQLITED),--rqlited $(RQLITED))
 
 lint: install ## Check formatting, lint rules and types

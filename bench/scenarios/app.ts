@@ -21,11 +21,11 @@ const APIS: Readonly<Record<AppApi, string>> = {
   library: 'library',
 }
 
-/** `wanted` is the ratio to rqlite, over its API. */
+/** `wanted` is the ratio to rqlite, over its API. Few clients come first, because their small batches warm up Raft sooner. */
 const MIXES = [
-  { withWrites: true, clients: 32, wanted: 1.3 },
-  { withWrites: true, clients: 4, wanted: 1.1 },
   { withWrites: false, clients: 32, wanted: 1.8 },
+  { withWrites: true, clients: 4, wanted: 1.1 },
+  { withWrites: true, clients: 32, wanted: 1.3 },
 ] as const
 
 export interface AppCase extends Pick<Row, 'id' | 'label'> {
@@ -100,9 +100,9 @@ export async function appRows(
 
 /** In requests: more if the row uses code that the previous one did not. */
 function warmUpOf({ api, withWrites, withRules }: AppCase, previous?: AppCase): number {
-  if (previous === undefined || previous.isCold) return 120_000
+  if (previous === undefined || previous.isCold) return 100_000
   if (api !== previous.api || (withWrites && !previous.withWrites)) return 50_000
-  return withRules === previous.withRules ? 0 : 15_000
+  return withRules === previous.withRules ? 30_000 : 15_000
 }
 
 /** Each sample starts when all nodes are ready, and is not interrupted: V8 would compile during other systems' turns. */

@@ -56,7 +56,7 @@ export function hasBaselineCrash(version = process.versions.node): boolean {
   return major <= 26 && minor < (BASELINE_FIXED_IN[major] ?? Number.POSITIVE_INFINITY)
 }
 
-/** Where the baseline compiler is safe, it stays on, because it shortens a node's warm-up. */
+/** Turns the baseline compiler off where it is not safe. */
 export function avoidBaselineCrash(): void {
   if (hasBaselineCrash()) setFlagsFromString('--no-sparkplug')
 }
