@@ -18,7 +18,7 @@ const USUAL_MS: Readonly<Record<string, number>> = {
 }
 const OTHERS_MS = 20_000
 /** They have commands of their own. */
-const EXCLUDED = /^test\/(upgrades|release|conformance\/(rqlite|gateway|libp2p|libsql|storage))\//
+const EXCLUDED = /^test\/(upgrades|release|conformance\/(rqlite|frameworks|gateway|libp2p|libsql|storage))\//
 
 const git = (...args: readonly string[]): readonly string[] =>
   execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).split('\n').filter(Boolean)

@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url'
 import type { Change } from './changes.ts'
 import { DEVICE_WRITES } from './device-writes.ts'
 import { FAILURES } from './failures.ts'
+import { LIBSQL } from './libsql.ts'
 import { METER } from './meter.ts'
 import { ROW_SECURITY } from './row-security.ts'
 
@@ -35,6 +36,8 @@ const NOT_IN_BINARYEN = ['--no-stack-ir', '--enable-bulk-memory-opt', '--enable-
 interface Build {
   readonly name: string
   readonly options: readonly string[]
+  /** For the compiler. */
+  readonly flags?: readonly string[]
   readonly functions: readonly string[]
   readonly changes: readonly Change[]
 }
@@ -124,9 +127,11 @@ const BUILDS: readonly Build[] = [
   RULES_5,
   {
     name: 'rules-6',
-    options: [...RULES_5.options, 'DEBROS_FAILURES'],
-    functions: [...RULES_5.functions, 'debros_change_clock', 'debros_changed_at'],
-    changes: [...RULES_5.changes, ...FAILURES],
+    options: [...RULES_5.options, 'DEBROS_FAILURES', 'DEBROS_LIBSQL'],
+    // Only vectors.c uses SIMD.
+    flags: ['-msimd128', '-fno-vectorize', '-fno-slp-vectorize', '-ffp-contract=off'],
+    functions: [...RULES_5.functions, 'debros_change_clock', 'debros_changed_at', 'debros_safe_drops'],
+    changes: [...RULES_5.changes, ...FAILURES, ...LIBSQL],
   },
 ]
 
@@ -193,7 +198,7 @@ function compile(build: Build, source: string): Buffer {
   const changed = build.changes.reduce((text, [part, by]) => replaceOnce(text, part, by), source)
   writeFileSync(join(folder, 'sqlite3.c'), changed)
   const options = build.options.map((option) => `-D${option}`)
-  run('emcc', ['-O3', ...options, '-c', 'sqlite.c', '-o', 'sqlite.o'], folder)
+  run('emcc', ['-O3', ...(build.flags ?? []), ...options, '-c', 'sqlite.c', '-o', 'sqlite.o'], folder)
   const exported = build.functions.map((name) => `_${name}`).join()
   const output = join(folder, 'out.wasm')
   const inputs = ['sqlite.o', ...mathematics()]

@@ -98,3 +98,10 @@ int emscripten_resize_heap(size_t size){
 #ifdef DEBROS_FAILURES
 #include "failures.c"
 #endif
+
+#ifdef DEBROS_LIBSQL
+#include "settings.c"
+#include "safe-drops.c"
+#include "vectors.c"
+#include "vector-search.c"
+#endif

@@ -40,13 +40,23 @@ export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction {
   })
 }
 
-export function encodeBatchResponse({ results, state, transaction }: BatchResponse): Uint8Array {
-  return BatchReply.encode({ results: results.map(resultToWire), state: stateToWire(state), transaction })
+export function encodeBatchResponse({ results, state, transaction, safeDrops }: BatchResponse): Uint8Array {
+  return BatchReply.encode({
+    results: results.map(resultToWire),
+    state: stateToWire(state),
+    transaction,
+    safeDrops,
+  })
 }
 
 export function decodeBatchResponse(bytes: Uint8Array): BatchResponse {
-  const { results, state, transaction } = BatchReply.decode(bytes)
-  return { results: results.map(resultFromWire), state: stateFromWire(state), transaction }
+  const { results, state, transaction, safeDrops } = BatchReply.decode(bytes)
+  return {
+    results: results.map(resultFromWire),
+    state: stateFromWire(state),
+    transaction,
+    ...(safeDrops && { safeDrops }),
+  }
 }
 
 export function encodeDescription(description: StatementDescription | StepError): Uint8Array {

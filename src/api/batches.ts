@@ -50,7 +50,10 @@ export interface InTransaction {
   readonly transaction?: TransactionHandle | undefined
 }
 
-export interface BatchResponse extends BatchOutcome, InTransaction {}
+export interface BatchResponse extends BatchOutcome, InTransaction {
+  /** Set if the steps have turned foreign keys off, although DROP TABLE on libSQL streams would keep child rows anyway. */
+  readonly safeDrops?: boolean | undefined
+}
 
 /** Errors of statements are results. Rejections are as in `DatabaseService`, and say whether anything was applied. */
 export interface BatchService {

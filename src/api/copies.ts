@@ -87,6 +87,8 @@ export interface CopyRequest {
   readonly have?: CopyDigests
   /** Report tables that cannot be synced in `live.closed`, and sync the others. @default false: the feed fails */
   readonly acceptsClosed?: boolean
+  /** Whether to include vector indexes, which replicas of 0.2.0 cannot create. @default false */
+  readonly acceptsVectors?: boolean
 }
 
 export interface CopyDigests {
@@ -194,10 +196,12 @@ export function copyRequestToWire({
   from,
   have,
   acceptsClosed = false,
+  acceptsVectors = false,
 }: CopyRequest): Uint8Array {
   return ClientCopyRequest.encode({
     device,
     acceptsClosed,
+    acceptsVectors,
     tables: tables.map(({ name, where = [], columns, schema }) => ({
       name,
       where: conditionsToWire(where),
@@ -210,10 +214,11 @@ export function copyRequestToWire({
 }
 
 export function copyRequestFromWire(bytes: Uint8Array): CopyRequest {
-  const { device, tables, from, have, acceptsClosed } = ClientCopyRequest.decode(bytes)
+  const { device, tables, from, have, acceptsClosed, acceptsVectors } = ClientCopyRequest.decode(bytes)
   return {
     device,
     ...(acceptsClosed && { acceptsClosed }),
+    ...(acceptsVectors && { acceptsVectors }),
     tables: tables.map(({ name, where, columns, schema }) => ({
       name,
       where: conditionsFromWire(where),

@@ -225,6 +225,10 @@ export interface CheckupFindings {
   readonly unsafeRules?: readonly string[]
   /** Namespaces with a rule that no longer compiles. */
   readonly brokenRules?: readonly string[]
+  /** Namespaces that declare foreign keys, but do not enforce them by default. */
+  readonly unenforcedKeys?: readonly string[]
+  /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */
+  readonly orphanedRows?: readonly string[]
   /** Namespaces from before feature level 5 whose untrusted callers lack limits, each followed by the flags that set them. */
   readonly missingLimits?: readonly string[]
 }

@@ -26,7 +26,8 @@
  *            interactive transactions, and ALTER COLUMN.
  *   6        Another build of SQLite. A statement fails as in plain SQLite, whichever way its budget is counted, and
  *            captured changes are those that SQLite has kept. Remembered errors have codes and reasons. The plans and
- *            outcomes of batches are protobuf messages.
+ *            outcomes of batches are protobuf messages. Stored settings of namespaces, DROP TABLE without foreign-key
+ *            actions, and vectors.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -41,7 +42,7 @@ export const NEWEST_LEVEL = 6
  * A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 6
+export const REVISION = 7
 
 /** By level. Nodes of 0.2.0 only accept level 5 with its last revision, and earlier levels had none. */
 const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }
@@ -99,6 +100,9 @@ export const TIMELINE_LEVEL = 5
 
 /** The feature level from which the log says whether foreign keys are enforced. */
 export const FOREIGN_KEYS_LEVEL = 5
+
+/** The feature level that added the stored settings of namespaces, and DROP TABLE without foreign-key actions. */
+export const STORED_SETTINGS_LEVEL = 6
 
 /** The feature level whose build of SQLite enforces row-level security. */
 export const ROW_SECURITY_LEVEL = 5

@@ -36,6 +36,8 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   query: async (context) => (await import('./services/command-sql.ts')).addQueryCommand(context),
   exec: async (context) => (await import('./services/command-sql.ts')).addExecCommand(context),
   migrate: async (context) => (await import('./migrate/command-migrate.ts')).addMigrateCommand(context),
+  'foreign-keys': async (context) =>
+    (await import('./access/command-foreign-keys.ts')).addForeignKeysCommand(context),
   types: async (context) => (await import('./services/command-types.ts')).addTypesCommand(context),
   backup: async (context) => (await import('./backup/command-backup.ts')).addBackupCommand(context),
   restore: async (context) => (await import('./backup/command-restore.ts')).addRestoreCommand(context),

@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: 'c54d79499e808bcc274f15c35c7d21f32b7b15a62446450f776ea52e0ec19e8b',
+    sha256: '31f33525975de5e39d81bef17bb9734c65a39dbf002115e095bdce181b36f78b',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -12,7 +12,7 @@ import type {
 import type { Draft, DraftInit } from './drafts/types.ts'
 import type { SqlErrorResult } from './errors.ts'
 import type { ScrubStep } from './pages/scrub.ts'
-import type { EncodedPlan, RowCaller, SqlStatement, SqlValue } from './portable/index.ts'
+import type { EncodedPlan, RowCaller, SqlStatement, SqlValue, StoredSetting } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
@@ -386,6 +386,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
   draft(namespace: string, init: DraftInit): Promise<Draft>
   /** The size of a database without its free pages, after the last answered call. */
   usedBytes(namespace: string): number
+  /** In the newest version. */
+  hasSetting(namespace: string, name: StoredSetting): boolean
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
   /** For another thread of this process that reads the databases itself, with a `BudgetedReader`. */

@@ -218,10 +218,12 @@ describe('hrana over HTTP', () => {
     ])
   })
 
-  test('foreign keys are on, and turning them off for nothing is an error', async () => {
-    const [gateway, key] = [await serve(), await issue()]
+  test('foreign keys are on, and turning them off for nothing is an error until drops are safe', async () => {
+    const older = serveThrough(async (_, run) => ({ ...(await run()), safeDrops: undefined }))
+    const [gateway, key] = [await older.started, await issue()]
     const stream = httpStream(gateway, key)
     const [off, on] = ['PRAGMA foreign_keys=OFF', 'PRAGMA foreign_keys']
+    expect(await httpStream(await serve(), key).run(on, off, CLOSE)).toEqual(['1', 'ok', 'ok'])
     expect(await stream.run(on, off, CLOSE)).toEqual(['1', 'SQL_REFUSED', 'ok'])
     expect(await stream.run(off)).toEqual(['ok'])
     expect(await stream.run(on, CLOSE)).toEqual(['0', 'ok'])

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
-import { RuleCheckup } from '../../src/node/status/checkups.ts'
+import { DatabaseCheckups } from '../../src/node/status/database-checkups.ts'
 import { checkRules, diagnose } from '../../src/server/console/index.ts'
 import { compileSqlite, RULED_QUESTIONS, tablesRead } from '../../src/sql/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
@@ -166,8 +166,8 @@ test('rules for apps - doctor warns of feature level 4 where there are rules', a
   })
   const { engine } = database
   const sql = { stats: async () => engine.stats(), queryAt: async (...args) => engine.queryAt(...args) }
-  const at = (inForce: number) => new RuleCheckup({ sql, featureLevel: { inForce } }).findings()
-  expect(await at(5)).toEqual({ unsafeRules: [], brokenRules: [] })
+  const at = (inForce: number) => new DatabaseCheckups({ sql, featureLevel: { inForce } }).findings()
+  expect(await at(5)).toMatchObject({ unsafeRules: [], brokenRules: [] })
   const [checkup] = await node.cluster.checkups()
   const findings = diagnose([{ ...checkup, found: { ...checkup.found, ...(await at(4)) } }])
   expect(findings.filter(({ kind }) => kind === 'rules')).toMatchObject([

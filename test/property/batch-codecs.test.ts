@@ -29,7 +29,10 @@ const state = fc.record({
   lastInsertId: int64,
   changes: int64,
   totalChanges: int64,
-  settings: fc.dictionary(fc.constantFrom(...SESSION_SETTINGS.keys()), fc.constantFrom(0, 1)),
+  settings: fc.dictionary(
+    fc.constantFrom(...[...SESSION_SETTINGS.keys()].filter((name) => name !== 'lost_temporary')),
+    fc.constantFrom(0, 1),
+  ),
 })
 const { condition } = fc.letrec((tie) => ({
   condition: fc.oneof(

@@ -6,6 +6,7 @@
  */
 import { expect, test } from 'vitest'
 import { type Finding, runSeed } from './noninterference/run.ts'
+import { searchBoth } from './noninterference/vectors.ts'
 
 const SECONDS = Number(process.env.NONINTERFERENCE_SECONDS ?? 0)
 /** Each takes about a second. */
@@ -44,6 +45,14 @@ test('noninterference - hidden rows affect nothing that a restricted caller obse
 
 test('noninterference - an automatic index computes no generated column of a hidden row', async () => {
   expect((await runSeed(29))?.problem).toBeUndefined()
+})
+
+test('noninterference - vector_top_k gives the results and errors of a table with only the visible rows', () => {
+  for (let seed = FIRST; seed < FIRST + 20; seed++) {
+    const { restricted, expected } = searchBoth(seed)
+    expect(restricted, `seed ${seed}`).toEqual(expected)
+    expect(expected.filter(([, result]) => Array.isArray(result)).length).toBeGreaterThan(10)
+  }
 })
 
 // Entries of feature level 4 still replay with its flaws. A change of the generators needs new seeds here.

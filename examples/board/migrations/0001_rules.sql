@@ -1,3 +1,6 @@
+-- Enforces REFERENCES for every client.
+PRAGMA debros_foreign_keys = ON;
+
 -- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
 -- claim('email') is a verified address: logins.json rejects other tokens.
 -- Rules also check types and sizes, because rows sync to other people's devices. length() would stop at a NUL.

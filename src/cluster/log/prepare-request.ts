@@ -56,7 +56,7 @@ interface PrepareOptions
     Pick<CountOptions, 'wholeText'>,
     RowSecurityOptions {
   /** Whether foreign keys are enforced by default. @default false */
-  readonly foreignKeys?: boolean
+  readonly foreignKeys?: (namespace: string) => boolean
 }
 
 /** Throws if the request is invalid on every node. */
@@ -67,7 +67,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   checkParameters(statements)
   const { caller } = options
   const inspection = inspect(statements)
-  checkSettings(inspection, options.foreignKeys)
+  if (inspection.settings.length > 0) checkSettings(inspection, options.foreignKeys?.(namespace))
   if (caller !== undefined) checkRestricted(caller, statements)
   const { transaction = false, qualifyColumns = false, executionTimeoutMs = 0 } = options
   const stepsMax = stepsIn(executionTimeoutMs)
@@ -136,7 +136,7 @@ function checkSettings({ settings }: RequestInspection, foreignKeys = false): vo
   if (lost === undefined) return
   const instead =
     lost.name === 'foreign_keys'
-      ? `; to ${lost.isOn ? '' : 'not '}enforce foreign keys in all requests, start every node with database.foreign_keys: ${lost.isOn} (rqlited: -fk=${lost.isOn})`
+      ? `; to ${lost.isOn ? '' : 'not '}enforce foreign keys in all requests, run "debros foreign-keys ${lost.isOn ? 'on' : 'off'}" for this namespace, or start every node with database.foreign_keys: ${lost.isOn} (rqlited: -fk=${lost.isOn})`
       : ''
   throw new DebrosError(
     'SQL_REFUSED',

@@ -168,13 +168,13 @@ export class CopyFeed extends LocalStream<CopyMessage> {
 
   #pieces(onlyDescribes: boolean): AsyncIterable<CopyPiece> {
     const { caller, namespace, request, sql } = this.#init
-    const { acceptsClosed, device } = request
+    const { acceptsClosed, acceptsVectors, device } = request
     const { isIndirect: tellsDigests, signal } = this.#visible
     const tables = request.tables.map(({ name, where = [], columns }) => {
       const have = onlyDescribes ? undefined : this.#digests?.get(name.toLowerCase())
       return { name, where, columns, have, schema: this.#schemas.get(name.toLowerCase()) }
     })
-    const read = { acceptsClosed, caller, device, onlyDescribes, tables, tellsDigests }
+    const read = { acceptsClosed, acceptsVectors, caller, device, onlyDescribes, tables, tellsDigests }
     return sql.copy(namespace, read, { signal })
   }
 

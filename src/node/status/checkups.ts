@@ -1,5 +1,4 @@
 import { basename } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { isBound } from '../../api/access/index.ts'
 import {
   type ArchiveService,
@@ -10,7 +9,7 @@ import {
 } from '../../api/index.ts'
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import type { OffSiteWriter } from '../../backup/index.ts'
-import { DEFAULT_NAMESPACE, errorMessage, ROW_SECURITY_LEVEL } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, errorMessage } from '../../base/index.ts'
 import { certificatesInUse } from '../../base/system/index.ts'
 import {
   type Consensus,
@@ -23,9 +22,9 @@ import type { MemberTable, PeerHost, Rpc } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { type LeftOutComponents, leftOutOf } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
-import { type RowCaller, tryRules } from '../../sql/portable/index.ts'
 import { CheckupAnswer } from '../../wire/index.ts'
 import type { Outbound } from '../outbound.ts'
+import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
 /** Every wallet may have a namespace. The next checkup shows more. */
@@ -52,12 +51,12 @@ export interface CheckupComponents {
 export class Checkups {
   readonly #components: CheckupComponents
   readonly #init: { readonly selfId: string; readonly version: string }
-  readonly #rules: RuleCheckup
+  readonly #databases: DatabaseCheckups
 
   constructor(components: CheckupComponents, init: { readonly selfId: string; readonly version: string }) {
     this.#components = components
     this.#init = init
-    this.#rules = new RuleCheckup(components)
+    this.#databases = new DatabaseCheckups(components)
     components.rpc.handle(METHOD, 'member', async () => CheckupAnswer.encode(await this.#own()))
   }
 
@@ -77,6 +76,8 @@ export class Checkups {
         claimedByWallets: own(found.claimedByWallets),
         unsafeRules: own(found.unsafeRules),
         brokenRules: own(found.brokenRules),
+        unenforcedKeys: own(found.unenforcedKeys),
+        orphanedRows: own(found.orphanedRows),
         missingLimits: own(found.missingLimits),
       },
     }))
@@ -138,7 +139,7 @@ export class Checkups {
       ),
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
-      ...(await this.#rules.findings()),
+      ...(await this.#databases.findings(consensus.isLeader)),
       missingLimits: this.#missingLimits(),
       tookMs: performance.now() - since,
       nowMs: Date.now(),
@@ -148,7 +149,7 @@ export class Checkups {
   #missingLimits(): string[] {
     const { logins, tenants } = this.#components.identity
     const claimed = [...tenants.stored.namespaces].filter((name) => logins.claimIn(name) !== undefined)
-    const missing = [...new Set([...this.#rules.ruled, ...claimed])].flatMap((name) => {
+    const missing = [...new Set([...this.#databases.ruled, ...claimed])].flatMap((name) => {
       const flags = limitFlags(tenants.exemptionsOf(name))
       return flags === '' ? [] : `${name} ${flags}`
     })
@@ -166,61 +167,5 @@ function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>)
     copyBehindMs,
     copyProblem,
     copyCannotDelete,
-  }
-}
-
-/** A checkup must answer in time, so with many namespaces it reports what the last complete scan found. */
-const WAIT_MS = 500
-/** After a slow scan, the next one waits for this many times as long. */
-const REST_FACTOR = 10
-
-/** Finds the namespaces whose rules are broken, or are enforced at a feature level that is unsafe. */
-export class RuleCheckup {
-  readonly #components: Pick<CheckupComponents, 'sql' | 'featureLevel'>
-  #found = { ruled: [] as string[], broken: [] as string[] }
-  #scanning: Promise<void> | undefined
-  #restsUntilMs = 0
-
-  constructor(components: Pick<CheckupComponents, 'sql' | 'featureLevel'>) {
-    this.#components = components
-  }
-
-  /** The namespaces with rules, as of the last call of `findings`. */
-  get ruled(): readonly string[] {
-    return this.#found.ruled
-  }
-
-  async findings(): Promise<{ unsafeRules: string[]; brokenRules: string[] }> {
-    if (performance.now() >= this.#restsUntilMs) {
-      this.#scanning ??= this.#scan()
-        .catch(() => {}) // a node that cannot read its databases has other findings
-        .finally(() => {
-          this.#scanning = undefined
-        })
-      await Promise.race([this.#scanning, sleep(WAIT_MS, undefined, { ref: false })])
-    }
-    const { ruled, broken } = this.#found
-    return {
-      unsafeRules: this.#components.featureLevel.inForce < ROW_SECURITY_LEVEL ? ruled : [],
-      brokenRules: broken,
-    }
-  }
-
-  async #scan(): Promise<void> {
-    const { sql } = this.#components
-    const beganMs = performance.now()
-    const found = { ruled: [] as string[], broken: [] as string[] }
-    for (const { name } of (await sql.stats()).namespaces) {
-      const query = async (texts: readonly string[], caller?: RowCaller) => {
-        const statements = texts.map((text) => ({ sql: text, positional: [], named: {} }))
-        return (await sql.queryAt(name, statements, caller && { caller })).results
-      }
-      const tried = await tryRules(query, { id: '' })
-      if (tried.length > 0) found.ruled.push(name)
-      if (tried.some(({ problems }) => problems.length > 0)) found.broken.push(name)
-    }
-    this.#found = found
-    const tookMs = performance.now() - beganMs
-    this.#restsUntilMs = tookMs > WAIT_MS ? performance.now() + tookMs * REST_FACTOR : 0
   }
 }

@@ -54,6 +54,8 @@ const NO_FINDINGS = {
   claimedByWallets: [],
   unsafeRules: [],
   brokenRules: [],
+  unenforcedKeys: [],
+  orphanedRows: [],
   missingLimits: [],
 }
 

@@ -2,6 +2,7 @@
 
 import type { Checkup, CheckupFindings } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
+import { unenforcedKeysWarning } from '../../sql/portable/index.ts'
 import { missingBackups } from './backup-notes.ts'
 
 export interface Finding {
@@ -13,6 +14,7 @@ export interface Finding {
     | 'clock'
     | 'data'
     | 'disk'
+    | 'foreign-keys'
     | 'leader'
     | 'limits'
     | 'links'
@@ -57,6 +59,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...answering.flatMap(logins),
     ...walletFindings(answering),
     ...rules(answering),
+    ...foreignKeys(answering),
   ]
 }
 
@@ -178,7 +181,14 @@ function logins({ id, found }: Answering): Finding[] {
 /** The entries that any member has in this list. */
 function named(
   answering: readonly Answering[],
-  list: 'unsafeRules' | 'brokenRules' | 'openToWallets' | 'claimedByWallets' | 'missingLimits',
+  list:
+    | 'unsafeRules'
+    | 'brokenRules'
+    | 'openToWallets'
+    | 'claimedByWallets'
+    | 'missingLimits'
+    | 'unenforcedKeys'
+    | 'orphanedRows',
 ): string[] {
   return [...new Set(answering.flatMap(({ found }) => found[list] ?? []))]
 }
@@ -201,6 +211,16 @@ function rules(answering: readonly Answering[]): Finding[] {
       next: `debros namespace limit ${command}`,
     })),
   ]
+}
+
+function foreignKeys(answering: readonly Answering[]): Finding[] {
+  return [
+    ...named(answering, 'unenforcedKeys').map(unenforcedKeysWarning),
+    ...named(answering, 'orphanedRows').map((namespace) => ({
+      problem: `the namespace "${namespace}" has foreign keys that are violated, or cannot be checked`,
+      next: `debros foreign-keys check --namespace ${namespace}`,
+    })),
+  ].map((finding) => ({ kind: 'foreign-keys', ...finding }))
 }
 
 function slowness({ id, found }: Answering): Finding[] {

@@ -24,7 +24,7 @@ import {
   invalidRequest,
   notConnected,
 } from './errors.ts'
-import { withHranaError } from './hrana/routes.ts'
+import { embeddedReplicaReply, withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
@@ -280,7 +280,7 @@ export class GatewayApplication implements HttpApplication {
       const file = await publicFile(publicDir, decodePart(path), request)
       if (file !== undefined) return file
     }
-    if (found === undefined) throw notFound()
+    if (found === undefined) return embeddedReplicaReply(path) ?? Promise.reject(notFound())
     const route = routeFor(found.routes, method)
     if (route === undefined) {
       const allow = allowedMethods(found.routes)

@@ -12,7 +12,13 @@ import {
   hasDraft,
   toStatement,
 } from '../../api/index.ts'
-import { BATCH_LEVEL, DEFAULT_NAMESPACE, hasErrorCode, withinLimits } from '../../base/index.ts'
+import {
+  BATCH_LEVEL,
+  DEFAULT_NAMESPACE,
+  hasErrorCode,
+  STORED_SETTINGS_LEVEL,
+  withinLimits,
+} from '../../base/index.ts'
 import {
   type CallerChecks,
   type CallLimits,
@@ -55,7 +61,15 @@ export class Batches implements GuardedBatches {
     components.rpc.handle(METHOD, 'member', (bytes) => this.#receive(TransactionCall.decode(bytes)))
   }
 
-  run: GuardedBatches['run'] = async ({ steps, state = NEW_SESSION, transaction }, options) => {
+  run: GuardedBatches['run'] = async (batch, options) => {
+    const response = await this.#run(batch, options)
+    const turnsKeysOff =
+      batch.state?.settings.foreign_keys === 1 && response.state.settings.foreign_keys === 0
+    const safeDrops = turnsKeysOff && this.#components.featureLevel.inForce >= STORED_SETTINGS_LEVEL
+    return safeDrops ? { ...response, safeDrops } : response
+  }
+
+  readonly #run: GuardedBatches['run'] = async ({ steps, state = NEW_SESSION, transaction }, options) => {
     const caller = this.#components.database.authorizeBatch(steps, options)
     // The statements as they were authorized, with their defaults.
     const batch = {

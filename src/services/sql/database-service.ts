@@ -347,8 +347,7 @@ export class SqlService implements GuardedDatabase {
     const { namespace = DEFAULT_NAMESPACE } = options
     // Not for a batch, whose requests were already accepted.
     if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
-    const { foreignKeys } = this.#components.stateMachine
-    const prepared = prepare('execute', inputs, { ...options, foreignKeys })
+    const prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
     const mayBeLarge = this.#checkWrite(prepared)
     const first = this.#sinceFirst()
     let mayHaveHappened = false
@@ -393,14 +392,20 @@ export class SqlService implements GuardedDatabase {
     options: SqlOptions,
     access = this.#authorize(mode, options),
   ): Prepared {
-    const { foreignKeys } = this.#components.stateMachine
     const allowed = access === 'read-only' ? 'query' : mode
     const { namespace = DEFAULT_NAMESPACE } = options
     const caller = callerFor(access, options)
     const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
     this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller, publicCaller }, inputs)
-    return classified(this.#components, prepare(allowed, inputs, { ...options, caller, foreignKeys }))
+    return classified(
+      this.#components,
+      prepare(allowed, inputs, { ...options, caller, foreignKeys: this.#enforcesKeys }),
+    )
   }
+
+  readonly #enforcesKeys = (namespace: string): boolean =>
+    this.#components.stateMachine.foreignKeys ||
+    this.#components.sql.hasSetting(namespace, 'debros_foreign_keys')
 
   /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */
   #authorize(mode: SqlMode, options: SqlOptions): SqlAccess {

@@ -28,8 +28,10 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['legacy_alter_table', 0],
   ['recursive_triggers', 0],
   ['reverse_unordered_selects', 0],
-  ['strict_quotes', 0], // the only one that is no PRAGMA
+  ['strict_quotes', 0], // libSQL's dialect, see `SessionState`
+  ['lost_temporary', 0], // a temporary table that hid a real one has ended
 ])
+const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary'])
 
 /** The digest is that of the step's result, or empty if that may differ between replicas. */
 export type StepRecord = readonly [timeMs: number, digest: string]
@@ -90,6 +92,8 @@ export function describeRequest(sql: string, featureLevel: number): BatchRequest
 }
 
 function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel: number): BatchRequest {
+  if (featureLevel < FAILURES_LEVEL && 'lost_temporary' in plan.state.settings)
+    throw invalid('this session belongs to a cluster with a higher feature level')
   return {
     statements: steps.map(({ sql, positional, named }) => ({ sql, positional, named })),
     // Copied out of the buffer pool, all of which would be cloned for another thread.
@@ -194,7 +198,7 @@ export function stateFromWire(wire: BatchState | undefined): SessionState {
 
 /** The settings that only a connection of its own can have. */
 export function pragmasOf({ settings }: SessionState): string[] {
-  return Object.keys(settings).filter((name) => name !== 'foreign_keys' && name !== 'strict_quotes')
+  return Object.keys(settings).filter((name) => !WITHOUT_PRAGMA.has(name))
 }
 
 export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {

@@ -57,7 +57,8 @@ function runSteps(
   let before = { openAt: 0, state: runner.state }
   for (const [at, statement] of statements.entries()) {
     const runs = isMet(steps?.[at]?.condition, results, !runner.isInTransaction)
-    results.push(runs ? runner.runAt(statement, at, steps?.[at]?.wantsRows) : { kind: 'skipped' })
+    const isLast = at === statements.length - 1
+    results.push(runs ? runner.runAt(statement, at, steps?.[at]?.wantsRows, isLast) : { kind: 'skipped' })
     if (runner.fatal !== undefined) return runner.fatal
     if (!runner.isInTransaction) before = { openAt: at + 1, state: runner.state }
   }

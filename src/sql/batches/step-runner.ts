@@ -50,6 +50,28 @@ export const NO_ROWS: StepResult = { kind: 'done', columns: [], values: [], ...N
 const NO_ARGUMENTS = { positional: [], named: {} }
 const DATA_VERBS = new Set(['select', 'values', 'insert', 'replace', 'update', 'delete', 'with'])
 
+const HIDING = `SELECT 1 FROM temp.sqlite_schema
+  WHERE name NOT GLOB 'sqlite_*' AND lower(name) IN (SELECT lower(name) FROM main.sqlite_schema)`
+const TEMPORARY_ALONE =
+  'a temporary object ends with its batch or transaction, so this one would be gone before the next statement; ' +
+  'create it in the batch or transaction that uses it'
+const TEMPORARY_LOST =
+  'a temporary object of this stream has ended with its batch or transaction, and its name now means a permanent one; ' +
+  'open a new connection, and drop such objects before the end'
+
+/** The extended codes of SQLITE_CONSTRAINT, by their second byte. */
+const CONSTRAINTS: Readonly<Record<number, string>> = {
+  1: 'CHECK',
+  3: 'FOREIGNKEY',
+  5: 'NOTNULL',
+  6: 'PRIMARYKEY',
+  7: 'TRIGGER',
+  8: 'UNIQUE',
+  9: 'VTAB',
+  10: 'ROWID',
+  12: 'DATATYPE',
+}
+
 export class StepRunner {
   /** The error of the step that has spent the budget. */
   timeout: StepError | undefined
@@ -63,19 +85,27 @@ export class StepRunner {
   #resultBytes = 0
   readonly #resultBytesMax: number
   readonly #settings: Record<string, number>
+  /** Whether the steps are those of a libSQL stream, from feature level 6 on. */
+  readonly #isStream: boolean
+  readonly #extendsCodes: boolean
+  #hasTemporary = false
   /** Of the current step. */
   #wantsRows = true
   #done = NO_ROWS
   #error: Error | undefined
 
   /** Replaces the connection's counters. Settings other than `foreign_keys` remain until it is closed. */
-  constructor({ connection, foreignKeys }: SqliteSession, state: SessionState, init: StepRunnerInit) {
+  constructor(session: SqliteSession, state: SessionState, init: StepRunnerInit) {
+    const { connection } = session
+    const { foreign_keys: foreignKeys, strict_quotes: strictQuotes } = state.settings
+    this.#isStream = strictQuotes === 1 && connection.tracksChanges
+    this.#extendsCodes = this.#isStream && session.hasSetting('debros_extended_errors')
     this.#connection = connection
     this.init = init
     this.#resultBytesMax = init.resultBytesMax ?? SQL_RESULT_BYTES_MAX
     this.#settings = { ...state.settings }
     if (init.restricted === undefined) {
-      connection.enforceForeignKeys((state.settings.foreign_keys ?? Number(foreignKeys)) === 1)
+      session.useForeignKeys(foreignKeys === undefined ? undefined : foreignKeys === 1, this.#isStream)
       for (const name of pragmasOf(state)) connection.run(`PRAGMA ${name} = ${state.settings[name]}`)
     }
     connection.sticky = state
@@ -107,20 +137,34 @@ export class StepRunner {
 
   get state(): SessionState {
     if ('defer_foreign_keys' in this.#settings) this.#readSetting('defer_foreign_keys') // commits reset it
-    return { ...this.#connection.sticky, settings: { ...this.#settings } }
+    const hides = this.#hasTemporary && !this.isInTransaction && this.#connection.column(HIDING).length > 0
+    return {
+      ...this.#connection.sticky,
+      settings: { ...this.#settings, ...(hides && { lost_temporary: 1 }) },
+    }
   }
 
   /** `at` selects its random numbers. Throws only errors that are not the statement's fault. */
-  runAt(step: SqlStatement, at: number, wantsRows = true): StepResult {
+  runAt(step: SqlStatement, at: number, wantsRows = true, isLast = false): StepResult {
     const text = this.#textOf(step.sql)
     this.#wantsRows = wantsRows
-    const result = problemOf(text) ?? this.#run(step, at, text)
+    const result = problemOf(text) ?? this.#checkTemporary(text, isLast) ?? this.#run(step, at, text)
     if (result.kind === 'error') {
       this.errors.push(result)
       this.#resultBytes += result.message.length
     }
     if (!this.isInTransaction) this.#options.mode = this.init.mode
     return result
+  }
+
+  /** A stream's client expects temporary objects to last, but they end with the batch or the transaction. */
+  #checkTemporary({ segments: [segment] }: SqlText, isLast: boolean): StepError | undefined {
+    if (!this.#isStream) return undefined
+    if (this.#settings.lost_temporary === 1) return stepError('SQL_REFUSED', TEMPORARY_LOST, 'refused')
+    if (segment?.session !== 'temporary') return undefined
+    if (isLast && !this.isInTransaction) return stepError('SQL_REFUSED', TEMPORARY_ALONE, 'refused')
+    this.#hasTemporary = true
+    return undefined
   }
 
   rollBack(): void {
@@ -173,7 +217,7 @@ export class StepRunner {
     this.#error = undefined
     const result = this.#runner.run(statement, at)
     if (result?.kind !== 'error') return undefined
-    if (this.#error !== undefined) return errorOf(this.#error, result)
+    if (this.#error !== undefined) return errorOf(this.#error, result, this.#extendsCodes)
     // The budget is spent, so no later step could end the transaction.
     const isUndone = this.isInTransaction
     if (isUndone) this.rollBack()
@@ -206,7 +250,8 @@ export class StepRunner {
     // SQLite's own switch would also affect views and triggers, and what it has cached about them.
     if (this.#settings.strict_quotes === 1 && DATA_VERBS.has(segment.verb) && segment.sql.includes('"'))
       this.#connection[keepStatements ? 'use' : 'useOnce'](withBackticks(segment), () => undefined)
-    bind(compiled, statement)
+    if (!(segment.explain && this.#connection.tracksChanges && hasNoArguments(statement)))
+      bind(compiled, statement)
     let isRow = compiled.step(guard)
     const columns = columnsOf(segment, compiled)
     for (const { name, declaredType = '' } of columns) this.#resultBytes += name.length + declaredType.length
@@ -229,18 +274,21 @@ export class StepRunner {
   }
 }
 
-function problemOf({ segments, refusal, isDenied }: SqlText): StepError | undefined {
-  const error = (code: string, text: string, why?: SqlReason): StepError => ({
-    ...errorResult(text, why),
-    code,
-  })
-  if (segments.length > 1) return error('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
-  if (refusal !== undefined) return error('SQL_REFUSED', refusal, isDenied ? 'denied' : 'refused')
-  return segments.length === 0 ? error('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
+function stepError(code: string, text: string, why?: SqlReason): StepError {
+  return { ...errorResult(text, why), code }
 }
 
-function errorOf(error: Error, { details }: SqlErrorResult): StepError {
-  const code = error instanceof StatementError ? error.code : 'SQLITE_CORRUPT'
+function problemOf({ segments, refusal, isDenied }: SqlText): StepError | undefined {
+  if (segments.length > 1) return stepError('SQL_MANY_STATEMENTS', 'the SQL text has more than one statement')
+  if (refusal !== undefined) return stepError('SQL_REFUSED', refusal, isDenied ? 'denied' : 'refused')
+  return segments.length === 0 ? stepError('SQL_NO_STATEMENT', 'the SQL text has no statement') : undefined
+}
+
+function errorOf(error: Error, { details }: SqlErrorResult, extendsCode = false): StepError {
+  const primary = error instanceof StatementError ? error.code : 'SQLITE_CORRUPT'
+  const kind =
+    extendsCode && primary === 'SQLITE_CONSTRAINT' && CONSTRAINTS[(details?.extendedCode ?? 0) >> 8]
+  const code = kind ? `${primary}_${kind}` : primary
   const message = code === 'SQLITE_READONLY' ? 'attempt to write a readonly database' : error.message
   // SQLite has no code for syntax errors.
   const isSyntax = error instanceof StatementError && error.reason === 'syntax'
@@ -250,6 +298,10 @@ function errorOf(error: Error, { details }: SqlErrorResult): StepError {
 function columnsOf({ explain }: SqlSegment, compiled: Statement): ResultColumn[] {
   const types = explain ? [] : compiled.declaredTypes()
   return compiled.columnNames().map((name, i) => ({ name, declaredType: types[i] }))
+}
+
+function hasNoArguments({ positional, named }: SqlStatement): boolean {
+  return positional.length + Object.keys(named).length === 0
 }
 
 /** Every placeholder needs an argument, and every argument a placeholder. Names may have their prefix. */

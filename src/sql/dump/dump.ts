@@ -8,7 +8,7 @@
  * exist.
  */
 import { isUtf8 } from 'node:buffer'
-import { quoteIdentifier, stringExpression, wordsOf } from '../portable/index.ts'
+import { quoteIdentifier, STORED_SETTINGS, stringExpression, wordsOf } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { Statement } from '../sqlite/statement.ts'
 import { type DumpedTable, type DumpSchema, readDumpSchema, type SchemaEntry } from './dump-schema.ts'
@@ -85,9 +85,9 @@ function* sequencesOf(
   yield* insertsOf(connection, 'sqlite_sequence', { where })
 }
 
-/** Numbers that applications store in the file, mostly the version of their schema. */
+/** Numbers that applications store in the file, mostly the version of their schema, and the namespace's settings. */
 function* numbersOf(connection: Connection): Generator<string> {
-  for (const name of ['application_id', 'user_version']) {
+  for (const name of ['application_id', 'user_version', ...STORED_SETTINGS]) {
     const [[value = '0'] = []] = connection.texts(`PRAGMA ${name}`)
     if (value !== '0') yield `PRAGMA ${name}=${value};\n`
   }

@@ -10,19 +10,23 @@
 import { partsOf } from '../engine/load-text.ts'
 import { StatementError } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
-import { quoteIdentifier, SqlTokens, splitStatements, unquote } from '../portable/index.ts'
+import { namesIn, quoteIdentifier, SqlTokens, splitStatements, unquote } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import { analyzeSql } from '../text/sql-filter.ts'
 import { virtualTable } from './dump-schema.ts'
 import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 
+/** The table in which libSQL describes its vector indexes. */
+const VECTOR_METADATA = 'libsql_vector_meta_shadow'
 /** A text without any of these words needs no inspection. */
-const TELLING = /virtual|trigger|writable_schema|defer_foreign_keys/gi
+const TELLING = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
 /** A word may be split between two parts of a text. */
-const WORD_LENGTH_MAX = 'defer_foreign_keys'.length
+const WORD_LENGTH_MAX = VECTOR_METADATA.length
 /** How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so keys must be off, as in a dump. */
 const D1_EXPORT = /^PRAGMA defer_foreign_keys=TRUE;/
+/** What `restore --replace` puts before a text. */
+const CLEARING = /^(?:PRAGMA foreign_keys=OFF;|DROP )/
 
 /** The beginnings of statements that change the schema. */
 const SCHEMA = /^\s*(?:create|drop|alter)\b/i
@@ -46,18 +50,41 @@ export function inspectText(text: BlockFile, open: () => SqliteSession): Inspect
   const words = tellingWords(text)
   if (words.size === 0) return { text }
   const skeleton = new Skeleton(open())
+  const shadows = words.has(VECTOR_METADATA) ? vectorShadows(text) : new Set<string>()
   const other =
-    words.has('writable_schema') || words.has('defer_foreign_keys') ? text.newTemporary() : undefined
-  const dump = new ShellDump()
+    shadows.size > 0 || words.has('writable_schema') || words.has('defer_foreign_keys')
+      ? text.newTemporary()
+      : undefined
+  const dump = new ShellDump(shadows)
+  let isStart = true
   for (const statement of splitStatements(partsOf(text))) {
     const sql = other === undefined ? statement : dump.converted(statement)
     if (SCHEMA.test(sql)) skeleton.make(sql)
-    other?.write(
-      Buffer.from(other.size === 0 ? sql.replace(D1_EXPORT, 'PRAGMA foreign_keys=OFF;') : sql),
-      other.size,
-    )
+    other?.write(Buffer.from(isStart ? sql.replace(D1_EXPORT, 'PRAGMA foreign_keys=OFF;') : sql), other.size)
+    isStart &&= CLEARING.test(sql)
   }
   return { text: other ?? text, refusal: skeleton.missingFeatures() }
+}
+
+function headOf(tokens: SqlTokens): string[] {
+  return Array.from({ length: 6 }, () => (tokens.next() ? tokens.name() : ''))
+}
+
+/** The name after CREATE TABLE, CREATE INDEX or INSERT INTO. */
+function objectOf(head: readonly string[]): string {
+  if (!/^(?:create (?:table|index)|insert into)$/.test(`${head[0]} ${head[1]}`)) return ''
+  return head[head[2] === 'if' ? 5 : 2] ?? ''
+}
+
+/** The tables and indexes with the graphs of libSQL's vector indexes. A dump has them before those indexes. */
+function vectorShadows(text: BlockFile): Set<string> {
+  const names: string[] = []
+  for (const sql of splitStatements(partsOf(text))) {
+    const head = headOf(new SqlTokens(sql))
+    if (head[1] === 'index' && namesIn(sql).has('libsql_vector_idx'))
+      names.push(VECTOR_METADATA, `${objectOf(head)}_shadow`, `${objectOf(head)}_shadow_idx`)
+  }
+  return new Set(names)
 }
 
 function tellingWords(text: BlockFile): Set<string> {
@@ -81,12 +108,20 @@ class ShellDump {
   /** In lower case, with an underscore. The names of the tables with their data begin like this. */
   readonly #owners: string[] = []
 
+  readonly #omitted: ReadonlySet<string>
+
+  /** `omitted`: tables and indexes to leave out, in lower case. */
+  constructor(omitted: ReadonlySet<string>) {
+    this.#omitted = omitted
+  }
+
   converted(sql: string): string {
     const tokens = new SqlTokens(sql)
-    const head = Array.from({ length: 6 }, () => (tokens.next() ? tokens.name() : ''))
+    const head = headOf(tokens)
     const [first, second, third] = head
-    if (first === 'create') return `${sql}${this.#emptied(head)}`
     const blank = sql.replaceAll(/[^\n]+/g, '')
+    if (this.#omitted.has(objectOf(head))) return blank
+    if (first === 'create') return `${sql}${this.#emptied(head)}`
     if (first === 'pragma') return second === 'writable_schema' ? blank : sql
     if (first !== 'insert' || (third !== 'sqlite_schema' && third !== 'sqlite_master')) return sql
     let text = ''

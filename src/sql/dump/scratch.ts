@@ -25,6 +25,8 @@ import { describeMissingFeatures, describeOversizedRow } from './load-checks.ts'
  * Keeping it up to date is the user's task, and a backup of such a database can be loaded like any other.
  */
 const STALE_INDEX = /^malformed inverted index for FTS/
+const LIBSQL_INDEXES = "SELECT 1 FROM sqlite_schema WHERE name = 'libsql_vector_meta_shadow'"
+const USE_DUMP = "libSQL's vector indexes have another format, so import a SQL dump instead of the file"
 
 export interface TableSize {
   readonly name: string
@@ -86,7 +88,8 @@ export class Scratch {
       connection.run('PRAGMA ignore_check_constraints = ON') // rows that violate constraints are not corruption
       const problems = connection.column('PRAGMA integrity_check(10000)')
       const problem = problems.find((each) => each !== 'ok' && !STALE_INDEX.test(each))
-      if (problem !== undefined) throw new Error(problem)
+      if (problem !== undefined)
+        throw new Error(connection.column(LIBSQL_INDEXES).length > 0 ? `${problem}; ${USE_DUMP}` : problem)
     } catch (error) {
       throw imageInvalid(errorMessage(error))
     }

@@ -376,7 +376,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
           seed: (segment) => statementSeed(seed, 0, segment),
           elapsedMs: this.components.elapsedMs,
           changes: recorder && new ChangeKeeping(recorder, session),
-          splitting: this.components.analyses.splitting,
+          dialect: this.components.analyses.dialect,
           tellsLines: this.components.analyses.featureLevel >= SQLITE_BUILD_LEVEL,
         }),
       ),

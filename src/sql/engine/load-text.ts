@@ -11,7 +11,7 @@ import { keepingRules } from '../row-security/schema-change.ts'
 import type { ChangeKeeping } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import { written } from '../statements/statement-runner.ts'
-import { loadedSegments, type Splitting, type SqlSegment } from '../text/sql-filter.ts'
+import { type Dialect, loadedSegments, type SqlSegment } from '../text/sql-filter.ts'
 import type { SqlResult } from '../types.ts'
 
 const PERIOD = 46
@@ -25,7 +25,7 @@ interface LoadTextInit {
   readonly elapsedMs: () => number
   /** Where changes are captured. */
   readonly changes?: ChangeKeeping | undefined
-  readonly splitting: Splitting
+  readonly dialect: Dialect
   /** Whether an error begins with its line. That is part of the result, so it depends on the feature level. */
   readonly tellsLines: boolean
 }
@@ -39,7 +39,7 @@ export function loadText(connection: Connection, text: BlockFile, init: LoadText
   const load = new TextLoad(connection, init)
   let begunAt: number | undefined
   try {
-    for (const { segment, refusal, at } of loadedSegments(partsOf(text), init.splitting)) {
+    for (const { segment, refusal, at } of loadedSegments(partsOf(text), init.dialect)) {
       begunAt = at
       if (refusal !== undefined) throw new StatementError(refusal, { reason: 'refused' })
       load.run(segment)

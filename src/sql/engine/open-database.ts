@@ -92,7 +92,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     openSessions.used(this)
     this.#session.watch(this.components.watch())
     this.#session.admit(access)
-    this.#session.connection.enforceForeignKeys(foreignKeys ?? this.#session.foreignKeys)
+    this.#session.useForeignKeys(foreignKeys)
     return this.#session
   }
 

@@ -25,7 +25,10 @@ export interface SessionState {
   readonly lastInsertId: bigint
   readonly changes: bigint
   readonly totalChanges: bigint
-  /** The PRAGMAs that were set, by lower-case name. With `strict_quotes`, an unknown "name" is an error, not a string. */
+  /**
+   * The PRAGMAs that were set, by lower-case name. `strict_quotes` selects the behaviour of a libSQL stream (docs/libsql.md):
+   * above all, an unknown "name" is an error, not a string.
+   */
   readonly settings: Readonly<Record<string, number>>
 }
 

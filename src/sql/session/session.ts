@@ -13,7 +13,7 @@ import { ColumnOrigins } from '../legacy/column-origins.ts'
 import { Level4Access, RowPlan } from '../legacy/row-access.ts'
 import { RowAuthorizer } from '../legacy/row-authorizer.ts'
 import { checkedRule } from '../legacy/rule-text.ts'
-import type { RowCaller } from '../portable/index.ts'
+import type { RowCaller, StoredSetting } from '../portable/index.ts'
 import { CallerFunctions } from '../row-security/caller-functions.ts'
 import { RowSecurity } from '../row-security/row-security.ts'
 import { pinnedRule, type Rule, RuleSet, rulesIn } from '../row-security/rules-table.ts'
@@ -27,6 +27,7 @@ import { type BoundScope, DeviceHooks } from '../sync/device-scope.ts'
 import type { DeviceScope } from '../sync/write-run.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
+import { hasStoredSetting } from './stored-settings.ts'
 
 /**
  * An entry that succeeds in an instance with less memory than this also succeeds in a new one. An instance
@@ -97,6 +98,7 @@ export class SqliteSession {
   readonly guard: ExecutionGuard
   /** The {@link memoryBytes} of a new instance, most of which is an untouched stack. */
   readonly initialBytes: number
+  #file: DatabaseFile
   #connection: Connection
   #watch: ChangeWatch | undefined
   #changes: ChangeSource | undefined
@@ -109,6 +111,7 @@ export class SqliteSession {
   ) {
     this.#instance = instance
     this.#options = options
+    this.#file = file
     this.vfs = new MemoryVfs(instance, file)
     this.#generator = new RandomGenerator(instance)
     this.#authorizer = instance.api._debros_watch && new StatementAuthorizer(instance)
@@ -133,9 +136,20 @@ export class SqliteSession {
     return this.memoryBytes > SESSION_BYTES_SURE
   }
 
-  /** Whether foreign keys are enforced. */
+  /** Whether foreign keys are enforced by default: in this namespace, or in the whole cluster. */
   get foreignKeys(): boolean {
-    return this.#options.foreignKeys
+    return this.#options.foreignKeys || this.hasSetting('debros_foreign_keys')
+  }
+
+  hasSetting(name: StoredSetting): boolean {
+    return this.#instance.api._debros_safe_drops !== undefined && hasStoredSetting(this.#file, name)
+  }
+
+  /** Call this before each request, with what its caller has chosen. `safeDrops`: see packaging/sqlite/safe-drops.c. */
+  useForeignKeys(isOn: boolean | undefined, safeDrops = false): void {
+    const isStored = this.hasSetting('debros_foreign_keys')
+    this.#connection.enforceForeignKeys(isOn ?? (isStored || this.#options.foreignKeys))
+    this.#instance.api._debros_safe_drops?.(this.#connection.handle, Number(safeDrops || isStored))
   }
 
   /** See `InstanceMemory`. The session cannot be used afterwards. */
@@ -195,6 +209,7 @@ export class SqliteSession {
 
   /** Continues with another file, after its connection was closed. */
   moveTo(file: DatabaseFile, sticky: Sticky): void {
+    this.#file = file
     this.vfs.moveTo(file)
     this.#watch = undefined
     this.#access = 'all'
@@ -274,11 +289,13 @@ export class SqliteSession {
       () =>
         new Connection(this.#instance, {
           ...this.#options,
+          foreignKeys: this.foreignKeys,
           authorizer: isLimited ? this.#restriction : this.#authorizer,
           generator: this.#generator,
           sticky,
         }),
     )
+    this.#instance.api._debros_safe_drops?.(connection.handle, Number(this.hasSetting('debros_foreign_keys')))
     if (this.#watch !== undefined) this.#changes?.install(connection, this.#watch)
     this.#rows = isLimited ? this.#rowsOf(connection) : undefined
     this.#rowsVersion = this.vfs.version

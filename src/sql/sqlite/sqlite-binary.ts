@@ -125,6 +125,8 @@ export interface SqliteApi {
   _debros_draw_keys?(words: Pointer): void
   /** From feature level 5 on. Also works inside a transaction. Returns the previous setting. */
   _debros_foreign_keys?(db: Handle, isOn: number): number
+  /** From feature level 6 on, see packaging/sqlite/safe-drops.c. */
+  _debros_safe_drops?(db: Handle, isOn: number): void
   /** The next seven are in packaging/sqlite/row-security.c, from feature level 5 on. */
   _debros_restrict?(db: Handle): void
   _debros_add_rule?(table: Pointer, action: number, rule: Pointer): number

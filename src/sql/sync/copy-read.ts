@@ -16,6 +16,8 @@ export interface CopyRead {
   readonly onlyDescribes?: boolean
   /** See `CopyRequest.acceptsClosed`. @default false */
   readonly acceptsClosed?: boolean | undefined
+  /** See `CopyRequest.acceptsVectors`. @default false */
+  readonly acceptsVectors?: boolean | undefined
 }
 
 export interface CopyReadTable {

@@ -14,6 +14,7 @@ import {
   foldCase,
   invalidFilter,
   keyTermsOf,
+  namesIn,
   PART_DIGEST_BYTES,
   partsFor,
   quoteIdentifier,
@@ -133,7 +134,7 @@ class CopyReader {
     const planners: (() => TablePlan)[] = []
     for (const wanted of this.#read.tables) {
       try {
-        const described = describeCopied(this.#session, wanted)
+        const described = describeCopied(this.#session, wanted, this.#read)
         const table = { ...described, isNew: !isSameTable(wanted.schema, described.digest) }
         const order = keyTermsOf(table, (sql) => this.#session.connection.texts(sql)).map(({ sql }) => sql)
         const rows = rowsInOrder({ ...table, columns: sentColumns(table) }, wanted.where, order)
@@ -334,6 +335,7 @@ const SCHEMA_DIGEST_BYTES = 16
 function describeCopied(
   { connection, foreignKeys }: SqliteSession,
   { name, where = [], columns: wanted }: CopyReadTable,
+  { acceptsVectors }: CopyRead,
 ): CopyTable {
   const listed = connection
     .texts(`PRAGMA main.table_list(${quoteString(name)})`)
@@ -365,7 +367,10 @@ function describeCopied(
       AND sql IS NOT NULL ORDER BY type DESC, rowid`,
   )
   const unsynced = columns.filter((column) => !isIn([...key, ...(wanted ?? all)])(column))
-  const { sql, omitted } = withoutColumns(statements.flat(), all, unsynced)
+  const usable = statements
+    .flat()
+    .filter((sql, at) => acceptsVectors || at === 0 || !namesIn(sql).has('libsql_vector_idx'))
+  const { sql, omitted } = withoutColumns(usable, all, unsynced)
   const missing = wanted?.find((column) => !isIn(all)(column) || isIn(omitted)(column))
   if (missing !== undefined)
     throw invalidFilter(`${table} has no column ${missing}, or generates it from omitted columns`)

@@ -1,6 +1,6 @@
-import { NEWEST_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
+import { NEWEST_LEVEL, SQLITE_BUILD_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
 import { Recent } from './recent.ts'
-import { analyzeSql, type Splitting, type SqlText } from './sql-filter.ts'
+import { analyzeSql, type Dialect, type SqlText } from './sql-filter.ts'
 
 const TEXTS = 512
 const TEXT_LENGTH_MAX = 4096
@@ -13,26 +13,27 @@ export class AnalysisCache {
   #featureLevel = NEWEST_LEVEL
   #texts = new Recent<SqlText>(TEXTS)
 
-  /** The current feature level, which decides where statements end. */
+  /** The current feature level, which decides the dialect. */
   get featureLevel(): number {
     return this.#featureLevel
   }
 
   set featureLevel(featureLevel: number) {
-    const before = this.splitting
+    const before = this.dialect
     this.#featureLevel = featureLevel
-    if (this.splitting !== before) this.#texts = new Recent(TEXTS)
+    if (this.dialect !== before) this.#texts = new Recent(TEXTS)
   }
 
-  get splitting(): Splitting {
-    return this.#featureLevel >= SQLITE_BUILD_LEVEL ? 'current' : 'old'
+  get dialect(): Dialect {
+    if (this.#featureLevel >= STORED_SETTINGS_LEVEL) return 'current'
+    return this.#featureLevel >= SQLITE_BUILD_LEVEL ? 'without settings' : 'old'
   }
 
   get(sql: string): SqlText {
-    if (sql.length > TEXT_LENGTH_MAX) return analyzeSql(sql, this.splitting)
+    if (sql.length > TEXT_LENGTH_MAX) return analyzeSql(sql, this.dialect)
     const known = this.#texts.get(sql)
     if (known !== undefined) return known
-    const text = analyzeSql(sql, this.splitting)
+    const text = analyzeSql(sql, this.dialect)
     this.#texts.set(sql, text)
     return text
   }

@@ -42,6 +42,8 @@ const PRAGMAS: Readonly<Record<string, readonly Trait[]>> = {
   count_changes: [],
   data_version: [],
   database_list: ['readable'],
+  debros_extended_errors: ['readable', 'stored', 'no table'],
+  debros_foreign_keys: ['readable', 'stored', 'no table'],
   default_cache_size: [],
   defer_foreign_keys: ['readable', 'setting'],
   empty_result_callbacks: [],

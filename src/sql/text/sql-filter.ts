@@ -82,16 +82,17 @@ export const RULES_TABLE = 'debros_rules'
 const RULES = new RegExp(RULES_TABLE, 'i')
 
 /**
- * Where statements end: as `sqlite3_complete` says, or before feature level 4, as the versions of that time decided.
+ * What depends on the feature level. Before level 6, there are no PRAGMAs for stored settings. `old`: before level 4,
+ * statements also end where the versions of that time decided, and not where `sqlite3_complete` says.
  */
-export type Splitting = 'current' | 'old'
+export type Dialect = 'current' | 'without settings' | 'old'
 
-export function analyzeSql(sql: string, splitting: Splitting = 'current'): SqlText {
+export function analyzeSql(sql: string, dialect: Dialect = 'current'): SqlText {
   const segments: SqlSegment[] = []
   let refusal: string | undefined
   let refusalAtFirstLevel: string | undefined
   let disallowedPragma: string | undefined
-  for (const { segment, verdict } of judgedSegments(sql, { source: 'request', splitting })) {
+  for (const { segment, verdict } of judgedSegments(sql, { source: 'request', dialect })) {
     refusal ??= verdict.refusal
     refusalAtFirstLevel ??= verdict.refusalAtFirstLevel ?? verdict.refusal
     disallowedPragma ??= verdict.disallowedPragma
@@ -124,8 +125,8 @@ type LoadedSegment = (
  * parts. The same statements are allowed as in a request, and also those with which a dump starts and ends
  * its transaction and turns off foreign keys.
  */
-export function* loadedSegments(parts: Iterable<string>, splitting: Splitting): Generator<LoadedSegment> {
-  const way = { source: 'load', splitting } as const
+export function* loadedSegments(parts: Iterable<string>, dialect: Dialect): Generator<LoadedSegment> {
+  const way = { source: 'load', dialect } as const
   let rest = ''
   let before = 0
   for (const part of parts) {
@@ -155,7 +156,7 @@ type Source = 'request' | 'load'
 
 interface Way {
   readonly source: Source
-  readonly splitting: Splitting
+  readonly dialect: Dialect
   /** Whether the last statement cannot continue after the text. @default true */
   readonly isLast?: boolean
 }
@@ -171,7 +172,7 @@ interface JudgedSegment {
 /** Returns the position of the last statement if it may continue. */
 function* judgedSegments(
   sql: string,
-  { source, splitting, isLast = true }: Way,
+  { source, dialect, isLast = true }: Way,
 ): Generator<JudgedSegment, number> {
   if (sql.includes('\0')) {
     const refusal = 'SQL text must not contain a NUL character'
@@ -182,8 +183,8 @@ function* judgedSegments(
   const names = new NameWatch(sql)
   let from = 0
   let at = 0
-  let scan = new SegmentScan(source)
-  const ends = splitting === 'current' ? new StatementEnd() : undefined
+  let scan = new SegmentScan(source, dialect)
+  const ends = dialect !== 'old' ? new StatementEnd() : undefined
   let end = ends?.find(sql, 0)
   for (let more = true; more; ) {
     if (end === -1 && !isLast) break // read again when the rest is there
@@ -207,7 +208,7 @@ function* judgedSegments(
     }
     from = tokens.end
     end = ends?.find(sql, from)
-    scan = new SegmentScan(source)
+    scan = new SegmentScan(source, dialect)
   }
   yield { segment: undefined, verdict: { refusal: names.refusal() }, at }
   return from
@@ -237,13 +238,15 @@ interface Verdict {
 /** Collects what is needed to judge a statement. */
 class SegmentScan {
   readonly #source: Source
+  readonly #dialect: Dialect
   readonly #kinds: TokenKind[] = []
   readonly #names: string[] = []
   #trigger = false
   /** Within a trigger, whose body contains semicolons. It ends with the one after `; END`. */
   #bodyEnd: 'no' | 'semicolon' | 'end' = 'no'
 
-  constructor(source: Source) {
+  constructor(source: Source, dialect: Dialect) {
+    this.#dialect = dialect
     this.#source = source
   }
 
@@ -336,7 +339,8 @@ class SegmentScan {
     if (name === undefined) return { traits: traits('read', false) } // a syntax error that SQLite will report
     const hasValue = this.#isSymbol(nameAt + 1, '=') || this.#isSymbol(nameAt + 1, '(')
     const isLoadSetting = this.#source === 'load' && hasValue && name === 'foreign_keys'
-    const use = isLoadSetting ? 'write' : pragmaUse(name, hasValue)
+    const isTooNew = this.#dialect !== 'current' && name.startsWith('debros_')
+    const use = isTooNew ? 'refused' : isLoadSetting ? 'write' : pragmaUse(name, hasValue)
     const refusal =
       use === 'refused' ? `PRAGMA ${name} is not supported${hasValue ? ' with a value' : ''}` : undefined
     const session =

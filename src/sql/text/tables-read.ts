@@ -21,7 +21,8 @@ export interface TablesRead {
 /** The statements whose results `tablesRead` needs. */
 export const TABLES_QUESTIONS: readonly SqlStatement[] = [
   'PRAGMA main.table_list',
-  "SELECT name, sql FROM main.sqlite_schema WHERE type = 'view'",
+  // `vector_top_k` names an index, whose definition names the table.
+  "SELECT name, sql FROM main.sqlite_schema WHERE type = 'view' OR (type = 'index' AND sql LIKE '%libsql_vector_idx%')",
 ].map((sql) => ({ sql, positional: [], named: {} }))
 
 /**

@@ -26,6 +26,8 @@ import {
 import { resolveCacheBytes } from '../pages/cache-size.ts'
 import { type OpenPageFile, openPageFile, PageFile, staleBytesOf } from '../pages/page-disk.ts'
 import type { ScrubStep } from '../pages/scrub.ts'
+import type { StoredSetting } from '../portable/index.ts'
+import { hasStoredSetting } from '../session/stored-settings.ts'
 import { BUILD_NAMES, sqliteCode } from '../shipped-sqlite.ts'
 import { SlowStatements } from '../slow-statements.ts'
 import { spawnWorker } from '../spawn-worker.ts'
@@ -318,6 +320,11 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
 
   usedBytes(namespace: string): number {
     return this.#readers?.published.file(namespace)?.usedBytes ?? 0
+  }
+
+  hasSetting(namespace: string, name: StoredSetting): boolean {
+    const file = this.#readers?.published.file(namespace)
+    return file !== undefined && hasStoredSetting(file, name)
   }
 
   get hasReaders(): boolean {

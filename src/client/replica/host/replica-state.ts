@@ -379,6 +379,7 @@ export class ReplicaState {
       device: this.queue.device,
       tables: this.#wanted,
       acceptsClosed: this.#cursorMs > 0 || this.queue.sentThrough > 0,
+      acceptsVectors: true,
     }
     if (isNew) {
       this.#staged?.database.discard()

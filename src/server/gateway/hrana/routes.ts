@@ -41,6 +41,24 @@ export const HRANA_ROUTES: readonly Route[] = [
   }),
 ]
 
+const NO_EMBEDDED_REPLICAS =
+  'debros does not support embedded replicas (syncUrl): connect with url, or use its offline sync'
+
+/** Call this for unknown paths. Clients swallow the errors of their handshake, but show that of the download after it. */
+export function embeddedReplicaReply(path: string): HttpReply | undefined {
+  if (path === '/info') return json({ current_generation: 1 })
+  if (/^\/(?:export\/1|sync(?:\/\d+){3,4})$/.test(path))
+    return { status: 400, type: 'text', body: NO_EMBEDDED_REPLICAS }
+  if (path !== '/wal_log.ReplicationLog/Hello') return undefined
+  // Older clients only speak gRPC-Web, whose errors are headers. 12 is UNIMPLEMENTED.
+  const headers = {
+    'content-type': 'application/grpc-web+proto',
+    'grpc-status': '12',
+    'grpc-message': NO_EMBEDDED_REPLICAS,
+  }
+  return { status: 200, body: '', headers }
+}
+
 /** The JavaScript client reads `message`, and only with exactly this content type. The Go client reads `error`. */
 export function withHranaError(url: string, reply: ShortReply): ShortReply {
   if (!/^\/v[23]\//.test(url)) return reply

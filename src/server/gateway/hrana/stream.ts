@@ -36,7 +36,7 @@ const NEW_STREAM: StreamState = {
 
 const POINTLESS_PRAGMA =
   'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +
-  "use the client's migrate(), or drizzle-kit's dialect turso"
+  "use the client's migrate(), or finish the upgrade with `debros cluster finalize`"
 
 const BEGIN_FAILED = abortedHandle({ code: 'SQLITE_ABORT', message: 'not run, because BEGIN has failed' })
 
@@ -49,6 +49,8 @@ export class Stream {
   #batches = 0
   /** Whether a transaction began in the same HTTP request. */
   #hasBegun = false
+  /** See `BatchResponse.safeDrops`. */
+  #safeDrops = false
 
   constructor(state = NEW_STREAM) {
     this.state = state
@@ -78,9 +80,9 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // drizzle-kit's dialect `sqlite` goes on to drop a table in another stream, which would delete the rows that refer to it.
+    // Tools go on to drop a table in another stream. Before feature level 6, that deletes the rows that refer to it.
     const turnsKeysOff = session.settings.foreign_keys !== 0 && this.state.session.settings.foreign_keys === 0
-    if (turnsKeysOff && results.length === 1 && (await isLast()))
+    if (turnsKeysOff && !this.#safeDrops && results.length === 1 && (await isLast()))
       throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
     return responseOf(type, results)
   }
@@ -109,6 +111,7 @@ export class Stream {
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
+      this.#safeDrops = response.safeDrops === true
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results

@@ -30,7 +30,7 @@ describe('prepared requests', () => {
   test('session - settings with no statement after them are refused, unless they change nothing', () => {
     const on = ['PRAGMA busy_timeout = 1', 'PRAGMA foreign_keys = ON']
     expect(() => prepare('execute', on, {})).toThrow('database.foreign_keys: true')
-    expect(() => prepare('execute', on, { foreignKeys: true })).not.toThrow()
+    expect(() => prepare('execute', on, { foreignKeys: () => true })).not.toThrow()
     expect(() => prepare('execute', ['PRAGMA main.foreign_keys(0)'], {})).not.toThrow()
     expect(() => prepare('query', ['PRAGMA case_sensitive_like = 1'], {})).toThrow('as long as its request')
     expect(() => prepare('execute', [...on, 'DELETE FROM t'], {})).not.toThrow()

@@ -1,0 +1,94 @@
+/** `debros foreign-keys`: checks the foreign keys of a namespace, and turns their enforcement on or off. */
+import { DebrosError, detailsOf } from '../../base/index.ts'
+import type { NetworkClient } from '../../client/index.ts'
+import { type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
+import type { CommandContext } from '../commands.ts'
+import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
+import { formatCount, prettyJson } from '../io.ts'
+import { visible } from '../shell/display.ts'
+import { formatTable } from '../table.ts'
+import { queryOf } from '../unenforced-keys.ts'
+
+type Call = CommandCall<{ readonly force?: boolean }>
+
+const HELP = `
+The setting is stored in the namespace's database, and is the default for every protocol and caller. Exit code 3 means that there are violations.
+
+Examples:
+  $ debros foreign-keys check --namespace shop
+  $ debros foreign-keys on --namespace shop
+  $ debros query "PRAGMA foreign_key_check" --namespace shop    list the violating rows
+`
+
+export function addForeignKeysCommand(context: CommandContext): void {
+  const parent = context.program.command('foreign-keys').summary('check and enforce foreign keys')
+  parent.description('Checks and enforces the foreign keys of a namespace.').addHelpText('afterAll', HELP)
+  const add = (name: string, description: string, act: (call: Call) => Promise<number>) =>
+    onCluster(parent.command(name).description(description), context, act)
+  add('check', 'Reports violations, and whether foreign keys are enforced. Read-only.', check)
+  add('on', 'Reports violations, and enforces foreign keys if there are none.', turnOn).option(
+    '--force',
+    'enforce them for new writes despite violations',
+  )
+  add('off', 'Leaves enforcement to each client and to database.foreign_keys.', turnOff)
+}
+
+async function check(call: Call): Promise<number> {
+  const violations = await keyViolations(queryOf(call.client))
+  await report(call, violations)
+  return violations.length === 0 ? EXIT_OK : EXIT_NO
+}
+
+async function turnOn(call: Call): Promise<number> {
+  const violations = call.options.force ? [] : await keyViolations(queryOf(call.client))
+  if (violations.length > 0) {
+    await report(call, violations)
+    call.io.error(
+      'debros: nothing was changed. Fix these rows (PRAGMA foreign_key_check lists them), or use --force',
+    )
+    return EXIT_NO
+  }
+  await store(call.client, 'ON')
+  // Again, for rows that were written in between.
+  const code = await check(call)
+  return call.options.force ? EXIT_OK : code
+}
+
+async function turnOff(call: Call): Promise<number> {
+  await store(call.client, 'OFF')
+  await report(call)
+  return EXIT_OK
+}
+
+async function store(client: NetworkClient, value: 'ON' | 'OFF'): Promise<void> {
+  try {
+    await client.database().query(`PRAGMA debros_foreign_keys = ${value}`)
+  } catch (cause) {
+    if (!(cause instanceof DebrosError) || detailsOf(cause).reason !== 'refused') throw cause
+    const message =
+      'this setting needs feature level 6: upgrade every node, and run "debros cluster finalize"'
+    throw new DebrosError('SQL_REFUSED', message, { cause })
+  }
+}
+
+async function report({ client, io, json }: Call, violations?: readonly KeyViolation[]): Promise<void> {
+  const { namespace } = client.config()
+  const enforced = (await client.database().query('PRAGMA foreign_keys')).values[0]?.[0] === 1
+  if (json) return io.out(prettyJson({ namespace, enforced, violations }))
+  if (violations !== undefined)
+    io.out(
+      violations.length === 0 ? 'No violations.' : formatTable(['TABLE', 'PROBLEM'], violations.map(rowOf)),
+    )
+  io.out(
+    `Foreign keys are ${enforced ? 'enforced' : 'not enforced by default'} in the namespace ${namespace}.`,
+  )
+}
+
+function rowOf(violation: KeyViolation): string[] {
+  const problem =
+    'error' in violation
+      ? `cannot be checked: ${violation.error}`
+      : `${formatCount(violation.rows, 'row')} without a parent in ${violation.parent}`
+  return [visible(violation.table), visible(problem)]
+}

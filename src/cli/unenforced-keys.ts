@@ -1,0 +1,18 @@
+/** The warning of several commands about foreign keys that are declared, but not enforced. */
+import type { NetworkClient } from '../client/index.ts'
+import type { SqlResult } from '../sql/index.ts'
+import { hasUnenforcedKeys, unenforcedKeysWarning } from '../sql/portable/index.ts'
+import type { Io } from './io.ts'
+
+export function queryOf(
+  client: NetworkClient,
+): (statements: readonly string[]) => Promise<readonly SqlResult[]> {
+  return async (statements) => (await client.services().database.query(statements)).results
+}
+
+/** Never rejects, because the command's own work is done by then. */
+export async function warnOfUnenforcedKeys(client: NetworkClient, io: Io): Promise<void> {
+  if (!(await hasUnenforcedKeys(queryOf(client)).catch(() => false))) return
+  const { problem, next } = unenforcedKeysWarning(client.config().namespace)
+  io.error(`debros: warning: ${problem}. To enforce them for all: ${next}`)
+}

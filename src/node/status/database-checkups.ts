@@ -1,0 +1,104 @@
+/** The parts of a checkup that read every database. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ROW_SECURITY_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
+import type { FeatureLevel } from '../../cluster/index.ts'
+import type { SqlMachine } from '../../sql/index.ts'
+import { hasUnenforcedKeys, keyViolations, type RowCaller, tryRules } from '../../sql/portable/index.ts'
+
+interface Components {
+  readonly sql: Pick<SqlMachine, 'stats' | 'queryAt'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+}
+
+type Check<Label> = (query: Parameters<typeof tryRules>[0]) => Promise<readonly (Label | false)[]>
+
+/** A checkup must answer in time, so with much data it reports what the last complete scan found. */
+const WAIT_MS = 500
+/** After a slow scan, the next one waits for this many times as long. */
+const REST_FACTOR = 10
+
+/** Gives labels to namespaces. */
+class Scan<Label extends string> {
+  readonly #sql: Components['sql']
+  readonly #check: Check<Label>
+  #found: (readonly [Label, string])[] = []
+  #scanning: Promise<void> | undefined
+  #restsUntilMs = 0
+
+  constructor(sql: Components['sql'], check: Check<Label>) {
+    this.#sql = sql
+    this.#check = check
+  }
+
+  namespaces(wanted: Label): string[] {
+    return this.#found.flatMap(([label, name]) => (label === wanted ? [name] : []))
+  }
+
+  async refresh(): Promise<void> {
+    if (performance.now() < this.#restsUntilMs) return
+    this.#scanning ??= this.#scan()
+      .catch(() => {}) // a node that cannot read its databases has other findings
+      .finally(() => {
+        this.#scanning = undefined
+      })
+    await Promise.race([this.#scanning, sleep(WAIT_MS, undefined, { ref: false })])
+  }
+
+  async #scan(): Promise<void> {
+    const beganMs = performance.now()
+    const found: (readonly [Label, string])[] = []
+    for (const { name } of (await this.#sql.stats()).namespaces) {
+      const query = async (texts: readonly string[], caller?: RowCaller) => {
+        const statements = texts.map((sql) => ({ sql, positional: [], named: {} }))
+        return (await this.#sql.queryAt(name, statements, caller && { caller })).results
+      }
+      // One namespace whose read times out must not hide the others.
+      for (const label of await this.#check(query).catch(() => [])) if (label) found.push([label, name])
+    }
+    this.#found = found
+    const tookMs = performance.now() - beganMs
+    this.#restsUntilMs = tookMs > WAIT_MS ? performance.now() + tookMs * REST_FACTOR : 0
+  }
+}
+
+/** Finds the namespaces whose rules are broken or unsafe, or whose foreign keys are unenforced or violated. */
+export class DatabaseCheckups {
+  readonly #featureLevel: Components['featureLevel']
+  readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced'>
+  /** Apart, because it reads rows, and so can take much longer. */
+  readonly #rows: Scan<'orphans'>
+
+  constructor({ sql, featureLevel }: Components) {
+    this.#featureLevel = featureLevel
+    this.#schemas = new Scan(sql, async (query) => {
+      const tried = await tryRules(query, { id: '' })
+      const isBroken = tried.some(({ problems }) => problems.length > 0)
+      return [
+        tried.length > 0 && 'ruled',
+        isBroken && 'broken',
+        (await hasUnenforcedKeys(query).catch(() => false)) && 'unenforced',
+      ]
+    })
+    this.#rows = new Scan(sql, async (query) => [(await keyViolations(query)).length > 0 && 'orphans'])
+  }
+
+  /** The namespaces with rules, as of the last call of `findings`. */
+  get ruled(): readonly string[] {
+    return this.#schemas.namespaces('ruled')
+  }
+
+  /** `readsRows`: one member is enough, because all have the same. */
+  async findings(
+    readsRows = false,
+  ): Promise<Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]>> {
+    await Promise.all([this.#schemas.refresh(), readsRows && this.#rows.refresh()])
+    return {
+      unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
+      brokenRules: this.#schemas.namespaces('broken'),
+      // Before that level, nothing could be done about it.
+      unenforcedKeys:
+        this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),
+      orphanedRows: readsRows ? this.#rows.namespaces('orphans') : [],
+    }
+  }
+}
