@@ -27,9 +27,9 @@ export class Project {
     this.directory = directory
   }
 
-  static async install(): Promise<Project> {
+  static async install(source = join(import.meta.dirname, 'project')): Promise<Project> {
     const project = new Project(await temporaryDirectory('libsql'))
-    await cp(join(import.meta.dirname, 'project'), project.directory, { recursive: true })
+    await cp(source, project.directory, { recursive: true })
     // The scripts would download or compile native programs that only local database files need.
     await project.run(['npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund'])
     return project
@@ -105,8 +105,8 @@ export class Database {
     await this.#debros(['migrate', folder, '--peers', this.#node.clientAddress])
   }
 
-  async restore(file: string): Promise<void> {
-    await this.#debros(['restore', '--api', this.#node.url, file])
+  async restore(file: string, ...flags: readonly string[]): Promise<void> {
+    await this.#debros(['restore', '--api', this.#node.url, file, ...flags])
   }
 
   /** Reads through rqlite's API, so that a defect of the gateway cannot hide itself. */
@@ -127,4 +127,11 @@ export class Database {
     ]
     return this.#project.run(command, {}, input)
   }
+}
+
+/** After a rebuild, drizzle-kit's dialect `sqlite` creates an index twice, also in a local file. A second run succeeds. */
+export function pushTwice(push: () => Promise<string>): Promise<string> {
+  return push().catch((error) =>
+    /index \w+ already exists/.test(error.message) ? push() : Promise.reject(error),
+  )
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ProcessCluster } from '../../processes/cluster.ts'
 import { install } from '../storage/python.ts'
-import { Database, Project, sample, startCluster, TIMEOUT_MS } from './harness.ts'
+import { Database, Project, pushTwice, sample, startCluster, TIMEOUT_MS } from './harness.ts'
 
 const USERS = 'CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);'
 
@@ -96,8 +96,8 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await drizzleKit('push')
     await database.shell(ROWS)
     await writeSchema(2, 'sqlite')
-    expect(await drizzleKit('push', '--force').catch(String)).toContain('SQL_REFUSED')
-    expect(await database.rows('SELECT title FROM posts')).toEqual([['Notes']])
+    await pushTwice(() => drizzleKit('push', '--force'))
+    await expectSecondSchema()
   })
 
   test.each(['turso', 'sqlite'])(
@@ -144,6 +144,8 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(await database.rows('SELECT title FROM posts')).toEqual([['Notes']])
     await database.shell('DELETE FROM posts; DELETE FROM users; DELETE FROM sqlite_sequence;')
     await runSample('prisma.ts')
+    await database.shell('PRAGMA debros_extended_errors = ON;')
+    await project.write('raw-code.ts', sample('raw-code.ts'))
     await database.node('prisma-app.ts')
   })
 
@@ -180,8 +182,17 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
 
   test.each(['turso', 'd1'])('a dump in the format of %s can be imported and used', async (source) => {
     await database.restore(`dump-${source}.sql`)
+    await database.restore(`dump-${source}.sql`, '--replace')
     await database.node('imported.ts', source)
     expect(await database.rows('PRAGMA integrity_check')).toEqual([['ok']])
+  })
+
+  test("vectors: a dump loads without its shadow tables, and searches equal libSQL's scan", async () => {
+    await database.node('vectors.ts', 'dump')
+    await expect(database.restore('vectors.db')).rejects.toThrow('import a SQL dump')
+    await database.restore('vectors.sql')
+    expect((await database.rows('SELECT name FROM sqlite_schema')).join()).toBe('docs,cos,l2')
+    await database.node('vectors.ts', 'compare')
   })
 
   // Last, because the cluster has only two nodes afterwards.

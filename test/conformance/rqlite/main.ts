@@ -14,7 +14,7 @@ Storage; these install what they need from npm, PyPI and Go's module proxy, for 
 
   npm run conformance -- [options]
 
-  --only PART      checklist, clients, sql, input, faults, gateway, libp2p, libsql or storage
+  --only PART      checklist, clients, sql, input, faults, gateway, libp2p, libsql, frameworks or storage
   --row N          one row of the checklist
   --sql-seeds N    how many seeds of random SQL (default 12; about a second each)
   --sql-first N    the first of them (default 1)
@@ -23,12 +23,24 @@ Storage; these install what they need from npm, PyPI and Go's module proxy, for 
 
 Exits 1 if anything fails.`
 
-const PARTS = ['checklist', 'clients', 'sql', 'input', 'faults', 'gateway', 'libp2p', 'libsql', 'storage']
+const PARTS = [
+  'checklist',
+  'clients',
+  'sql',
+  'input',
+  'faults',
+  'gateway',
+  'libp2p',
+  'libsql',
+  'frameworks',
+  'storage',
+]
 const HERE = 'test/conformance/rqlite'
 const OTHERS: Readonly<Record<string, string>> = {
   gateway: 'test/conformance/gateway',
   libp2p: 'test/conformance/libp2p',
   libsql: 'test/conformance/libsql',
+  frameworks: 'test/conformance/frameworks',
   storage: 'test/conformance/storage',
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { PrismaLibSql } from '@prisma/adapter-libsql'
 import { connection } from './connection.ts'
 import { PrismaClient } from './generated/client.ts'
+import './raw-code.ts'
 
 const prisma = new PrismaClient({ adapter: new PrismaLibSql(connection) })
 
@@ -17,7 +18,8 @@ const undone = prisma.$transaction(async (tx) => {
   await tx.post.deleteMany()
   await tx.user.create({ data: { name: 'Bo' } })
 })
-await assert.rejects(undone, ({ code, message }) => code !== 'P2002' && /UNIQUE/.test(message))
+await assert.rejects(undone, { code: 'P2002' })
+await assert.rejects(prisma.post.updateMany({ data: { author: 999 } }), { code: 'P2003' })
 assert.equal(await prisma.post.count(), 2)
 
 await prisma.user.delete({ where: { id: bo.id } })
