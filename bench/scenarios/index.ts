@@ -23,9 +23,10 @@ import { pubsub } from './pubsub.ts'
 import { reads } from './reads.ts'
 import { reconnect } from './reconnect.ts'
 import { restart } from './restart.ts'
+import { ruleGrowth } from './rule-growth.ts'
 import { rules } from './rules.ts'
 import { stalls } from './stalls.ts'
-import { teamRules } from './team-rules.ts'
+import { liveRules, teamRules } from './team-rules.ts'
 import { tenants } from './tenants.ts'
 import { threads } from './threads.ts'
 import { wakeUps } from './wake-ups.ts'
@@ -46,6 +47,8 @@ export const SCENARIOS: readonly Scenario[] = [
   transactions,
   rules,
   teamRules,
+  liveRules,
+  ruleGrowth,
   archive,
   threads,
   mixed,

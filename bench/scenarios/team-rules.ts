@@ -1,4 +1,4 @@
-/** The cost of a write under a team rule, with and without many local replicas that it does not concern. */
+/** The cost of a write under a team rule, with and without many local replicas or live queries that it does not concern. */
 import { randomBytes } from 'node:crypto'
 import type { NetworkClient, newClient as NewClient } from '../../src/client/index.ts'
 import { cpuSeconds } from '../cpu.ts'
@@ -19,8 +19,26 @@ const SCHEMA = [
   'CREATE INDEX notes_by_owner ON notes (owner)',
   'CREATE TABLE members (person TEXT PRIMARY KEY, team INTEGER)',
   'CREATE INDEX members_by_team ON members (team)',
-  `INSERT INTO debros_rules VALUES ('notes', 'read', '${RULE}')`,
+  'CREATE TABLE drafts (owner TEXT PRIMARY KEY, text TEXT)',
+  `INSERT INTO debros_rules VALUES ('notes', 'read', '${RULE}'), ('drafts', 'read', 'owner = caller()')`,
 ]
+
+/** The first shows the write. */
+const QUERIES = [
+  'SELECT id, text FROM notes ORDER BY id LIMIT 20',
+  'SELECT count(*) FROM notes',
+  'SELECT text FROM drafts',
+  'SELECT count(*) FROM drafts',
+  'SELECT max(length(text)) FROM drafts',
+]
+const WRITE = [
+  'UPDATE notes SET text = hex(randomblob(20)) WHERE id = 1',
+  "REPLACE INTO drafts VALUES ('nobody', random())",
+].join(';')
+
+type Events = AsyncIterable<{ readonly type: string }>
+/** Returns the feed that shows the write. */
+type Subscribe = (client: NetworkClient, signal: AbortSignal, isConcerned: boolean) => Promise<Events>
 
 export const teamRules: Scenario = {
   name: 'team-rules',
@@ -28,10 +46,27 @@ export const teamRules: Scenario = {
   method: `Devices in teams of ${TEAM}, each with its own API key and connection, sync a table from a cluster of one node under the rule \`${RULE}\`. A client updates one team's row ${WRITES} times, and each time waits until that team has the change: first with that team alone, then with ${DEVICES.toLocaleString('en-US')} devices (or \`--clients\`). The figures are the node's CPU time, including the upkeep of idle connections.`,
   systems: ['debros'],
   short: false,
-  run,
+  run: (bench) =>
+    run(bench, async (client, signal) => {
+      const request = { device: randomBytes(16).toString('hex'), tables: [{ name: 'notes' }] }
+      return client.services().copies.follow(request, { signal })
+    }),
 }
 
-async function run(bench: Bench): Promise<Findings> {
+export const liveRules: Scenario = {
+  ...teamRules,
+  name: 'live-rules',
+  title: 'Live queries: a write that concerns ten of 5,000',
+  method: `As \`team-rules\`, with live queries. Each of the ten concerned users has one. Every other user has ${QUERIES.length}, under the team rule and an owner rule, on the two tables that each commit changes.`,
+  run: (bench) =>
+    run(bench, async (client, signal, isConcerned) => {
+      const [first = '', ...more] = QUERIES
+      if (!isConcerned) await Promise.all(more.map((sql) => client.database().live(sql, [], { signal })))
+      return await client.database().live(first, [], { signal })
+    }),
+}
+
+async function run(bench: Bench, subscribe: Subscribe): Promise<Findings> {
   const count = bench.options.clients?.[0] ?? DEVICES
   const cluster = await bench.start('debros', { nodes: 1, settings: [] })
   if (cluster === undefined) return { rows: [] }
@@ -44,11 +79,13 @@ async function run(bench: Bench): Promise<Findings> {
   const signal = AbortSignal.any([bench.signal, ended.signal])
 
   /** Resolves with the device's feed once it is live. */
-  const connect = async (apiKey: string): Promise<AsyncIterator<{ readonly type: string }>> => {
+  const connect = async (
+    apiKey: string,
+    isConcerned = false,
+  ): Promise<AsyncIterator<{ readonly type: string }>> => {
     const client = newClient({ ...config, apiKey })
     clients.push(client)
-    const request = { device: randomBytes(16).toString('hex'), tables: [{ name: 'notes' }] }
-    const feed = client.services().copies.follow(request, { signal })[Symbol.asyncIterator]()
+    const feed = (await subscribe(client, signal, isConcerned))[Symbol.asyncIterator]()
     await until(feed, 'live')
     return feed
   }
@@ -60,7 +97,7 @@ async function run(bench: Bench): Promise<Findings> {
     for (let sample = 0; sample <= SAMPLES; sample++) {
       const before = cpuSeconds(cluster) ?? Number.NaN
       for (let i = 0; i < WRITES; i++) {
-        await database.query('UPDATE notes SET text = hex(randomblob(20)) WHERE id = 1')
+        await database.query(WRITE)
         await Promise.all(team.map((feed) => until(feed, 'changes')))
       }
       samples.push((((cpuSeconds(cluster) ?? Number.NaN) - before) * 1_000) / WRITES)
@@ -77,7 +114,7 @@ async function run(bench: Bench): Promise<Findings> {
     for (let i = 0; i < ROWS_PER_DEVICE; i++) {
       await database.query("INSERT INTO notes (owner, text) SELECT value, '' FROM json_each(?)", [ids])
     }
-    const team = await inGroups(keys.slice(0, TEAM), ({ text }) => connect(text))
+    const team = await inGroups(keys.slice(0, TEAM), ({ text }) => connect(text, true))
     bench.note(`${TEAM} devices`)
     await cpuMsPerWrite(team) // a cold node would flatter the ratio
     const alone = await cpuMsPerWrite(team)
@@ -87,6 +124,11 @@ async function run(bench: Bench): Promise<Findings> {
       until(await connect(text), 'changes').catch(() => {})
     })
     const among = await cpuMsPerWrite(team)
+    const beganMs = performance.now()
+    await database.query('CREATE TABLE later (id)')
+    await database.query(WRITE)
+    await Promise.all(team.map((feed) => until(feed, 'changes')))
+    const migrationMs = performance.now() - beganMs
     const ratios = among.map((ms, i) => ms / (alone[i] ?? Number.NaN))
     const target = { of: 'debros', statistic: 'median', at: 'most', bound: COST_MAX } as const
     return {
@@ -94,6 +136,7 @@ async function run(bench: Bench): Promise<Findings> {
         rowOf('alone', `CPU time per write, ${TEAM} devices`, 'ms', alone),
         rowOf('among', `CPU time per write, ${count} devices`, 'ms', among),
         { ...rowOf('ratio', 'with all devices / with ten', '', ratios), target },
+        rowOf('migration', 'delay of the first write after a migration', 'ms', [migrationMs]),
       ],
     }
   } finally {

@@ -17,6 +17,7 @@ import { FAILURES } from './failures.ts'
 import { LIBSQL } from './libsql.ts'
 import { METER } from './meter.ts'
 import { ROW_SECURITY } from './row-security.ts'
+import { RULE_PLANS } from './rule-plans.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 const results = join(here, '../../src/sql/builds')
@@ -127,11 +128,11 @@ const BUILDS: readonly Build[] = [
   RULES_5,
   {
     name: 'rules-6',
-    options: [...RULES_5.options, 'DEBROS_FAILURES', 'DEBROS_LIBSQL'],
+    options: [...RULES_5.options, 'DEBROS_FAILURES', 'DEBROS_LIBSQL', 'DEBROS_RULE_PLANS'],
     // Only vectors.c uses SIMD.
     flags: ['-msimd128', '-fno-vectorize', '-fno-slp-vectorize', '-ffp-contract=off'],
     functions: [...RULES_5.functions, 'debros_change_clock', 'debros_changed_at', 'debros_safe_drops'],
-    changes: [...RULES_5.changes, ...FAILURES, ...LIBSQL],
+    changes: [...RULES_5.changes, ...FAILURES, ...LIBSQL, ...RULE_PLANS],
   },
 ]
 

@@ -18,6 +18,13 @@ enum { EVENT_BEGIN = -1, EVENT_WRITTEN = -2, EVENT_BARRIER = -3, EVENT_END = -4 
 /* Each run verifies at least one more row, so without a limit the work could be quadratic. */
 #define RLS_RERUNS_MAX 100
 
+/* Released builds have no rules for topics. */
+#ifndef DEBROS_RULE_PLANS
+#define topicIsTable(pTab) 0
+#define topicActionOf(pItem) RLS_READ
+#define topicFindTable(pParse, zName, action) sqlite3FindTable(db, zName, "main")
+#endif
+
 typedef struct RlsTarget RlsTarget;
 
 typedef struct RlsTest {
@@ -103,6 +110,7 @@ static u64 rlsBitOf(const Table *pTab){
 }
 
 static const char *rlsWhyClosed(const Table *pTab){
+  if( topicIsTable(pTab) ) return 0;
   if( sqlite3_strnicmp(pTab->zName, "sqlite_", 7)==0 || sqlite3_strnicmp(pTab->zName, "debros_", 7)==0 ){
     return "%s must stay closed";
   }
@@ -274,7 +282,7 @@ static void rlsRead(Parse *pParse, SrcItem *pItem){
   if( !rlsRestricts(pParse) ) return;
   pItem->fg.isRuled = 1;
   /* The planner may drop the table, but a closed one is an error all the same. */
-  if( rlsRuleOf(pTab, RLS_READ)==0 ) rlsRule(pParse, pTab, RLS_READ, 0, 0);
+  if( rlsRuleOf(pTab, topicActionOf(pItem))==0 ) rlsRule(pParse, pTab, topicActionOf(pItem), 0, 0);
 }
 
 /* Returns `SELECT * FROM table WHERE read rule AND pMore`, not yet resolved. Call this as the owner. */
@@ -422,7 +430,10 @@ static ExprList *rlsGuardOf(Parse *pParse, SrcItem *pItem){
   ExprList *pTerms = 0;
   if( !pItem->fg.isRuled && action==RLS_READ ) return 0;
   rows.iNew = pParse->nTab++;
-  if( !IsView(pTab) && pParse->db==rls.db ){
+  if( topicActionOf(pItem)==RLS_INSERT && pParse->db==rls.db ){
+    rows.iNew = rows.iRow;
+    pTerms = rlsAppendTerms(pParse, pTerms, rlsRule(pParse, pTab, RLS_INSERT, rlsRuleOf(pTab, RLS_INSERT), &rows), -2);
+  }else if( !IsView(pTab) && pParse->db==rls.db ){
     pTerms = rlsAppendTerms(pParse, pTerms, rlsRule(pParse, pTab, RLS_READ, rlsRuleOf(pTab, RLS_READ), &rows), -2);
   }
   if( action!=RLS_READ ){
@@ -465,8 +476,12 @@ static u16 rlsPlan(WhereInfo *pWInfo, int nTab){
     }
     for(j=0; hasHints && pTerms && j<pTerms->nExpr && !pParse->db->mallocFailed; j++){
       Expr *pHint = pTerms->a[j].pExpr;
+#ifdef DEBROS_RULE_PLANS
+      hintInsert(pWInfo, pItem, pHint);
+#else
       if( pItem->fg.jointype & JT_LEFT ) sqlite3SetJoinExpr(pHint, pItem->iCursor, EP_OuterON);
       whereClauseInsert(&pWInfo->sWC, pHint, TERM_VIRTUAL);
+#endif
     }
   }
   return pWInfo->wctrlFlags;
@@ -511,6 +526,9 @@ static void rlsCodeUpsertGuard(Parse *pParse, Table *pTab, int iCursor){
   item.fg.isRuled = 1;
   item.fg.ruleAction = RLS_UPDATE;
   pTerms = rlsGuardOf(pParse, &item);
+#ifdef DEBROS_RULE_PLANS
+  for(int i=0; pTerms && i<pTerms->nExpr; i++) ruleProbe(pParse, &pTerms->a[i].pExpr, 0);
+#endif
   if( rlsHasSubquery(pTerms) ) rlsCodeEvent(pParse, EVENT_BARRIER, 0);
   addrDenied = sqlite3VdbeMakeLabel(pParse);
   rlsCodeTerms(pParse, pTerms, addrDenied);
@@ -674,6 +692,9 @@ static void rlsCodeTest(Parse *pParse, RlsTest *pTest){
   pParse->nVar = pTarget->nValue;
   addrFails = sqlite3VdbeMakeLabel(pParse);
   for(i=0; i<2 && pParse->nErr==0; i++){
+#ifdef DEBROS_RULE_PLANS
+    apRule[i] = ruleForOneRow(pParse, apRule[i]);
+#endif
     sqlite3WalkExpr(&binding.w, apRule[i]);
     if( apRule[i] && pParse->nErr==0 ) sqlite3ExprIfFalse(pParse, apRule[i], addrFails, SQLITE_JUMPIFNULL);
   }
@@ -1133,7 +1154,7 @@ const char *debros_pin_rule(sqlite3 *db, const char *zTable, int action, const c
   rls.pBindings = sqlite3_str_new(0);
   sqlite3ParseObjectInit(&s, db);
   s.nTab = 3;
-  if( s.nErr==0 && sqlite3ReadSchema(&s)==SQLITE_OK ) pTab = sqlite3FindTable(db, zTable, "main");
+  if( s.nErr==0 && sqlite3ReadSchema(&s)==SQLITE_OK ) pTab = topicFindTable(&s, zTable, action);
   if( pTab==0 || rlsWhyClosed(pTab) || (IsView(pTab) && sqlite3ViewGetColumnNames(&s, pTab)) ){
     if( s.nErr==0 ) sqlite3ErrorMsg(&s, pTab ? rlsWhyClosed(pTab) : "there is no table %s", zTable);
   }else{

@@ -105,3 +105,10 @@ int emscripten_resize_heap(size_t size){
 #include "vectors.c"
 #include "vector-search.c"
 #endif
+
+#ifdef DEBROS_RULE_PLANS
+#include "rule-probes.c"
+#include "rule-hints.c"
+#include "rule-scans.c"
+#include "topics.c"
+#endif

@@ -1,6 +1,6 @@
 /** Ends long-lived calls, such as subscriptions, when their credential ends or their rights change. */
 
-import { isSamePrincipal, type Principal } from '../api/access/index.ts'
+import { mayContinue, type Principal } from '../api/access/index.ts'
 import { assert, TIMER_MS_MAX } from '../base/index.ts'
 
 interface Watched {
@@ -141,11 +141,4 @@ export class CredentialRotation {
     begin()
     return () => stop()
   }
-}
-
-/** An end user's subscriptions must not continue for another user, nor with the claims of an earlier login. */
-function mayContinue(principal: Principal, next: Principal): boolean {
-  if (principal.kind !== 'person' && next.kind !== 'person') return true
-  if (principal.kind !== 'person' || next.kind !== 'person') return false
-  return isSamePrincipal({ ...principal, expiresMs: next.expiresMs }, next)
 }

@@ -35,7 +35,9 @@ export const KEY_HISTORY = Object.freeze({
 /** Limits for live queries, and for the rows of restricted callers. */
 export const LIVE_QUERY_LIMITS = Object.freeze({
   /** Different queries per node. All subscribers of a query share it. */
-  queriesMax: 1_000,
+  queriesMax: 10_000,
+  /** Feeds per node whose rules cannot filter changes. */
+  rereadingMax: 1_000,
   rowsMax: 10_000,
   resultBytesMax: 4 * 1024 * 1024,
   /** The same for a restricted caller's rows if all their changes can be filtered. */
@@ -43,10 +45,14 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   ownRowsBytesMax: 32 * 1024 * 1024,
   /** Values of a team rule's subquery for one caller. With more, the caller's rows are read again after changes. */
   setValuesMax: 10_000,
-  /** The memory of one share for such values, and for the rows that filtered feeds keep to compare. */
+  /** The same for a live query, which is cheaper to run again than a large set is to maintain. */
+  querySetValuesMax: 1_000,
+  /** The memory of one share for such values, for the results of live queries, and for the rows that filtered feeds keep to compare. */
   feedMemoryBytesMax: 512 * 1024 * 1024,
   /** How long one run may take. */
   runMs: 5_000,
+  /** The same including its wait for a thread. After a migration, all live queries run at once. */
+  queuedMs: 60_000,
   /** A query may run without pauses while one run takes no longer than this. */
   cheapMs: 10,
   /** After a longer run, the query pauses for this many times as long. */

@@ -11,8 +11,7 @@ import type {
   TableRow,
 } from '../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, toError } from '../base/index.ts'
-import { limitsOf } from '../cluster/index.ts'
-import type { SqlMachine, SqlQueryOptions } from '../sql/index.ts'
+import type { SqlMachine } from '../sql/index.ts'
 import { rejectCaller } from '../sql/portable/index.ts'
 import { parseCursor } from './core/cursor.ts'
 import type { Feeds, RowFeedAccess } from './core/feeds.ts'
@@ -32,15 +31,10 @@ export class RowFeeds implements DatabaseFeeds {
   readonly #components: RowFeedsComponents
   readonly #live: LiveQueries
 
-  /** `limitsOf`: the limits for reads, which apply to each run of a live query. */
-  constructor(
-    components: RowFeedsComponents,
-    limitsOf: (read: SqlQueryOptions & { readonly namespace: string }) => SqlQueryOptions,
-  ) {
+  /** `queryAt` applies the limits for reads to each run of a live query. */
+  constructor(components: RowFeedsComponents, queryAt: SqlMachine['queryAt']) {
     this.#components = components
     const { feeds, sql } = components
-    const queryAt: SqlMachine['queryAt'] = (namespace, statements, options) =>
-      sql.queryAt(namespace, statements, { ...options, ...limitsOf({ ...options, namespace }) })
     const limited = { queryAt, rowHistory: sql.rowHistory.bind(sql) }
     this.#live = new LiveQueries({ sql: limited, log: feeds.log, applied: () => feeds.appliedIndex })
   }
@@ -93,18 +87,13 @@ export class RowFeeds implements DatabaseFeeds {
     const { from } = options
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const access = feeds.rowAccess(namespace, options)
-    const check = (): void => feeds.authorize(access, options)
     const since = await feeds.catchUp(options)
     const feed = await this.#live.subscribe({
-      namespace,
+      ...tables.visibleTo(access, options),
       statement,
-      caller: access.caller,
       publicCaller: access.publicCaller,
-      holder: feeds.holderOf(access, options),
       since,
       from,
-      check,
-      changes: (select) => tables.subscribe(tables.changes(namespace), { select }, limitsOf(options)),
     })
     feeds.watchCaller(feed, access, options)
     return feed

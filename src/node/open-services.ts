@@ -40,7 +40,7 @@ import {
 } from '../cluster/index.ts'
 import { Copies, Feeds, KeyFeeds, RowFeeds, TableHistories } from '../feeds/index.ts'
 import { Discovery, PeerBook } from '../p2p/index.ts'
-import { DurableTopics, PubSub, Topics, TransactionMessages } from '../pubsub/index.ts'
+import { DurableTopics, PubSub, TopicAccess, Topics, TransactionMessages } from '../pubsub/index.ts'
 import {
   Activity,
   Batches,
@@ -56,6 +56,7 @@ import {
   SqlService,
   TimeLimits,
 } from '../services/index.ts'
+import type { SqlMachine } from '../sql/index.ts'
 import { Erasure } from './erasure.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import type { Cleanup } from './lifecycle.ts'
@@ -197,11 +198,18 @@ function createData(
   const feeds = new Feeds(core, { clusterId })
   const tableHistories = new TableHistories({ ...core, feeds })
   const timeLimits = new TimeLimits(core, init.writeTimeoutMs)
-  const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, timeLimits.ofRead)
+  const queryAt: SqlMachine['queryAt'] = (namespace, statements, options) => {
+    const limits = timeLimits.ofRead({ ...options, namespace })
+    const runMs =
+      options?.runMs === undefined ? limits.runMs : Math.min(options.runMs, limits.runMs ?? Infinity)
+    return sql.queryAt(namespace, statements, { ...options, ...limits, runMs })
+  }
+  const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, queryAt)
   const copies = new Copies({ feeds, sql, tables: tableHistories })
   const keyFeeds = new KeyFeeds({ ...core, feeds })
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
-  const messages = new TransactionMessages({ ...core, durable })
+  const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
+  const messages = new TransactionMessages({ ...core, durable, access })
   const database = new SqlService(
     { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages },
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
@@ -218,7 +226,7 @@ function createData(
     storage: embeddedStorage(storage),
   }
   const topics = new Topics({ ...network, identity: dataDir.identity })
-  const pubsub = new PubSub({ ...core, topics, durable })
+  const pubsub = new PubSub({ ...core, topics, durable, access })
   const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
   return { ...forCallers, embedded, servedBy, feeds, tableHistories, keyFeeds, topics, durable }
 }

@@ -1,6 +1,6 @@
 /** The service for topics. Checks requests and the caller's rights. */
 
-import { type Decision, isBound, type Principal, type Right } from '../api/access/index.ts'
+import { type Decision, isBound, type Principal } from '../api/access/index.ts'
 import {
   type CallOptions,
   type HistoryOptions,
@@ -27,21 +27,28 @@ import type { DurableTopics } from './durable/durable-topics.ts'
 import { parseTopicCursor, type TopicPosition, topicCursorOf } from './durable/topic-cursor.ts'
 import { checkMember, checkMessage, checkTopic } from './gossip/checks.ts'
 import type { Topics } from './gossip/topics.ts'
+import type { TopicAccess, TopicRight } from './topic-access.ts'
 
 export interface PubSubComponents {
   readonly topics: Topics
   readonly durable: DurableTopics
   readonly quotas: Quotas
-  readonly identity: Pick<Identity, 'admit' | 'decide' | 'watch' | 'watchRight'>
+  readonly access: TopicAccess
+  readonly identity: Pick<Identity, 'admit' | 'watch' | 'watchRight'>
 }
+
+/** Without this, a removed member would stay in the presence of a quiet topic. */
+const IDLE_CHECK_MS = 10_000
 
 export class PubSub implements NodePubSub {
   readonly #topics: Topics
   readonly #durable: DurableTopics
   readonly #identity: PubSubComponents['identity']
   readonly #quotas: Quotas
+  readonly #access: TopicAccess
 
-  constructor({ topics, durable, identity, quotas }: PubSubComponents) {
+  constructor({ topics, durable, identity, quotas, access }: PubSubComponents) {
+    this.#access = access
     this.#quotas = quotas
     this.#topics = topics
     this.#durable = durable
@@ -58,8 +65,12 @@ export class PubSub implements NodePubSub {
     messages: readonly Uint8Array[],
     options: PublishOptions = {},
   ): Promise<void> {
-    const { name, namespace, principal } = this.#check('publish', topic, options)
+    const { name, namespace, principal, needsRule } = this.#check('publish', topic, options)
     for (const data of messages) checkMessage(data)
+    if (needsRule) {
+      const verdict = this.#access.leased(principal, 'publish', { namespace, topic })
+      await within(options, (signal) => abortable(verdict, signal))
+    }
     const payer = this.#quotas.check(principal, namespace, messages)
     if (this.#durable.has({ namespace, topic })) {
       await this.#durable.publish({ namespace, topic }, messages, options, payer)
@@ -78,13 +89,16 @@ export class PubSub implements NodePubSub {
     options: CallOptions & RequestOptions = {},
   ): Promise<void> {
     const { namespace, principal } = this.#check('publish', topic, options)
+    // Rules never allow changing retention.
+    enforce(this.#access.decide(principal, 'publish', { namespace, topic }))
     const isLess = await this.#durable.isLess({ namespace, topic }, memory)
-    if (isLess) enforce(this.#decide(principal, 'admin', { namespace, topic }))
+    if (isLess) enforce(this.#access.decide(principal, 'admin', { namespace, topic }))
     await this.#durable.keep({ namespace, topic }, memory, options)
   }
 
   async history(topic: string, options: HistoryOptions = {}): Promise<HistoryPage> {
     const { namespace } = this.#check('subscribe', topic, options)
+    await this.#access.check('subscribe', namespace, [topic], options)
     return await this.#durable.history({ namespace, topic }, options)
   }
 
@@ -94,7 +108,8 @@ export class PubSub implements NodePubSub {
     topic: string,
     options: SubscribeOptions & Partial<ReplayOptions> = {},
   ): Promise<TopicSubscription<never>> {
-    const { name, namespace, principal } = this.#check('subscribe', topic, options)
+    const { name, namespace, principal, needsRule } = this.#check('subscribe', topic, options)
+    if (needsRule) await this.#access.check('subscribe', namespace, [topic], options)
     const { presence = false, from } = options
     const position = from === undefined || from === 'start' ? undefined : parseTopicCursor(from)
     const member = options.member && checkMember(options.member)
@@ -109,17 +124,21 @@ export class PubSub implements NodePubSub {
         throw error
       }
     }
+    const authorize = (): Promise<void> => this.#access.leased(principal, 'subscribe', { namespace, topic })
     const subscription = new DurableSubscription(this.#durable.pages, live, {
       name: { namespace, topic },
       ...start,
+      ...(needsRule && { authorize }),
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
     const unwatch = [
       this.#identity.watch(principal, end),
-      this.#identity.watchRight(principal, 'subscribe', resource, end),
+      this.#identity.watchRight(principal, needsRule ? 'rows' : 'subscribe', resource, end),
     ]
+    const recheck = needsRule ? setInterval(() => authorize().catch(end), IDLE_CHECK_MS).unref() : undefined
     live.onClosed(() => {
+      clearInterval(recheck)
       for (const stop of unwatch) stop()
     })
     // The options determine which events it delivers.
@@ -146,39 +165,48 @@ export class PubSub implements NodePubSub {
   async topics(options: TopicsOptions = {}): Promise<readonly string[]> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = principalIn(options)
-    // A key may be limited to some topics, and sees only those. A login may see all or none.
-    if (principal.kind === 'wallet' || principal.kind === 'person')
-      enforce(this.#decide(principal, 'subscribe', { namespace, topic: '' }))
+    // A key may be limited to some topics, and sees only those. Without a rule, a login may see all or none.
+    const isLogin = principal.kind === 'wallet' || principal.kind === 'person'
+    const needsRule = isLogin && this.#access.needsRule(principal, 'subscribe', { namespace, topic: '' })
     if (isBound(principal) && principal.namespace === namespace) this.#identity.admit(principal, namespace)
     const prefix = prefixOf(namespace)
     const names = await within(options, (signal) => abortable(this.#topics.names(prefix), signal))
     const used = names.map((name) => name.slice(prefix.length))
     const durable = options.kept === true ? this.#durable.pages.topics(namespace) : []
     const topics = durable.length === 0 ? used : [...new Set([...used, ...durable])].sort()
-    return topics.filter((topic) => this.#decide(principal, 'subscribe', { namespace, topic }).allowed)
+    const byRight = (topic: string): Decision =>
+      this.#access.decide(principal, 'subscribe', { namespace, topic })
+    const others = topics.filter((topic) => !byRight(topic).allowed)
+    if (others.length === 0 && !needsRule) return topics
+    const admitted = await this.#access.admitted('subscribe', namespace, others, options)
+    if (needsRule && admitted === undefined) enforce(byRight(''))
+    return topics.filter((topic) => admitted?.has(topic) || byRight(topic).allowed)
   }
 
   async presence(topic: string, options: CallOptions = {}): Promise<readonly TopicMember[]> {
-    const { name } = this.#check('subscribe', topic, options)
+    const { name, namespace } = this.#check('subscribe', topic, options)
+    await this.#access.check('subscribe', namespace, [topic], options)
     const members = await within(options, (signal) => abortable(this.#topics.membersOf(name), signal))
     return members.map(({ id, meta, joinedMs }) => ({ id, meta, joinedMs }))
   }
 
+  /** With `needsRule`, the caller is not authorized yet. */
   #check(
-    right: Right,
+    right: TopicRight,
     topic: string,
     options: CallOptions,
-  ): { readonly name: string; readonly namespace: string; readonly principal: Principal } {
+  ): {
+    readonly name: string
+    readonly namespace: string
+    readonly principal: Principal
+    readonly needsRule: boolean
+  } {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkTopic(topic)
     const principal = principalIn(options)
-    enforce(this.#decide(principal, right, { namespace, topic }))
+    const needsRule = this.#access.needsRule(principal, right, { namespace, topic })
     this.#identity.admit(principal, namespace)
-    return { name: prefixOf(namespace) + topic, namespace, principal }
-  }
-
-  #decide(principal: Principal, right: Right, on: TopicName): Decision {
-    return this.#identity.decide(principal, right, { kind: 'topic', ...on })
+    return { name: prefixOf(namespace) + topic, namespace, principal, needsRule }
   }
 }
 

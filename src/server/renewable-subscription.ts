@@ -8,7 +8,7 @@ import type {
   TopicSubscription,
 } from '../api/index.ts'
 
-type Source = TopicSubscription<ReplayEvent> | TopicSubscription
+type Source = (TopicSubscription<ReplayEvent> | TopicSubscription) & { readonly isHoldingEvents?: boolean }
 
 type RenewableOptions = SubscribeOptions & Authenticated & { readonly from?: Cursor | undefined }
 
@@ -94,7 +94,7 @@ export class RenewableSubscription {
     if (this.#next === undefined || reading === undefined) return
     setImmediate(() => {
       const next = this.#next
-      if (next === undefined || reading !== this.#reading) return
+      if (next === undefined || reading !== this.#reading || this.#source.isHoldingEvents) return
       const old = this.#source
       this.#source = next.source
       this.#next = undefined

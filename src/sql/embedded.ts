@@ -9,6 +9,7 @@ export {
 } from './local-databases.ts'
 export type { DurableDisk } from './pages/page-disk.ts'
 export { namesIn } from './portable/index.ts'
+export { claimEntries } from './row-security/changed-claims.ts'
 export { compileSqlite, type SqliteBinary } from './sqlite/sqlite-binary.ts'
 export { tagOf, WriteRun } from './sync/write-run.ts'
 export { AnalysisCache } from './text/analysis-cache.ts'

@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: '31f33525975de5e39d81bef17bb9734c65a39dbf002115e095bdce181b36f78b',
+    sha256: '394963cba2af272fe7f5a96af852ff1c17f359a1b48363208fee6883191826cf',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

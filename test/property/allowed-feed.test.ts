@@ -6,6 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
+import { LiveQueries } from '../../src/feeds/queries/live-queries.ts'
 import { AllowedFeed } from '../../src/feeds/rows/allowed-feed.ts'
 import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
@@ -96,6 +97,31 @@ function start(allow = 'owner = caller()') {
     index: applied,
     wake: () => history.applyThrough(index),
     allowed: (me) => NAMES.flatMap((table) => all(table, me).map((row) => textOf(table, row))).sort(),
+    rowsOf: all,
+    /** Keeps `rows` up to date, and counts the query's runs. `onRead` can commit between any two of its reads. */
+    async live(id, from, onRead = () => {}) {
+      const query = { rows: [], runs: 0 }
+      const queryAt = async (...args) => {
+        onRead()
+        if (args[2]?.caller) query.runs++
+        return await sql.queryAt(...args)
+      }
+      const shared = { sql: { ...sql, queryAt }, applied, log: '0123abcd' }
+      const feed = await new LiveQueries(shared).subscribe({
+        ...{ ...shared, namespace: 'n', schema, caller: { id }, since: index, check: () => {} },
+        statement: `SELECT * FROM ${from}`,
+        changes: async (watch) => history.subscribe({ since: index, ...watch }),
+      })
+      const reading = (async () => {
+        for await (const { items = [], changes = [] } of feed) {
+          query.rows.push(...items)
+          for (const { kind, at, row } of changes)
+            if (kind !== 'throttled')
+              query.rows.splice(at, kind === 'add' ? 0 : 1, ...(kind === 'remove' ? [] : [row]))
+        }
+      })()
+      return Object.assign(query, { close: () => Promise.all([feed.close(), reading]) })
+    },
     async follow(me, { filter = {}, continues = false } = {}) {
       const feed = new AllowedFeed({
         ...{
@@ -181,6 +207,61 @@ test('rows by rules - at every index, followers have what a filter of all rows f
     { numRuns: runs(200) },
   )
 })
+
+test('live queries by rules - the filter misses no change of the result', async () => {
+  const steps = fc.array(
+    fc.array(
+      step.filter((sql) => !sql.startsWith('DELETE FROM debros')),
+      { minLength: 1, maxLength: 4 },
+    ),
+    { minLength: 8 },
+  )
+  const source = fc.constantFrom(...NAMES, 'notes', 'together', 'bypassing')
+  await fc.assert(
+    fc.asyncProperty(steps, fc.constantFrom(...RULES), source, async (list, allow, from) => {
+      const database = start(allow)
+      database.apply([
+        'CREATE VIEW together AS SELECT * FROM notes UNION ALL SELECT * FROM tags',
+        'CREATE VIEW bypassing AS SELECT * FROM notes',
+        ruleFor('bypassing', '1'),
+      ])
+      const left = []
+      const commit = () => left.length > 0 && database.apply([left.shift()])
+      const query = await database.live('anna', from, commit)
+      for (const statements of list) {
+        left.push(...statements)
+        for (let i = 0; i < 8; i++) {
+          commit()
+          database.wake()
+          await turn()
+        }
+        expect(query.rows).toEqual(database.rowsOf(from, 'anna'))
+      }
+      await query.close()
+    }),
+    { numRuns: runs(100) },
+  )
+})
+
+test.each(['owner = caller()', TEAM_RULES[0]])(
+  "live queries by rules - another user's commit does not run the query: %s",
+  async (allow) => {
+    const database = start(allow)
+    database.apply(["INSERT INTO members VALUES (1, 'anna', 0)"])
+    const query = await database.live('anna', 'notes')
+    for (const sql of [
+      insert('notes', [1, 'bert', 0]),
+      "INSERT INTO members VALUES (2, 'bert', 0)",
+      insert('notes', [2, 'anna', 0]),
+    ]) {
+      database.apply([sql])
+      database.wake()
+      await turn()
+    }
+    expect(query).toMatchObject({ rows: [{ id: 2 }], runs: 2 })
+    await query.close()
+  },
+)
 
 async function nextOf(database, feed) {
   database.wake()

@@ -6,7 +6,7 @@ import { liveEvent } from '../../src/api/index.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { LiveQueries } from '../../src/feeds/queries/live-queries.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
-import { compileSqlite, rowEvents, SqlEngine } from '../../src/sql/index.ts'
+import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { command, setUp, stmt } from './random-changes.ts'
 
@@ -91,7 +91,7 @@ function start(first = setUp) {
   }
   const onEnded = () => {}
   const history = new FeedHistory({
-    source: new RowSource({ sql, applied, onEnded }, 'n', rowEvents),
+    source: new RowSource({ sql, applied, onEnded }, 'n', copiedEvents),
   })
   const queries = new LiveQueries({ sql, log: LOG, applied })
   return {
@@ -107,8 +107,8 @@ function start(first = setUp) {
     },
     follow: (statement, from) =>
       queries.subscribe({
-        ...{ namespace: 'n', statement, since: index, from },
-        changes: async (select) => history.subscribe({ since: index, select }),
+        ...{ namespace: 'n', statement, since: index, from, sql, applied },
+        changes: async (watch) => history.subscribe({ since: index, ...watch }),
         check: () => {},
       }),
   }

@@ -87,8 +87,7 @@ export function authorizeSql(
   const resource = { kind: 'database', namespace } as const
   const hasMessages = options.messages !== undefined && options.messages.length > 0
   const reading = decider.decide(principal, 'read', resource)
-  // Rules cannot restrict the messages of a transaction.
-  const mayBeRestricted = !reading.allowed && !hasMessages && options.allRows !== true
+  const mayBeRestricted = !reading.allowed && options.allRows !== true
   if (mayBeRestricted && decider.decide(principal, 'rows', resource).allowed) {
     const caller = rowCallerOf(principal)
     if (caller !== undefined) return caller

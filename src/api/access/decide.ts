@@ -86,7 +86,11 @@ function decideForLogin(
     const who = login.kind === 'wallet' ? 'wallets' : 'you'
     return refused(`the namespace does not give ${who} the right "${right}"`)
   }
-  return refused('not an owner of namespace')
+  // Clients of the gateway match this text.
+  if (login.kind === 'wallet') return refused('not an owner of namespace')
+  return refused(
+    `you have no access to the namespace "${resource.namespace}"; ask its administrator for a grant`,
+  )
 }
 
 function includesDatabase({ kind }: Resource): boolean {

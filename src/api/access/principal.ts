@@ -159,6 +159,13 @@ export function isSamePrincipal(a: Principal, b: Principal): boolean {
   return a.username === b.username && a.salt === b.salt && isSameDigest(a.digest, b.digest)
 }
 
+/** An end user's subscriptions must not continue for another user, nor with the claims of an earlier login. */
+export function mayContinue(principal: Principal, next: Principal): boolean {
+  if (principal.kind !== 'person' && next.kind !== 'person') return true
+  if (principal.kind !== 'person' || next.kind !== 'person') return false
+  return isSamePrincipal({ ...principal, expiresMs: next.expiresMs }, next)
+}
+
 /**
  * Credentials that `authorizer` can check: those given to this node or, for a principal from another node, those of
  * the authorizer's own user if the digest is that of its password.

@@ -30,7 +30,9 @@ export function addRulesCommand(context: CommandContext): void {
     .addHelpText('after', HELP)
   const check = rules
     .command('check [caller]')
-    .description("Shows a caller's access to each table, and reports invalid rules. Read-only.")
+    .description(
+      "Shows a caller's access to each table, and reports invalid rules and missing indexes. Read-only.",
+    )
     .option('--claim <name=value...>', "claims from the end user's sign-in")
   onCluster(check, context, async (call: CommandCall<CheckOptions>, id?: string) => {
     // Imported here, so that help and invalid command lines do not wait for the servers.
@@ -53,11 +55,12 @@ function describe(io: Io, checked: readonly TableAccess[], id: string | undefine
       const allowed = may.join(', ') || 'nothing'
       return id === undefined
         ? [visible(table), allowed]
-        : [visible(table), `${sees} of ${rows} rows`, allowed]
+        : [visible(table), table === 'debros_topics' ? '-' : `${sees} of ${rows} rows`, allowed]
     })
     io.out(formatTable(head, lines))
   }
   for (const problem of open.flatMap(({ problems }) => problems)) io.error(`debros: ${visible(problem)}`)
+  for (const scan of open.flatMap(({ scans = [] }) => scans)) io.error(`debros: warning: ${visible(scan)}`)
   if (closed.length > 0) io.out(`No rules, so restricted callers are denied access: ${closed.join(', ')}`)
   if (checked.length === 0) io.out('There are no tables.')
 }

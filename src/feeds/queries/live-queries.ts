@@ -1,9 +1,9 @@
 /** The live queries of this node. Each runs once for all its subscribers. */
 import { type StatementInput, toStatement } from '../../api/index.ts'
-import { DebrosError, type Holder } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import { inspect } from '../../cluster/index.ts'
 import { inspectCallerRequest, isQuery, type RowEvents, rowEvents, type SqlMachine } from '../../sql/index.ts'
-import { checkParameters, type RowCaller } from '../../sql/portable/index.ts'
+import { checkParameters } from '../../sql/portable/index.ts'
 import { type Position, parseCursor } from '../core/cursor.ts'
 import { feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { LiveFeed, type LiveFeedInit, LiveQuery, type LiveQueryInit } from './live-query.ts'
@@ -20,16 +20,9 @@ export interface LiveQueriesComponents {
   readonly applied: () => number
 }
 
-export interface LiveSubscription {
-  readonly namespace: string
+/** The `holder` pays for the query if it is the first to subscribe. */
+export interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
   readonly statement: StatementInput
-  readonly caller: RowCaller | undefined
-  readonly publicCaller?: RowCaller | undefined
-  /** Pays for the query if it is the first to subscribe. */
-  readonly holder?: Holder
-  readonly changes: LiveQueryInit['changes']
-  /** Throws if the caller has lost the right to subscribe. */
-  readonly check: () => void
   readonly since: number
   readonly from: string | undefined
 }
@@ -45,7 +38,7 @@ export class LiveQueries {
 
   /** Rejects with `FEED_CURSOR_INVALID`, `FEED_QUERY_FAILED`, `RPC_BUSY`, or as a read does. */
   async subscribe(init: LiveSubscription): Promise<LiveFeed> {
-    const { namespace, caller, publicCaller, changes, since, check } = init
+    const { namespace, caller, publicCaller, since, check } = init
     const from = init.from === undefined ? undefined : parseCursor(init.from)
     const statement = toStatement(init.statement)
     checkParameters([statement])
@@ -69,7 +62,7 @@ export class LiveQueries {
             if (this.#queries.get(key) === created) this.#queries.delete(key)
           },
         },
-        { namespace, statement, caller, publicCaller, changes },
+        { ...init, statement },
       )
       query = created
       this.#queries.set(key, created)

@@ -1,6 +1,6 @@
 /**
- * A live query. It runs in the reader threads, and again after a commit that touched a table it
- * reads, once for all its subscribers. A subscriber only remembers which result it saw last. So a slow reader costs
+ * A live query. It runs in the reader threads, and again after a commit that touched rows that it
+ * can see, once for all its subscribers. A subscriber only remembers which result it saw last. So a slow reader costs
  * nothing, and gets the difference to the newest result.
  *
  * A costly query pauses after each run, and its subscribers are told for how long.
@@ -20,25 +20,15 @@ import {
   stateEvent,
 } from '../../api/index.ts'
 import { assert, DebrosError, type SqlErrorDetails, toError } from '../../base/index.ts'
-import {
-  monotonicMs,
-  RULED_QUESTIONS,
-  RULES_TABLE,
-  type SqlMachine,
-  type SqlResult,
-  type SqlStatement,
-  TABLES_QUESTIONS,
-  tablesRead,
-} from '../../sql/index.ts'
+import { monotonicMs, type SqlMachine, type SqlResult, type SqlStatement } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
 import type { FeedEntry } from '../core/source.ts'
-import type { HistoryReader } from '../core/subscriber.ts'
-import { LIVE_QUERY_LIMITS } from '../limits.ts'
-import { Rerun } from '../rows/rerun.ts'
+import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
 
-const { pageRowsMax, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
+const { pageRowsMax, queuedMs, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
 
 export interface LiveQueryComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
@@ -47,17 +37,10 @@ export interface LiveQueryComponents {
   readonly onEnded: () => void
 }
 
-export interface LiveQueryInit {
-  readonly namespace: string
+export interface LiveQueryInit extends VisibleChangesInit {
   readonly statement: SqlStatement
-  /** Set if row-level security restricts the caller. */
-  readonly caller: RowCaller | undefined
   /** See `SqlQueryOptions`. */
   readonly publicCaller?: RowCaller | undefined
-  /** Subscribes to the namespace's changes of rows. */
-  readonly changes: (
-    select: (entry: FeedEntry<RowChange>) => readonly RowChange[],
-  ) => Promise<HistoryReader<RowChange>>
 }
 
 /** A result, and the index it belongs to. */
@@ -72,7 +55,10 @@ export class LiveQuery {
   readonly #feeds = new Set<LiveFeed>()
   /** Subscribers that are still being set up. */
   #joining = 0
-  readonly #rerun: Rerun<RowChange>
+  readonly #rerun: VisibleChanges
+  /** The filter reflects all changes up to this index. */
+  #preparedAt = 0
+  #releaseMemory: (() => void) | undefined
   #knowsTables = false
   #result: LiveResult | undefined
   /** The present result has been valid since this index. */
@@ -86,15 +72,15 @@ export class LiveQuery {
   constructor(components: LiveQueryComponents, init: LiveQueryInit) {
     this.#components = components
     this.#init = init
-    this.#rerun = new Rerun(components.applied)
+    this.#rerun = new VisibleChanges({ ...init, takeQuery: undefined }, () => true)
     this.started = this.#start()
     this.started.catch(() => {}) // its subscribers get the error
   }
 
   async #start(): Promise<void> {
     try {
-      await this.#rerun.open(this.#init.changes((entry) => this.#select(entry)))
-      await this.reach(0, Date.now())
+      await this.#rerun.subscribe()
+      await this.#prepare(Date.now())
       void this.#rerunOnChanges()
     } catch (error) {
       this.stop()
@@ -154,6 +140,7 @@ export class LiveQuery {
   stop(reason: Error = ended()): void {
     if (this.#rerun.signal.aborted) return
     this.#rerun.stop(reason)
+    this.#releaseMemory?.()
     this.#components.onEnded()
   }
 
@@ -179,13 +166,15 @@ export class LiveQuery {
     return this.#difference.changes
   }
 
-  #select(entry: FeedEntry<RowChange>): readonly RowChange[] {
-    if (!this.touches(entry)) return []
-    // A new rule may read other tables.
-    const isOther = (change: RowChange): boolean =>
-      change.kind === 'schema' || change.table.toLowerCase() === RULES_TABLE
-    if (entry.changes.some(isOther)) this.#knowsTables = false
-    return entry.changes
+  /** Finds out which changes concern the query, and runs it. Call this only between reads of the history. */
+  async #prepare(timeMs: number): Promise<void> {
+    this.#knowsTables = false
+    this.#preparedAt = this.#components.applied()
+    await this.#rerun.prepareQuery(this.#init.statement.sql)
+    this.#knowsTables = true
+    // The filter may drop changes from before it was made, so an earlier run is not enough.
+    await this.#running
+    await this.#runShared(timeMs)
   }
 
   async #rerunOnChanges(): Promise<void> {
@@ -194,12 +183,20 @@ export class LiveQuery {
       for (;;) {
         const events = await rerun.read()
         const last = events.findLast(({ type }) => type === 'changes' || type === 'reset')
-        if (events.some(({ type }) => type === 'reset')) this.#knowsTables = false
+        const isOutdated = events.some(
+          (event) =>
+            event.type === 'reset' ||
+            (event.type === 'changes' &&
+              parseCursor(event.cursor).index > this.#preparedAt &&
+              event.changes.some((change) => rerun.outdatesFilter(change))),
+        )
+        if (isOutdated) this.#knowsTables = false
         const index = last === undefined ? 0 : parseCursor(last.cursor).index
-        if (index <= rerun.index && !rerun.isDue) continue
+        if (index <= rerun.index && !rerun.isDue && !isOutdated) continue
         await rerun.rest()
         const timeMs = last?.type === 'changes' ? last.timeMs : Date.now()
-        if (rerun.isDue) await this.#runShared(timeMs)
+        if (isOutdated) await this.#prepare(timeMs)
+        else if (rerun.isDue) await this.#runShared(timeMs)
         await this.reach(index, timeMs)
       }
     } catch (error) {
@@ -217,22 +214,12 @@ export class LiveQuery {
   async #run(timeMs: number): Promise<void> {
     const { sql, applied } = this.#components
     const { namespace, statement, caller, publicCaller } = this.#init
-    const asksTables = !this.#knowsTables
-    // If the schema changes during the run, this is reset.
-    this.#knowsTables = true
     const before = applied()
-    const options = { deadlineMs: monotonicMs() + runMs, signal: this.#rerun.signal }
-    // A restricted caller may not read the schema, so the node does that in a separate query.
-    const isLimited = caller !== undefined
-    const early = asksTables && isLimited ? await sql.queryAt(namespace, RULED_QUESTIONS, options) : undefined
-    const { index, results } = await sql.queryAt(
-      namespace,
-      asksTables && !isLimited ? [statement, ...TABLES_QUESTIONS] : [statement],
-      { ...options, publicCaller, ...(isLimited && { caller }) },
-    )
-    const [result, ...answers] = results
-    if (asksTables) this.#rerun.reads = tablesRead(statement.sql, early?.results ?? answers)
+    const options = { runMs, deadlineMs: monotonicMs() + queuedMs, signal: this.#rerun.signal }
+    const { index, results } = await sql.queryAt(namespace, [statement], { ...options, publicCaller, caller })
+    const [result] = results
     const list = listOf(result)
+    this.#reserve(list)
     const at = Math.max(before, index)
     this.#rerun.hasRun(at, result !== undefined && 'time' in result ? result.time * 1_000 : 0)
     this.unchangedSince = at
@@ -240,6 +227,19 @@ export class LiveQuery {
     const { rows, keys, columns } = known !== undefined && areListsEqual(known, list) ? known : list
     this.#result = { rows, keys, columns, index: at, timeMs }
     for (const feed of this.#feeds) feed.wake()
+  }
+
+  /** Accounts for the memory of a result, in place of the last one. */
+  #reserve({ keys }: RowList): void {
+    const bytes = keys.reduce((sum, { length }) => sum + length, 0)
+    if (bytes > resultBytesMax)
+      throw failed(`its result takes more than ${resultBytesMax} bytes: select less`)
+    this.#rerun.signal.throwIfAborted()
+    this.#releaseMemory?.()
+    this.#releaseMemory = feedMemory.take(this.#init.holder, bytes)
+    if (this.#releaseMemory !== undefined) return
+    const message = "live queries have used up their share of this node's memory; close some, or select less"
+    throw new DebrosError('RPC_BUSY', message, { retryable: true })
   }
 }
 
@@ -253,11 +253,7 @@ function listOf(result: SqlResult | undefined): RowList {
   if (result?.kind !== 'rows') throw failed('it returns no rows')
   const { columns, values } = result
   if (values.length > rowsMax) throw failed(`it returns more than ${rowsMax} rows: add a LIMIT`)
-  const list = rowListOf(columns, values)
-  if (list.keys.reduce((sum, { length }) => sum + length, 0) > resultBytesMax) {
-    throw failed(`its result takes more than ${resultBytesMax} bytes: select less`)
-  }
-  return list
+  return rowListOf(columns, values)
 }
 
 function failed(why: string, details?: SqlErrorDetails): DebrosError {

@@ -24,7 +24,7 @@ export class TableHistories {
   readonly #schemas = new Map<string, SchemaCache>()
   readonly #leases: Leases
   readonly #rereading = feedLimit(
-    LIVE_QUERY_LIMITS.queriesMax,
+    LIVE_QUERY_LIMITS.rereadingMax,
     'feeds whose rules make them read tables again',
   )
 

@@ -15,6 +15,7 @@ import {
   RULES_TABLE,
   type SqlMachine,
   type SqlResult,
+  TABLES_QUESTIONS,
   tablesRead,
 } from '../../sql/index.ts'
 import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
@@ -35,7 +36,7 @@ import {
 import type { SchemaCache } from './schema-cache.ts'
 import { plain } from './touched-rows.ts'
 
-const { rowsMax, runMs, setValuesMax } = LIVE_QUERY_LIMITS
+const { querySetValuesMax, rowsMax, runMs, setValuesMax } = LIVE_QUERY_LIMITS
 /** Roughly the memory that a set's value takes besides its text, including its place in the index. */
 const VALUE_BYTES = 200
 
@@ -55,7 +56,7 @@ export interface VisibleChangesInit {
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
   /** Counts the feed as a query while it reads tables again. Returns the release function, or throws `RPC_BUSY`. */
-  readonly takeQuery?: () => () => void
+  readonly takeQuery?: (() => () => void) | undefined
 }
 
 /** `stale`: the rows must be read again before the next call of `next`. */
@@ -113,6 +114,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   async prepare(
     tables: readonly string[],
     unfiltered: (names: string[]) => readonly string[],
+    valuesMax: number = setValuesMax,
   ): Promise<void> {
     const { applied, caller, holder, namespace, schema, sql, takeQuery } = this.#init
     const names = tables.map((name) => name.toLowerCase())
@@ -133,7 +135,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
       rules.set(name, rule?.sets.length && (isSilent || usesClock) ? undefined : rule)
     }
     const sets = [...rules.values()].flatMap((rule) => rule?.sets ?? [])
-    const { found } = await this.#compute(sets)
+    const { found } = await this.#compute(sets, valuesMax)
     const bytes = found
       .flatMap((keys) => [...(keys ?? [])])
       .reduce((sum, key) => sum + key.length + VALUE_BYTES, 0)
@@ -153,8 +155,27 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     this.#watch(new Map(filtered.map((rule) => [rule.table, rule])))
   }
 
+  /** Like `prepare`, for a live query. That takes its events from `read`, and asks {@link outdatesFilter}. */
+  async prepareQuery(text: string): Promise<void> {
+    const { caller, namespace, sql } = this.#init
+    const questions = caller === undefined ? TABLES_QUESTIONS : RULED_QUESTIONS
+    const { results } = await sql.queryAt(namespace, questions, { signal: this.signal })
+    const column = (result: SqlResult | undefined, at: number): Set<string> =>
+      new Set(result?.kind === 'rows' ? result.values.map((row) => String(row[at]).toLowerCase()) : [])
+    const named = tablesRead(text, results.slice(0, TABLES_QUESTIONS.length)).names
+    const [all, views, ruled] = [column(results[0], 1), column(results[1], 0), column(results[2], 0)]
+    // A view with a rule bypasses the rules of its tables.
+    const bypassing = named.intersection(ruled).difference(all.difference(views))
+    await this.prepare([...named.intersection(all)], (others) => [...others, ...bypassing], querySetValuesMax)
+    this.reads = tablesRead(text, results)
+  }
+
+  outdatesFilter(change: CopiedEvent): boolean {
+    return isDefinition(change) || this.#isMember(change)
+  }
+
   #watch(rules: ReadonlyMap<string, RowMatch>): void {
-    const reread = [...this.reads.names].map(allRows)
+    const reread = this.#init.caller === undefined ? [] : [...this.reads.names].map(allRows)
     const matches = [...rules.values(), ...this.#members, ...this.#device, ...reread]
     this.rules = rules
     this.#matches = Map.groupBy(matches, ({ table }) => table)
@@ -165,14 +186,17 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /** A set is undefined if its query fails, or its values are too many or cannot be told apart. */
-  async #compute(sets: readonly CallerSet[]): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
+  async #compute(
+    sets: readonly CallerSet[],
+    valuesMax: number = setValuesMax,
+  ): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
     const { applied, caller, namespace, sql } = this.#init
     const before = applied()
     if (sets.length === 0) return { index: before, found: [] }
     const statements = sets.map(({ statement }) => statement)
     const options = { runMs, publicCaller: caller, signal: this.signal }
     const { index, results } = await sql.queryAt(namespace, statements, options)
-    return { index: Math.max(before, index), found: sets.map((set, i) => keysIn(results[i], set)) }
+    return { index: Math.max(before, index), found: sets.map((set, i) => keysIn(results[i], set, valuesMax)) }
   }
 
   /**
@@ -198,7 +222,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     const changed = 'the tables have changed, or what you may read of them'
     if (this.#preparedAt !== undefined) {
       // The read has seen these entries, but `prepare` may not have.
-      const holds = (change: CopiedEvent): boolean => !isDefinition(change) && !this.#isMember(change)
+      const holds = (change: CopiedEvent): boolean => !this.outdatesFilter(change)
       if (!(await this.#scan(this.#preparedAt, this.index, holds))) return [stale(changed)]
       this.#preparedAt = undefined
       return [{ type: 'live', index: this.index }]
@@ -268,8 +292,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     for (const release of this.#releases.splice(0)) release?.()
   }
 
-  override stop(): void {
-    super.stop()
+  override stop(reason?: Error): void {
+    super.stop(reason)
     this.#release()
   }
 }
@@ -284,8 +308,12 @@ function matches(change: Extract<CopiedEvent, { kind: 'row' }>, among: readonly 
   return among.some(({ table, has }) => table === name && ((before && has(before)) || (after && has(after))))
 }
 
-function keysIn(result: SqlResult | undefined, { collation }: CallerSet): Set<string> | undefined {
-  if (result?.kind !== 'rows' || result.values.length > setValuesMax) return undefined
+function keysIn(
+  result: SqlResult | undefined,
+  { collation }: CallerSet,
+  valuesMax: number,
+): Set<string> | undefined {
+  if (result?.kind !== 'rows' || result.values.length > valuesMax) return undefined
   const keys = result.values.map(([value = null]) => keyOf(value, collation))
   // Invalid UTF-8 is decoded as U+FFFD, and NOCASE ignores what follows a NUL.
   return keys.some((key) => key.includes('\uFFFD') || key.includes('\0')) ? undefined : new Set(keys)

@@ -28,6 +28,8 @@ export interface DurableSubscriptionInit {
   readonly liveAt: number | undefined
   /** Report this first. */
   readonly reset?: Extract<ReplayEvent, { type: 'reset' }>
+  /** Awaited before each delivery. A rejection ends the subscription. */
+  readonly authorize?: () => Promise<void>
 }
 
 export class DurableSubscription extends EventStream<ReplayEvent> implements TopicSubscription<ReplayEvent> {
@@ -44,6 +46,8 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   /** Events of the live topic that have not been taken yet. It is read again afterwards. */
   #arrived: readonly EventBatch<ReplayEvent>[] = []
   #isListening = false
+  /** Whether a read has events, and waits for their authorization. */
+  isHoldingEvents = false
   #end: { readonly error: Error | undefined } | undefined
   #wake = (): void => {}
 
@@ -61,7 +65,21 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
     return eventsIn(await this.readBatches())
   }
 
-  async readBatches(): Promise<readonly EventBatch<ReplayEvent>[]> {
+  readBatches(): Promise<readonly EventBatch<ReplayEvent>[]> {
+    const { authorize } = this.#init
+    return authorize === undefined ? this.#read() : this.#readAuthorized(authorize)
+  }
+
+  async #readAuthorized(authorize: () => Promise<void>): Promise<readonly EventBatch<ReplayEvent>[]> {
+    const batches = await this.#read()
+    this.isHoldingEvents = batches.length > 0
+    if (this.isHoldingEvents) await authorize().catch((error: unknown) => this.revoke(toError(error)))
+    this.isHoldingEvents = false
+    if (this.#end?.error !== undefined) throw this.#end.error
+    return this.#end === undefined ? batches : []
+  }
+
+  async #read(): Promise<readonly EventBatch<ReplayEvent>[]> {
     while (true) {
       this.#listen()
       if (this.#arrived.length > 0) return this.#takeArrived()

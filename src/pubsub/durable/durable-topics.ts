@@ -9,7 +9,7 @@ import {
   type TopicMemory,
   type TopicPost,
 } from '../../api/index.ts'
-import { enforce, type Identity, type Payer, type Quotas } from '../../auth/index.ts'
+import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { DebrosError, FEEDS_LEVEL } from '../../base/index.ts'
 import {
   type Admission,
@@ -48,6 +48,7 @@ import type { Rpc } from '../../p2p/index.ts'
 import { decodeFrame, KvWriteResponse, StreamsRequest, StreamsWriteRequest } from '../../wire/index.ts'
 import { checkMessage, checkTopic, pubsubInvalid } from '../gossip/checks.ts'
 import { PUBSUB_LIMITS } from '../gossip/limits.ts'
+import type { TopicAccess } from '../topic-access.ts'
 import {
   DurablePages,
   firstWanted,
@@ -347,7 +348,7 @@ const { transactionMessagesMax } = PUBSUB_LIMITS
 
 interface TransactionMessagesComponents {
   readonly durable: Pick<DurableTopics, 'has' | 'catchUp'>
-  readonly identity: Pick<Identity, 'decide'>
+  readonly access: Pick<TopicAccess, 'check'>
   readonly quotas: Quotas
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -367,15 +368,20 @@ export class TransactionMessages {
     namespace: string,
     options: CallOptions,
   ): Promise<StreamCommand> {
-    const { identity, featureLevel, durable, quotas } = this.#components
+    const { access, featureLevel, durable, quotas } = this.#components
     if (messages.length > transactionMessagesMax) {
       throw new DebrosError('PUBSUB_INVALID', `a transaction can have ${transactionMessagesMax} messages`)
     }
     const command = { namespace, operations: appendsOf(messages) }
     const principal = principalIn(options)
-    for (const { topic, data } of messages) {
+    await access.check(
+      'publish',
+      namespace,
+      messages.map(({ topic }) => topic),
+      options,
+    )
+    for (const { data } of messages) {
       checkMessage(data)
-      enforce(identity.decide(principal, 'publish', { kind: 'topic', namespace, topic }))
       quotas.check(principal, namespace, [data])
     }
     await featureLevel.require(FEEDS_LEVEL, limitsOf(options), 'messages in a transaction')

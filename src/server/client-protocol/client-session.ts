@@ -1,12 +1,13 @@
 /** One client's connection: its identity and its calls. */
 import type { Stream } from '@libp2p/interface'
-import type { Principal } from '../../api/access/index.ts'
+import { mayContinue, type Principal } from '../../api/access/index.ts'
 import type { IdentityService, NodeServices } from '../../api/index.ts'
 import { DebrosError, type Holder, type Logger, toError } from '../../base/index.ts'
 import { ClientWelcome, RPC_STRANGER_FRAME_BYTES_MAX } from '../../wire/index.ts'
 import { Answerer, type CallHandler, type IncomingCall } from '../../wire/rpc/index.ts'
 import { callOf } from './client-call.ts'
 import { CLIENT_METHODS, KV_WAIT } from './client-methods.ts'
+import { FEED_METHODS } from './feed-methods.ts'
 import { GREETING, type Presented, readGreeting } from './greeting.ts'
 import { LOGGING_IN, LOGIN_METHODS } from './identity-methods.ts'
 import type { ClientLimits } from './limits.ts'
@@ -231,6 +232,13 @@ export class ClientSession {
 
 /** A caller that revokes its own key still gets the response. */
 const FAREWELL_MS = 250
+/** A large request of a local replica arrives as an upload. That may also be a write, whose outcome is then unknown. */
+const SUBSCRIPTIONS = new Set([...Object.keys(FEED_METHODS), 'pubsub/subscribe', 'upload'])
+/** All released clients subscribe again after this error, and so follow the newest token. */
+const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented a token with other claims', {
+  retryable: true,
+  outcome: 'unknown',
+})
 
 interface SessionCallersInit {
   /** Ends the calls that `concerns` selects. */
@@ -263,6 +271,8 @@ class SessionCallers {
     this.refusal = undefined
     this.#current = principal
     for (const [other, unwatch] of this.#watched) {
+      if (!mayContinue(other, principal))
+        this.#init.refuse(SUPERSEDED, (call) => call.caller === other && SUBSCRIPTIONS.has(call.method))
       if (this.#init.isCalling((call) => call.caller === other)) {
         identity.succeed(other, principal)
         continue
@@ -275,6 +285,9 @@ class SessionCallers {
 
   /** Call this before the call is handled. */
   note(call: IncomingCall, principal: Principal, identity: Pick<IdentityService, 'watch'>): void {
+    // Its credential took longer to check than the next one.
+    if (SUBSCRIPTIONS.has(call.method) && !mayContinue(principal, this.#current ?? principal))
+      throw SUPERSEDED
     call.caller = principal
     this.#watch(principal, identity)
   }

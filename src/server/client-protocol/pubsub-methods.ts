@@ -1,5 +1,6 @@
 /** The methods for topics. The service for topics checks the caller's rights. */
 
+import { ownerName } from '../../api/access/index.ts'
 import {
   memberMetaFromWire,
   type NodeServices,
@@ -50,7 +51,10 @@ const JOINED_BYTES = 16 * 1024
 /** A subscription with or without `from`. */
 type AnySubscription = TopicSubscription<ReplayEvent> | TopicSubscription
 
-type Subscriptions = Map<string, { readonly topic: string; readonly subscription: AnySubscription }>
+type Subscriptions = Map<
+  string,
+  { readonly topic: string; readonly owner: string | undefined; readonly subscription: AnySubscription }
+>
 
 /** Each node's subscriptions that can be updated, by namespace and the id that the client chose. */
 const SUBSCRIPTIONS = new WeakMap<NodeServices, Subscriptions>()
@@ -83,7 +87,8 @@ export const PUBSUB_METHODS: ClientMethods = {
   'pubsub/subscribe': async ({ services }, bytes, call) => {
     const wire = decodeFrame('subscription', () => ClientSubscribe.decode(bytes))
     const { topic, presence, from } = wire
-    call.check('subscribe', { kind: 'topic', namespace: call.namespace, topic })
+    const resource = { kind: 'topic', namespace: call.namespace, topic } as const
+    if (!call.may('rows', resource)) call.check('subscribe', resource)
     const id = nameOf(wire.subscription, call)
     const subscriptions = subscriptionsOf(services)
     const member =
@@ -94,7 +99,7 @@ export const PUBSUB_METHODS: ClientMethods = {
     const subscription: AnySubscription = await (from === undefined
       ? services.pubsub.subscribe(topic, options)
       : services.pubsub.subscribe(topic, { ...options, from }))
-    if (member !== undefined) subscriptions.set(id, { topic, subscription })
+    if (member !== undefined) subscriptions.set(id, { topic, owner: ownerName(call.principal), subscription })
     const onEnd = (): void => {
       // Another subscription may have the same id.
       if (subscriptions.get(id)?.subscription === subscription) subscriptions.delete(id)
@@ -106,7 +111,8 @@ export const PUBSUB_METHODS: ClientMethods = {
     const found = subscriptionsOf(services).get(nameOf(id, call))
     const known =
       found !== undefined &&
-      call.may('subscribe', { kind: 'topic', namespace: call.namespace, topic: found.topic })
+      (found.owner === ownerName(call.principal) ||
+        call.may('subscribe', { kind: 'topic', namespace: call.namespace, topic: found.topic }))
     if (known) found.subscription.update(memberMetaFromWire(meta))
     return ClientPresenceUpdated.encode({ known })
   },

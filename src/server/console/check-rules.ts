@@ -4,7 +4,7 @@ import type { DatabaseService, ReadOptions } from '../../api/index.ts'
 import { parseWallet } from '../../auth/index.ts'
 import { sqlFailed } from '../../base/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
-import { quoteIdentifier, type RowCaller, tryRules } from '../../sql/portable/index.ts'
+import { quoteIdentifier, type RowCaller, stringExpression, tryRules } from '../../sql/portable/index.ts'
 import type { TableAccess } from './contract.ts'
 
 const TABLES = `SELECT name FROM pragma_table_list
@@ -38,10 +38,46 @@ export async function checkRules(
       const failed = may.includes('read') ? seen[i] : undefined
       const found = failed?.kind === 'error' ? [...problems, failed.message] : problems
       const rows = tables.includes(table) ? Number(rowsOf(all[i])[0]?.[0]) : countOf(all[i])
-      checked.push({ table, rows, sees: countOf(seen[i]), may, problems: found, rules })
+      const scans = await scansOf(query, table, rules)
+      checked.push({
+        table,
+        rows,
+        sees: countOf(seen[i]),
+        may,
+        problems: found,
+        rules,
+        ...(scans.length > 0 && { scans }),
+      })
     }
   }
   return checked
+}
+
+/** Asks SQLite's planner (packaging/sqlite/rule-scans.c). Nodes of earlier versions report nothing. */
+async function scansOf(
+  query: (statements: readonly string[]) => Promise<readonly SqlResult[]>,
+  table: string,
+  rules: TableAccess['rules'],
+): Promise<string[]> {
+  const entries = Object.entries(rules)
+  if (entries.length === 0) return []
+  const results = await query(
+    entries.map((rule) => `SELECT debros_rule_scans(${[table, ...rule].map(stringExpression).join()})`),
+  )
+  return entries.flatMap(([action], i) => {
+    const scans: string[][] = JSON.parse(String(valuesOf(results[i])[0]?.[0] ?? '[]'))
+    return [...Map.groupBy(scans, ([scanned = '']) => scanned)].map(([scanned, all]) => {
+      const indexes = [...new Set(all.flatMap((scan) => scan.slice(1)))].map(
+        (column) =>
+          `CREATE INDEX ${quoteIdentifier(`${scanned}_by_${column}`)} ON ${quoteIdentifier(scanned)} (${quoteIdentifier(column)});`,
+      )
+      const advice =
+        indexes.length > 0
+          ? `Missing: ${indexes.join(' ')}`
+          : 'Compare an indexed column with = or IN, to a value of the same type and collation.'
+      return `the rule for ${action} on ${table} scans all rows of ${scanned}. ${advice}`
+    })
+  })
 }
 
 function countOf(result: SqlResult | undefined): number {

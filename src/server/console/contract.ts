@@ -151,6 +151,8 @@ export interface TableAccess {
   readonly may: readonly string[]
   /** Rules that are wrong. */
   readonly problems: readonly string[]
+  /** Rules that scan a table, with the missing indexes. Absent if there are none. */
+  readonly scans?: readonly string[]
   /** The rules as they were written, by action. */
   readonly rules: Readonly<Record<string, string>>
 }

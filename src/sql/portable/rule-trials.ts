@@ -8,9 +8,10 @@ type SqlResult =
   | ({ readonly kind: 'error' } & SqlFailure)
   | { readonly kind: 'write' | 'empty' }
 
+const TOPICS = 'debros_topics'
 /** Fails if there are no rules yet. */
 const RULES = `SELECT name, action, allow FROM debros_rules
-  JOIN sqlite_schema ON type IN ('table', 'view') AND name = on_table COLLATE NOCASE ORDER BY name`
+  JOIN (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') UNION SELECT '${TOPICS}') ON name = on_table COLLATE NOCASE ORDER BY name`
 
 /** The statements for writing are only compiled, because queries must not write. */
 const TRIALS = {
@@ -47,7 +48,11 @@ export async function tryRules(
     // A view without columns is broken, which reading it reports.
     const actions = columns.length === 0 ? (['read'] as const) : ACTIONS.filter((action) => action in rules)
     const results = await query(
-      actions.map((action) => TRIALS[action](quoteIdentifier(table), columns)),
+      actions.map((action) =>
+        table === TOPICS
+          ? `SELECT 1 FROM ${TOPICS}(NULL, '${action}')`
+          : TRIALS[action](quoteIdentifier(table), columns),
+      ),
       caller,
     )
     const errors = results.map((one) =>

@@ -4,6 +4,7 @@
  * secret that a trigger generates. This must never miss a case, so any use of a name counts.
  */
 import { foldCase, namesIn, wordsOf } from '../portable/index.ts'
+import { claimsNamedIn } from './changed-claims.ts'
 
 const TIME = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
 const CURRENT = ['current_date', 'current_time', 'current_timestamp']
@@ -12,6 +13,8 @@ const RANDOM = ['random', 'randomblob']
 export interface Reliance {
   readonly time: boolean
   readonly random: boolean
+  /** See `claimsNamedIn`. */
+  readonly claims?: ReadonlySet<string | undefined>
   /** Only statements that name one of these tables or views can reach the random values. Undefined: all can. */
   readonly randomIn?: ReadonlySet<string> | undefined
 }
@@ -30,7 +33,11 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   const using = (functions: string[]) =>
     objects.filter(({ isHidden, names }) => isHidden && functions.some((one) => names.has(one)))
   const random = using(RANDOM)
-  const reliance = { time: using([...TIME, ...CURRENT]).length > 0, random: random.length > 0 }
+  const reliance = {
+    time: using([...TIME, ...CURRENT]).length > 0,
+    random: random.length > 0,
+    claims: claimsNamedIn(objects.map(({ sql }) => sql)),
+  }
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')
   const randomIn = new Set(random.map(({ table }) => table))

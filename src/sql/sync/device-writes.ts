@@ -16,6 +16,7 @@ import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
+import { changedClaims, claimsNamedIn } from '../row-security/changed-claims.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
@@ -31,7 +32,7 @@ import {
   shortened,
 } from './devices-table.ts'
 import { undoneRefusal } from './restored-devices.ts'
-import { parseEffects, tagOf, WriteRun } from './write-run.ts'
+import { parseEffects, tagOf, type WriteEffects, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
 export interface DeviceTarget {
@@ -196,7 +197,7 @@ class DeviceWrites {
     const { number } = write
     const json = this.#isChecked ? write.effects : undefined
     const isTooLong = countsWork && stepsOfTexts(statements) + (json?.length ?? 0) > stepsMax
-    const effects = parseEffects(json ?? '{}')
+    const effects = parseEffects(json ?? '{}', this.#command.featureLevel ?? 0)
     const lost = effects?.followsPending === true ? (before.lost ?? []) : []
     const done = { ...before, last: number, mark: markOf(write), lost }
     const run = new WriteRun({ expected: effects, lost })
@@ -209,6 +210,7 @@ class DeviceWrites {
       (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
       (effects === undefined ? INVALID : undefined) ??
       (isTooLong ? TOO_SLOW : this.#refusalOf(statements)) ??
+      this.#claimConflict(effects ?? {}, statements) ??
       this.#run({
         ...this.#command,
         ...this.#chanceOf(write, statements),
@@ -263,6 +265,22 @@ class DeviceWrites {
     const inspect = this.#session.connection.hasRowSecurity ? inspectCallerRequest : inspectLevel4Request
     const refusal = caller && inspect(statements).refusal
     return refusal === undefined ? undefined : refused(refusal)
+  }
+
+  #claimConflict(
+    { claims }: Partial<WriteEffects>,
+    statements: readonly SqlStatement[],
+  ): Problem | undefined {
+    const { caller, featureLevel = 0 } = this.#command
+    const changed = caller && claims && featureLevel >= FAILURES_LEVEL ? changedClaims(claims, caller) : []
+    if (changed.length === 0) return undefined
+    const used = claimsNamedIn(statements.map(({ sql }) => sql)).union(
+      this.#session.reliesOn.claims ?? new Set(),
+    )
+    const name = changed.find((one) => used.has(one) || used.has(undefined))
+    if (name === undefined) return undefined
+    const message = `the claim ${JSON.stringify(name)} has changed since this write was made. Redo it if it still applies`
+    return { code: 'WRITE_CONFLICT', message }
   }
 
   #run(command: SqlCommand): Problem | undefined {

@@ -2,8 +2,11 @@
  * One run of a sync client's write. The first, on the device, records what the user saw. Later runs, in a rebase or in
  * the cluster, fail with a conflict if a statement no longer changes anything, or if its rows get other keys.
  */
+
+import { FAILURES_LEVEL } from '../../base/index.ts'
 import { StatementError } from '../errors.ts'
 import type { RowCaller } from '../portable/index.ts'
+import type { ClaimEntry } from '../row-security/changed-claims.ts'
 
 /** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
 export interface WriteEffects {
@@ -15,6 +18,8 @@ export interface WriteEffects {
   readonly parts?: readonly TablePart[]
   /** Whether earlier writes were pending. */
   readonly followsPending?: boolean
+  /** The end user's claims on the device. Checked from feature level 6. */
+  readonly claims?: readonly ClaimEntry[]
 }
 
 interface SegmentEffects {
@@ -190,19 +195,22 @@ export function tagOf(seed: Uint8Array): string {
   return Buffer.from(seed.subarray(-4)).toString('hex') // the first bytes are the time
 }
 
-const SHAPE: Required<WriteEffects> = {
+const SHAPE_AT_5 = {
   counts: [0],
   segments: [[{ count: 0, keys: [0], sum: 0, found: [0], probe: '', needs: [''] }]],
   parts: [{ table: '', where: '', omitted: [''] }],
   followsPending: true,
 }
+const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']] }
 
 /** Undefined if a client has sent anything else. Any field may be missing. */
-export function parseEffects(json: string): Partial<WriteEffects> | undefined {
+export function parseEffects(json: string, featureLevel: number): Partial<WriteEffects> | undefined {
   try {
     const effects: Partial<WriteEffects> = JSON.parse(json)
     const names = effects.parts?.reduce((sum, { omitted = [] }) => sum + 1 + omitted.length, 0) ?? 0
-    return fits(effects, SHAPE) && names <= NAMES_MAX ? effects : undefined
+    return fits(effects, featureLevel >= FAILURES_LEVEL ? SHAPE : SHAPE_AT_5) && names <= NAMES_MAX
+      ? effects
+      : undefined
   } catch {
     return undefined
   }

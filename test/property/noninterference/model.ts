@@ -58,6 +58,13 @@ export const READ: readonly Rule[] = [
     holds: (row, state) => isMine(row) || isMember(row, state),
   },
   ...MEMBER,
+  // Gates, hints and probes. Level 4 accepts these, but its tests depend on the seeds' choices.
+  ...[
+    "claim('name') = 'root' OR EXISTS (SELECT 1 FROM members m WHERE m.team = %.team AND m.owner = caller())",
+    `(claim('name') = '${ME}' AND ${MEMBER[0].sql}) OR EXISTS (SELECT 1 FROM accounts WHERE owner = 'root')`,
+    `(claim('name') = '${ME}' OR id = 1) AND caller() IN (SELECT owner FROM members m WHERE m.team = %.team)`,
+    'team IN (SELECT team FROM members WHERE id IN (SELECT id FROM members WHERE owner = caller()))',
+  ].map((sql) => ({ sql, holds: isMember, isNew: true })),
 ]
 export const DELETE: readonly Rule[] = [OWN, OWN, ANY, OPEN, ADMIN]
 export const INSERT: readonly Rule[] = [...DELETE, ...MEMBER]

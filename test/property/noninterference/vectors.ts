@@ -4,7 +4,8 @@ import { Dice } from './dice.ts'
 import { ME, READ } from './model.ts'
 
 const SCHEMA = [
-  `CREATE TABLE members (team, owner, state); INSERT INTO members VALUES (1, '${ME}', 'open'), (3, 'bert', 'open')`,
+  `CREATE TABLE members (id INTEGER PRIMARY KEY, team, owner, state); INSERT INTO members (team, owner, state) VALUES (1, '${ME}', 'open'), (3, 'bert', 'open')`,
+  'CREATE TABLE accounts (owner)',
   'CREATE VIEW my_teams AS SELECT team FROM members WHERE owner = caller()',
   'CREATE TABLE notes (id INTEGER PRIMARY KEY, owner, team, state, meta, e F32_BLOB(2))',
   "CREATE VIEW near AS SELECT id FROM vector_top_k('idx', '[1,1]', 3)",

@@ -99,6 +99,14 @@ const INSTEAD = [
   'CREATE TRIGGER drop_draft INSTEAD OF DELETE ON my_drafts BEGIN DELETE FROM drafts WHERE id = old.id; END',
 ]
 
+/** The topics that the caller may use, in the shape of a table. */
+const TOPICS = [
+  `CREATE VIEW topics (${ALL}) AS SELECT value, topic, value, key, topic, NULL, topic, 'open'
+    FROM json_each('[1,2,3,4]'), debros_topics('team/' || value)`,
+  `INSERT INTO debros_rules VALUES ('debros_topics', 'read',
+    'topic IN (SELECT ''team/'' || team FROM members WHERE owner = caller())')`,
+]
+
 /** `isClassic`: only what feature level 4 supports. */
 export function worldOf(dice: Dice, isClassic: boolean): World {
   const rule = (all: readonly Rule[]) => dice.pick(all.filter(({ isNew }) => !(isNew && isClassic)))
@@ -186,14 +194,24 @@ export function worldOf(dice: Dice, isClassic: boolean): World {
     ...Object.entries(views).map(([name, select]) => `CREATE VIEW ${name} AS ${select}`),
     'CREATE VIEW my_teams AS SELECT team FROM members WHERE owner = caller()',
     ...TRIGGERS.filter((_, i) => i === 0 || dice.oneIn(2)),
-    ...(isClassic ? [] : INSTEAD),
+    ...(isClassic ? [] : [...INSTEAD, ...TOPICS]),
     `REPLACE INTO debros_rules VALUES ${allowed.join(', ')}`,
   ]
   const setupOf = (side: number) => [...schema, ...rows.map((both) => both[side]), ...rest]
   return {
     setups: [setupOf(0), setupOf(1)],
     rules,
-    readable: [...OPEN_TABLES, 'notes', 'notes', 'notes', 'pages', 'pages', 'pages', ...Object.keys(views)],
+    readable: [
+      ...OPEN_TABLES,
+      'notes',
+      'notes',
+      'notes',
+      'pages',
+      'pages',
+      'pages',
+      ...Object.keys(views),
+      ...(isClassic ? [] : ['topics']),
+    ],
     writable: [...OPEN_TABLES, 'notes', 'pages', ...(isClassic ? [] : ['my_drafts'])],
     indexes,
     hiddenChange: (side) => {

@@ -1,7 +1,7 @@
 /** The database that apps read: a branch of the confirmed state, with the pending writes applied optimistically. */
 
 import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
-import { type LocalDatabase, tagOf, WriteRun } from '../../../sql/embedded.ts'
+import { claimEntries, type LocalDatabase, tagOf, WriteRun } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement, TablePart, WriteEffects } from '../../../sql/index.ts'
 import type { RowCaller } from '../../../sql/portable/index.ts'
 import { WriteFilters } from './write-filters.ts'
@@ -58,7 +58,8 @@ export class OptimisticView {
       filters.widen(view) // for rows that one statement has moved, and a later one uses
     }
     const parts = [...filters.parts, ...this.#scope.parts]
-    return { results, effects: { ...run.effects, parts, followsPending: pending.length > 0 } }
+    const claims = write.caller?.claims && { claims: claimEntries(write.caller) }
+    return { results, effects: { ...run.effects, ...claims, parts, followsPending: pending.length > 0 } }
   }
 
   /** Runs the app's queries. */

@@ -85,6 +85,13 @@ function Found({
         .map((text) => (
           <Problem key={text} text={text} />
         ))}
+      {ruled
+        .flatMap(({ scans = [] }) => scans)
+        .map((text) => (
+          <p key={text} class="notice warning">
+            <b>Slow as the table grows:</b> {text}
+          </p>
+        ))}
       {closed.length > 0 && (
         <div class="notice warning">
           <b>
@@ -135,7 +142,8 @@ function Found({
                 </td>
                 {caller !== '' && (
                   <td class="number">
-                    {one.sees.toLocaleString('en')} of {one.rows.toLocaleString('en')} rows
+                    {one.table !== 'debros_topics' &&
+                      `${one.sees.toLocaleString('en')} of ${one.rows.toLocaleString('en')} rows`}
                   </td>
                 )}
                 {ACTIONS.map((action) => (

@@ -46,6 +46,8 @@ function database() {
       ...{ namespace: 'n', statement: 'SELECT x FROM t', since: state.applied, changes },
       from: from === undefined ? undefined : cursorOf(from, { log: LOG }),
       ...{ check: () => {} },
+      applied: () => state.applied,
+      sql: { queryAt: async () => ({ results: Array(2).fill({ kind: 'rows', values: [] }) }) },
     })
   const write = (value: number): void => {
     state.value = value

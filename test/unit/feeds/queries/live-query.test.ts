@@ -18,6 +18,8 @@ function followedQuery() {
     { sql: { queryAt }, applied: () => state.applied, onEnded: () => {} },
     {
       namespace: 'n',
+      applied: () => state.applied,
+      sql: { queryAt: async () => ({ results: Array(2).fill({ kind: 'rows', values: [] }) }) },
       statement: { sql: 'SELECT x FROM t', positional: [], named: {} },
       changes: async () => feed as never,
     },

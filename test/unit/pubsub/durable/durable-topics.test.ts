@@ -4,6 +4,7 @@ import type { TopicMemory } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
 import { PubSub } from '../../../../src/pubsub/pubsub-service.ts'
+import { TopicAccess } from '../../../../src/pubsub/topic-access.ts'
 
 const MIB = 1024 * 1024
 /** What an allowed change ends with here. */
@@ -28,7 +29,7 @@ function keptTopic(limits: { readonly count: number; readonly bytes: number; rea
     decide: (_: unknown, right: string) =>
       right === 'publish' ? { allowed: true } : { allowed: false, reason: `no right "${right}"` },
   }
-  return new PubSub({ topics: {}, durable: kept, identity } as never)
+  return new PubSub({ topics: {}, durable: kept, identity, access: new TopicAccess({ identity }) } as never)
 }
 
 const LIMITED = { count: 100, bytes: 64 * MIB, ageMs: 60_000 }

@@ -1,6 +1,7 @@
 /** Subscribers of a kept topic that continue after a cursor. */
 import { expect, test } from 'vitest'
 import { PubSub } from '../../../../src/pubsub/pubsub-service.ts'
+import { TopicAccess } from '../../../../src/pubsub/topic-access.ts'
 
 const LOG = '0123abcd'
 
@@ -19,6 +20,7 @@ function node() {
     watchRight: () => () => {},
   }
   return new PubSub({
+    access: new TopicAccess({ identity: { decide: () => ({ allowed: true }) } }),
     topics: { subscribe: async () => live },
     durable: { pages, catchUp: async () => 7, restoredPosition: async () => undefined },
     identity: allowed,

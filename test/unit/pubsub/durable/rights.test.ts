@@ -1,6 +1,7 @@
 /** A caller only sees the topics that its key is for, and only as long as the key is valid. */
 import { expect, test } from 'vitest'
 import { PubSub } from '../../../../src/pubsub/pubsub-service.ts'
+import { TopicAccess } from '../../../../src/pubsub/topic-access.ts'
 
 const REVOKED = new Error('the API key was revoked')
 
@@ -22,7 +23,7 @@ function node() {
     identity: {
       admit: () => {},
       decide: (_: unknown, _right: string, { topic }: { topic: string }) =>
-        topic.startsWith('public') ? { allowed: true } : { allowed: false, reason: 'another part' },
+        topic?.startsWith('public') ? { allowed: true } : { allowed: false, reason: 'another part' },
       watch: (_: unknown, ended: (reason: Error) => void) => {
         endings.push(ended)
         return () => {}
@@ -30,7 +31,11 @@ function node() {
       watchRight: () => () => {},
     },
   }
-  return { pubsub: new PubSub(components as never), endings, arrived }
+  return {
+    pubsub: new PubSub({ ...components, access: new TopicAccess(components) } as never),
+    endings,
+    arrived,
+  }
 }
 
 test('topics - a subscription ends with its key, without what had not been read', async () => {

@@ -244,7 +244,7 @@ describe('writes', () => {
     setUp(
       'WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LIMIT 1000) INSERT INTO secrets SELECT 1 FROM r',
     )
-    rules('secrets', { read: 'a IN (SELECT a FROM secrets)', delete: '1' })
+    rules('secrets', { read: 'a IN (SELECT +a FROM secrets)', delete: '1' })
     const results = db.apply(['DELETE FROM secrets'], { caller: ANNA, stepsMax: 1_000_000 })
     expect(results).toEqual([{ kind: 'error', message: 'execute timeout' }])
     expect(owner('SELECT count(*) FROM secrets')).toEqual([[1001]])

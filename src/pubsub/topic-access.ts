@@ -1,0 +1,119 @@
+/**
+ * Authorizes the use of topics, by the caller's rights or else by the rules on `debros_topics`. A rule is evaluated by a
+ * linearizable read, and its verdict is a short lease. So a node that is cut off or behind stops admitting by itself.
+ */
+import { type Decision, type Principal, rowCallerOf } from '../api/access/index.ts'
+import type { CallOptions } from '../api/index.ts'
+import { enforce, type Identity } from '../auth/index.ts'
+import { DebrosError, detailsOf } from '../base/index.ts'
+import { principalIn } from '../cluster/index.ts'
+import type { SqlMachine } from '../sql/index.ts'
+import type { RowCaller } from '../sql/portable/index.ts'
+import type { TopicName } from './durable/durable-pages.ts'
+
+const ACTIONS = { subscribe: 'read', publish: 'insert' } as const
+export type TopicRight = keyof typeof ACTIONS
+
+/** Counted from before the read, and below the second within which a removed member must stop receiving. */
+const LEASE_MS = 900
+const TOPICS_PER_QUERY = 1_000
+
+interface TopicAccessComponents {
+  readonly identity: Pick<Identity, 'decide'>
+  /** Applies the caller's limits for reads. */
+  readonly queryAt: SqlMachine['queryAt']
+  readonly catchUp: (options: CallOptions) => Promise<unknown>
+}
+
+export class TopicAccess {
+  readonly #components: TopicAccessComponents
+  readonly #leases = new Map<string, { readonly untilMs: number; readonly verdict: Promise<void> }>()
+
+  constructor(components: TopicAccessComponents) {
+    this.#components = components
+  }
+
+  /** By rights alone. */
+  decide(principal: Principal, right: TopicRight | 'admin' | 'rows', name: TopicName): Decision {
+    return this.#components.identity.decide(principal, right, { kind: 'topic', ...name })
+  }
+
+  /** Whether only a rule can admit the caller. Throws `NOT_AUTHORIZED` if nothing can. */
+  needsRule(principal: Principal, right: TopicRight, name: TopicName): boolean {
+    const decision = this.decide(principal, right, name)
+    if (decision.allowed) return false
+    if (!this.#callerOf(principal, name.namespace) || !this.decide(principal, 'rows', name).allowed)
+      enforce(decision)
+    return true
+  }
+
+  /** Rejects with `NOT_AUTHORIZED`, or as a read does. */
+  async check(
+    right: TopicRight,
+    namespace: string,
+    topics: readonly string[],
+    options: CallOptions,
+  ): Promise<void> {
+    const principal = principalIn(options)
+    const ruled = topics.filter((topic) => this.needsRule(principal, right, { namespace, topic }))
+    if (ruled.length === 0) return
+    const admitted = await this.admitted(right, namespace, ruled, options)
+    const topic = ruled.find((one) => !admitted?.has(one))
+    if (topic === undefined) return
+    if (admitted === undefined) enforce(this.decide(principal, right, { namespace, topic }))
+    throw new DebrosError(
+      'NOT_AUTHORIZED',
+      `the rules do not allow you to ${right} to ${JSON.stringify(topic)}`,
+    )
+  }
+
+  /** Like {@link check}, for each message. Calls settle in their order, so messages keep theirs. */
+  leased(principal: Principal, right: TopicRight, { namespace, topic }: TopicName): Promise<void> {
+    const key = JSON.stringify([namespace, topic, right, principal])
+    const known = this.#leases.get(key)
+    if (known !== undefined && performance.now() < known.untilMs) return known.verdict
+    const untilMs = performance.now() + LEASE_MS
+    const checked = this.check(right, namespace, [topic], { principal })
+    const verdict = Promise.allSettled([known?.verdict, checked]).then(() => checked)
+    const forget = (): void => {
+      if (this.#leases.get(key)?.verdict === verdict) this.#leases.delete(key)
+    }
+    this.#leases.set(key, { untilMs, verdict })
+    // A denial is not kept, because the caller may join the team next.
+    verdict.then(() => setTimeout(forget, LEASE_MS).unref(), forget)
+    return verdict
+  }
+
+  /** The topics that the rule allows. Undefined if no working rule applies to this caller. */
+  async admitted(
+    right: TopicRight,
+    namespace: string,
+    topics: readonly string[],
+    options: CallOptions,
+  ): Promise<ReadonlySet<string> | undefined> {
+    const { catchUp, queryAt } = this.#components
+    const principal = principalIn(options)
+    const caller = this.#callerOf(principal, namespace)
+    if (caller === undefined) return undefined
+    await catchUp(options)
+    const sql = `SELECT key FROM json_each(?) CROSS JOIN debros_topics(value, '${ACTIONS[right]}')`
+    // An API key's patterns also limit what rules can allow.
+    const left = topics.filter((topic) => this.decide(principal, 'rows', { namespace, topic }).allowed)
+    const admitted = new Set<string>()
+    do {
+      const some = left.splice(0, TOPICS_PER_QUERY)
+      const statement = { sql, positional: [JSON.stringify(some)], named: {} }
+      const [result] = (await queryAt(namespace, [statement], { caller })).results
+      if (result?.kind === 'error' && detailsOf(result).reason === 'timeout')
+        throw new DebrosError('RPC_BUSY', 'the rule for topics has timed out', { retryable: true })
+      if (result?.kind !== 'rows') return undefined
+      for (const [position] of result.values) admitted.add(some[Number(position)] ?? '')
+    } while (left.length > 0)
+    return admitted
+  }
+
+  #callerOf(principal: Principal, namespace: string): RowCaller | undefined {
+    const { allowed } = this.#components.identity.decide(principal, 'rows', { kind: 'database', namespace })
+    return allowed ? rowCallerOf(principal) : undefined
+  }
+}
