@@ -17,6 +17,7 @@ import { hrana, transactions } from './libsql.ts'
 import { memory } from './memory.ts'
 import { mixed } from './mixed.ts'
 import { namespaces } from './namespaces.ts'
+import { offlineSync } from './offline-sync.ts'
 import { overload } from './overload.ts'
 import { overview } from './overview.ts'
 import { pubsub } from './pubsub.ts'
@@ -49,6 +50,7 @@ export const SCENARIOS: readonly Scenario[] = [
   teamRules,
   liveRules,
   ruleGrowth,
+  offlineSync,
   archive,
   threads,
   mixed,

@@ -70,6 +70,8 @@ export interface CopiedTable {
   readonly where?: readonly (Exclude<RowCondition, Alternatives> | (Alternatives & ColumnFields))[]
   /** Sync only these columns and the primary key. The others can be written, but not read. @default all */
   readonly columns?: readonly string[]
+  /** Load this table after the others: `replica()` and `setTables()` do not wait for it. @default false */
+  readonly background?: boolean
   /** The table definition that the local replica has, as received in {@link CopiedSchema}. @default none */
   readonly schema?: Uint8Array
 }
@@ -89,6 +91,24 @@ export interface CopyRequest {
   readonly acceptsClosed?: boolean
   /** Whether to include vector indexes, which replicas of 0.2.0 cannot create. @default false */
   readonly acceptsVectors?: boolean
+  /** Whether large events may be compressed in transit. @default false */
+  readonly acceptsGzip?: boolean
+  /**
+   * In place of `from`, the cursor of each table. The replica is then not consistent before `live`. Also set `from`, to
+   * which earlier versions respond with a `reset`.
+   */
+  readonly cursors?: readonly Cursor[]
+}
+
+/** Larger events are not compressed, and clients reject any that inflates to more. */
+export const COPY_INFLATED_BYTES_MAX = 4 * 1024 * 1024
+
+/** A sync cursor has a position in the log, a hash of everything that selects its rows, and one of only the caller. */
+export const SCOPE_MARK = '~'
+
+/** Whether the node that gave this cursor takes {@link CopyRequest.cursors}. */
+export function isJoinable(cursor: Cursor | undefined): cursor is Cursor {
+  return cursor?.split(SCOPE_MARK)[2] !== undefined
 }
 
 export interface CopyDigests {
@@ -197,11 +217,15 @@ export function copyRequestToWire({
   have,
   acceptsClosed = false,
   acceptsVectors = false,
+  acceptsGzip = false,
+  cursors = [],
 }: CopyRequest): Uint8Array {
   return ClientCopyRequest.encode({
     device,
     acceptsClosed,
     acceptsVectors,
+    acceptsGzip,
+    cursors,
     tables: tables.map(({ name, where = [], columns, schema }) => ({
       name,
       where: conditionsToWire(where),
@@ -214,11 +238,14 @@ export function copyRequestToWire({
 }
 
 export function copyRequestFromWire(bytes: Uint8Array): CopyRequest {
-  const { device, tables, from, have, acceptsClosed, acceptsVectors } = ClientCopyRequest.decode(bytes)
+  const { device, tables, from, have, acceptsClosed, acceptsVectors, acceptsGzip, cursors } =
+    ClientCopyRequest.decode(bytes)
   return {
     device,
     ...(acceptsClosed && { acceptsClosed }),
     ...(acceptsVectors && { acceptsVectors }),
+    ...(acceptsGzip && { acceptsGzip }),
+    ...(cursors.length > 0 && { cursors }),
     tables: tables.map(({ name, where, columns, schema }) => ({
       name,
       where: conditionsFromWire(where),

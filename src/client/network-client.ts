@@ -297,10 +297,9 @@ class StreamClient implements NetworkClient {
     const { appName, namespace, timeoutMs } = this.#config
     checkLogin()
     const init = {
-      cluster: this.services().copies,
+      cluster: new RemoteCopies({ ...this.#context, backsOff: true }),
       files: this.services().database,
       identify: (signal: AbortSignal) => this.#identify(signal),
-      probe: (limits: { readonly timeoutMs: number }) => this.keys().whoAmI(limits),
       isRemoving,
       isOnline: this.#link?.isConnected === true || this.#logouts > 0,
       track: (replica: LocalReplica) => {
@@ -323,7 +322,7 @@ class StreamClient implements NetworkClient {
     if (this.#caller?.isCurrent() && this.#tokens?.isSettled !== false) return this.#caller
     for (;;) {
       const greeting = this.#greeting
-      const caller = await this.keys()
+      const caller = await new RemoteKeys({ ...this.#context, backsOff: true })
         .whoAmI({ signal })
         .catch((error: unknown) => Promise.reject(copyError(error)))
       this.#caller = { ...caller, isCurrent: () => greeting === this.#greeting }

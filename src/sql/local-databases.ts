@@ -145,7 +145,7 @@ class StoredDatabase implements LocalDatabase {
   forEachRow(sql: string, take: (row: readonly RowValue[]) => void): void {
     const failure = this.#database.guarded(0, ({ connection }) => {
       connection.useOnce(sql, (statement) => {
-        while (statement.step()) take(statement.exactRow())
+        while (statement.step()) take(statement.syncedRow())
       })
       return undefined
     })

@@ -10,6 +10,7 @@ import { bundleForBrowsers } from '../browser-bundle.ts'
 import { startLoginProvider } from '../login-provider.ts'
 import { startSite } from './chromium.ts'
 import { HAS_FIREFOX, startFirefox } from './remote-browser.ts'
+import { HAS_WEBKIT, startWebKit } from './webkit.ts'
 
 /** As the example has it. */
 const ISSUER = 'http://localhost:9000'
@@ -54,58 +55,62 @@ async function startExample() {
   return { site, node }
 }
 
-test.skipIf(!HAS_FIREFOX)(
-  'notes (needs firefox-esr) - renews its login, shows a rejected note, reports a failure to cache, and opens offline',
-  async () => {
-    const { site, node } = await startExample()
-    const browser = await startFirefox()
-    onTestFinished(() => browser.close())
-    const tab = await browser.open(site.origin)
-    const find = (selector: string) => `document.querySelector('${selector}')`
-    const text = (selector: string) => expect.poll(() => tab.run(`${find(selector)}.textContent`))
-    /** Waits for the element, fills in its form, and clicks it. */
-    const click = async (selector: string, values: object = {}) => {
-      await expect.poll(() => tab.run(`${find(selector)}.checkVisibility()`)).toBe(true)
-      for (const [name, value] of Object.entries(values))
-        await tab.run(`${find(`[name=${name}]`)}.value = '${value}'`)
-      await tab.run(`void setTimeout(() => ${find(selector)}.click())`)
-    }
-
-    await click('#log-in')
-    await click('[name=password] ~ button', { login: 'anna', password: 'any' })
-    await click('[value=consent] ~ button')
-    await text('[role=status]').toBe('anna@example.org')
-    await click('form button', { text: 'Buy tea' })
-    await text('#notes').toBe('Buy teaDelete')
-    await click('form button', { text: 'Call Ben', friend: 'ben@example.org' })
-    await text('#notes').toContain('for ben')
-
-    await using owner = newClient({ appName: 'notes', bootstrapPeers: node.multiaddrs })
-    await owner.database().query("UPDATE debros_rules SET allow = '0' WHERE action = 'insert'")
-    await click('form button', { text: 'Not allowed' })
-    await text('#refused').toContain('Not allowed')
-    await text('#notes').not.toContain('Not allowed')
-    if (process.env.SCREENSHOT) {
-      const { data } = (await tab.send('browsingContext.captureScreenshot')) as { data: string }
-      await writeFile(`${process.env.SCREENSHOT}-firefox.png`, data, 'base64')
-    }
-    await expect.poll(() => tab.run("caches.match('/').then(Boolean)")).toBe(true)
-
-    const script = site.files.get('/offline.js')!
-    await tab.run('navigator.serviceWorker.ready.then((worker) => worker.unregister())')
-    site.files.set('/offline.js', { ...script, status: 404 })
-    await tab.goto(`${site.origin}/?again`)
-    await text('[role=alert]').toContain('may not open offline')
-    site.files.set('/offline.js', script)
-    await tab.goto(site.origin)
-    await tab.run('navigator.serviceWorker.ready.then(() => {})')
-
-    site.close()
-    await node.stop()
-    await tab.goto(`${site.origin}/?offline`)
-    await text('[role=status]').toContain('offline')
-    await text('#notes').toContain('Buy tea')
-    await text('[role=alert]').toBe('')
-  },
-  240_000,
+const TITLE = 'renews its login, shows a rejected note, reports a failure to cache, and opens offline'
+test.skipIf(!HAS_FIREFOX)(`notes (needs firefox-esr) - ${TITLE}`, () => useNotes(startFirefox), 240_000)
+test.skipIf(!HAS_WEBKIT)(
+  `notes (needs webkit2gtk-driver) - ${TITLE}`,
+  { tags: 'release', timeout: 240_000 },
+  () => useNotes(startWebKit),
 )
+
+async function useNotes(start: typeof startFirefox): Promise<void> {
+  const { site, node } = await startExample()
+  const browser = await start()
+  onTestFinished(() => browser.close())
+  const tab = await browser.open(site.origin)
+  const find = (selector: string) => `document.querySelector('${selector}')`
+  const text = (selector: string) => expect.poll(() => tab.run(`${find(selector)}.textContent`))
+  /** Waits for the element, fills in its form, and clicks it. */
+  const click = async (selector: string, values: object = {}) => {
+    await expect.poll(() => tab.run(`${find(selector)}.checkVisibility()`)).toBe(true)
+    for (const [name, value] of Object.entries(values))
+      await tab.run(`${find(`[name=${name}]`)}.value = '${value}'`)
+    await tab.run(`void setTimeout(() => ${find(selector)}.click())`)
+  }
+
+  await click('#log-in')
+  await click('[name=password] ~ button', { login: 'anna', password: 'any' })
+  await click('[value=consent] ~ button')
+  await text('[role=status]').toBe('anna@example.org')
+  await click('form button', { text: 'Buy tea' })
+  await text('#notes').toBe('Buy teaDelete')
+  await click('form button', { text: 'Call Ben', friend: 'ben@example.org' })
+  await text('#notes').toContain('for ben')
+
+  await using owner = newClient({ appName: 'notes', bootstrapPeers: node.multiaddrs })
+  await owner.database().query("UPDATE debros_rules SET allow = '0' WHERE action = 'insert'")
+  await click('form button', { text: 'Not allowed' })
+  await text('#refused').toContain('Not allowed')
+  await text('#notes').not.toContain('Not allowed')
+  if (process.env.SCREENSHOT && start === startFirefox) {
+    const { data } = (await tab.send('browsingContext.captureScreenshot')) as { data: string }
+    await writeFile(`${process.env.SCREENSHOT}-firefox.png`, data, 'base64')
+  }
+  await expect.poll(() => tab.run("caches.match('/').then(Boolean)")).toBe(true)
+
+  const script = site.files.get('/offline.js')!
+  await tab.run('navigator.serviceWorker.ready.then((worker) => worker.unregister())')
+  site.files.set('/offline.js', { ...script, status: 404 })
+  await tab.goto(`${site.origin}/?again`)
+  await text('[role=alert]').toContain('may not open offline')
+  site.files.set('/offline.js', script)
+  await tab.goto(site.origin)
+  await tab.run('navigator.serviceWorker.ready.then(() => {})')
+
+  site.close()
+  await node.stop()
+  await tab.goto(`${site.origin}/?offline`)
+  await text('[role=status]').toContain('offline')
+  await text('#notes').toContain('Buy tea')
+  await text('[role=alert]').toBe('')
+}

@@ -10,6 +10,8 @@ const SLOW_MS = 200
 export class PoorNetwork {
   /** In the order of the ports given. */
   readonly ports: readonly number[]
+  /** Attempts to connect, and bytes. */
+  readonly traffic = { dials: 0, up: 0, down: 0 }
   readonly #servers: readonly Server[]
   readonly #sockets = new Set<Socket>()
   #quality: Quality = 'good'
@@ -25,6 +27,7 @@ export class PoorNetwork {
     let network: PoorNetwork
     const servers = ports.map((port) =>
       createServer((page) => {
+        network.traffic.dials++
         if (network.quality === 'off') page.destroy()
         else network.#join(page, connect(port, '127.0.0.1'))
       }),
@@ -49,6 +52,7 @@ export class PoorNetwork {
       for await (const bytes of from) {
         if (this.#quality === 'silent') continue
         if (this.#quality === 'slow') await sleep(SLOW_MS)
+        this.traffic[from === page ? 'up' : 'down'] += bytes.length
         to.write(bytes)
       }
     }

@@ -24,12 +24,18 @@ const app = {
       const { outcome } = await local.write(sql`INSERT INTO notes VALUES (${owner}, ${text})`)
       return (await outcome).kind
     }
+    app.store = (text) =>
+      local.write(sql`INSERT INTO notes VALUES (${owner}, ${text})`).then(
+        () => 'stored',
+        ({ code }) => code,
+      )
     const lists = local.live<{ text: string }>('SELECT text FROM notes ORDER BY text').lists()
     void (async () => {
       for await (const list of lists) shown = list.map(({ text }) => text)
     })().catch(() => {})
   },
   write: async (_text: string) => 'not open',
+  store: async (_text: string) => 'not open',
   /** The code of the error, if a query fails. */
   failure: () =>
     local.query('SELECT 1').then(

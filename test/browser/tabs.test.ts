@@ -15,6 +15,7 @@ import {
   startFirefox,
   startRemoteChromium,
 } from './remote-browser.ts'
+import { HAS_WEBKIT, startWebKit } from './webkit.ts'
 
 let node: DebrosNode
 let network: PoorNetwork
@@ -121,6 +122,17 @@ describe('Chromium', () => {
     await expectInSync([first], 'abcd')
   })
 
+  test('site data is cleared under open tabs - no write is acknowledged, all tabs are told, and nothing comes back', async () => {
+    const [first, second] = await twoTabs()
+    await first.send('Storage.clearDataForOrigin', { origin: site.origin, storageTypes: 'all' })
+    expect(await second.run("app.store('lost')")).toMatch(/REPLICA_(STORAGE_FAILED|REMOVED)/)
+    for (const tab of [first, second])
+      await expect.poll(() => tab.run('app.status()')).toMatchObject({ problem: { code: 'REPLICA_REMOVED' } })
+    expect(
+      await first.run('navigator.storage.getDirectory().then((root) => Array.fromAsync(root.keys()))'),
+    ).toEqual([])
+  })
+
   test('a replica is removed while a tab is frozen - that tab does not bring it back', async () => {
     const [first, second] = await twoTabs()
     await setState(first, 'frozen')
@@ -165,8 +177,28 @@ describe('Chromium', () => {
   })
 })
 
-describe.skipIf(!HAS_FIREFOX)('Firefox (needs firefox-esr)', () => {
-  use(startFirefox)
+describe.skipIf(!HAS_FIREFOX)('Firefox (needs firefox-esr)', () => inAnyBrowser(startFirefox))
+describe.skipIf(!HAS_WEBKIT)('WebKit (needs webkit2gtk-driver and xvfb)', { tags: 'release' }, () =>
+  inAnyBrowser(startWebKit),
+)
+
+function inAnyBrowser(start: () => Promise<RemoteBrowser>): void {
+  use(start)
+
+  test('an offline write outlives its tab, syncs compressed, and is removed in all tabs', async () => {
+    const [owner, text] = [crypto.randomUUID(), 'a'.repeat(10_000)]
+    const first = await open(owner)
+    network.quality = 'off'
+    expect(await first.run(`app.store('${text}')`)).toBe('stored')
+    await first.close()
+    const second = await open(owner)
+    expect(await second.run('app.status()')).toMatchObject({ waiting: 1 })
+    network.quality = 'good'
+    const third = await open(owner)
+    await expectInSync([second, third], text)
+    await second.run('app.remove()')
+    await expect.poll(() => third.run('app.failure()')).toBe('REPLICA_REMOVED')
+  })
 
   test('the tab with the files follows a link - another takes over, offline too, and connects later', async () => {
     const owner = crypto.randomUUID()
@@ -184,4 +216,4 @@ describe.skipIf(!HAS_FIREFOX)('Firefox (needs firefox-esr)', () => {
     await write(third, 'c')
     await expectInSync([second, third], 'abc')
   })
-})
+}

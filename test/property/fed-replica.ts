@@ -84,15 +84,34 @@ export function startReplica(source, { tables, schema = [], caller = undefined }
       replica.state = open({ tables, schema, ...what })
     },
     /** Subscribes until the replica is current, or `isLast`. Returns the events. */
-    async sync(how = {}, isLast = ({ type }: CopyEvent) => type === 'live'): Promise<CopyEvent[]> {
+    async subscribe(how = {}, isLast = ({ type }: CopyEvent) => type === 'live'): Promise<CopyEvent[]> {
       const events: CopyEvent[] = []
       const request = copyRequestFromWire(copyRequestToWire(replica.state.request(how)))
       for await (const message of await source.follow(request, caller)) {
         const event = copyEventFromWire(copyMessageToWire(message))
-        if (event.type === 'reset') return [...events, ...(await replica.sync({ isCompared: true }))]
+        if (event.type === 'reset') return [...events, ...(await replica.subscribe({ isCompared: true }))]
         events.push(event)
         replica.state.receive(event)
         if (isLast(event)) break
+      }
+      return events
+    },
+    /** Also loads missing tables. */
+    async sync(how = {}, isLast = undefined): Promise<CopyEvent[]> {
+      const events = await replica.subscribe(how, isLast)
+      if (replica.state.hasAllTables || events.at(-1)?.type !== 'live') return events
+      const side = await replica.loadSide(isLast)
+      const isCut = side.length > 0 && side.at(-1)?.type !== 'live'
+      return [...events, ...side, ...(isCut ? [] : await replica.sync())]
+    },
+    async loadSide(isLast = (_: CopyEvent) => false): Promise<CopyEvent[]> {
+      const events: CopyEvent[] = []
+      const request = replica.state.sideRequest()
+      for await (const message of request ? await source.follow(request, caller) : []) {
+        const event = copyEventFromWire(copyMessageToWire(message))
+        events.push(event)
+        replica.state.receiveSide(event)
+        if (event.type === 'live' || isLast(event)) break
       }
       return events
     },

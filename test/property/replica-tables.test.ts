@@ -108,3 +108,15 @@ test('a REAL in a condition on a TEXT column becomes the text that SQLite stores
   const [texts] = startSource([]).query(`SELECT ${reals.map((real) => `CAST(${real} AS TEXT)`)}`)
   expect(reals.map((real) => convert(Number(real), { affinity: 'text' }))).toEqual(texts)
 })
+
+test('text that is not UTF-8 keeps its bytes, in downloads, changes, keys and digests', async () => {
+  const rows = (...texts) => `INSERT INTO t VALUES ${texts.map((hex) => `(CAST(x'${hex}' AS TEXT))`)}`
+  const source = startSource(['CREATE TABLE t (k TEXT PRIMARY KEY)', rows('E9', 'E8', 'EFBFBD', 'F09F98')])
+  const replica = startReplica(source, { tables: [{ name: 't' }] })
+  await replica.sync()
+  source.apply(rows('EDB3A9', `${'C3A9'.repeat(20)}00FF`), "DELETE FROM t WHERE hex(k) = 'E8'")
+  await replica.sync()
+  const all = 'SELECT k, hex(k), typeof(k) FROM t ORDER BY k'
+  expect(replica.query(all)).toEqual(source.query(all))
+  expect(rowsIn(await replica.sync({ isCompared: true }))).toEqual([])
+})

@@ -24,6 +24,7 @@ const EVENTS = [
   ...['devices forgotten', 'device restored'],
   ...[
     'conflict: edit note',
+    'conflict: add person',
     'conflict: copy template',
     'SQL_FAILED',
     'WRITE_UNDONE',

@@ -31,6 +31,8 @@ export interface LinkCall {
   readonly isUnnamed?: boolean
   /** The caller does the retrying. */
   readonly isTriedOnce?: boolean
+  /** The caller retries with a backoff of its own, so the call fails once no node is reachable, or a table is missing. */
+  readonly backsOff?: boolean | undefined
   /**
    * The method for retrying the call if it may have been applied. It rejects if the cluster cannot deduplicate the
    * call; the first error is then final.
@@ -297,6 +299,10 @@ export class ClusterLink {
             UNSETTLED.has(error.code) ||
             (!isGreeting && this.#isOutdated(error, presented))) &&
           !call.isTriedOnce &&
+          !(
+            call.backsOff &&
+            (refusals.size === this.#nodes.length || error.code === 'FEED_FILTER_INVALID')
+          ) &&
           error.code !== 'DEVICE_BEHIND' && // only a request that acknowledges more outcomes can succeed
           !(isUnnamed && error.outcome === 'unknown') &&
           // If the write may have been applied, the next leader can tell.

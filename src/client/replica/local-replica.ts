@@ -41,7 +41,7 @@ export interface ReplicaStatus {
   readonly refused: number
   /** When the replica was last in sync with the cluster, in milliseconds since the epoch. */
   readonly syncedMs?: number
-  /** Why the replica cannot connect, store or send. The replica keeps retrying after any problem. */
+  /** Why the replica cannot connect, store or send. The replica keeps retrying, unless the problem has closed it. */
   readonly problem?: ReplicaProblem
   /** Present during a download. */
   readonly progress?: ReplicaProgress
@@ -111,7 +111,10 @@ export interface LocalReplica extends AsyncDisposable {
    * Applies statements as one transaction, which is visible locally right away and sent when possible. Resolves once
    * stored. Rejects with `SQL_FAILED`, `REPLICA_QUEUE_FULL` or `REPLICA_STORAGE_FULL`, having changed nothing.
    */
-  write(statements: StatementInput | readonly StatementInput[]): Promise<LocalWrite>
+  write(
+    statements: StatementInput | readonly StatementInput[],
+    parameters?: StatementParameters,
+  ): Promise<LocalWrite>
   /**
    * A row's file (docs/files.md), including pending writes. Undefined if there is no such row here, or the value is NULL.
    * Omitted columns are fetched and cached. Rejects with `REPLICA_OFFLINE` if an uncached file cannot be fetched.
@@ -159,8 +162,6 @@ export interface ReplicaInit {
   readonly fetchFile?: FetchFile | undefined
   /** @default 10 s */
   readonly timeoutMs?: number
-  /** Rejects if no node can be reached. @default this is not checked */
-  readonly probe?: ((options: { readonly timeoutMs: number }) => Promise<unknown>) | undefined
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** Called once after the last use of the channel. */
   readonly onClosed?: () => void | Promise<void>
@@ -171,8 +172,6 @@ type HostCalls = ChannelCalls<HostHandlers>
 /** Only browsers know whether there is a network. */
 const device = globalThis as { readonly navigator?: { readonly onLine?: boolean } }
 
-/** If all nodes refuse connections for so long, a stored replica stops waiting for its missing tables. */
-const PROBE_MS = 2_000
 const UNKNOWN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
 
 export class ChannelReplica implements LocalReplica {
@@ -216,6 +215,10 @@ export class ChannelReplica implements LocalReplica {
     this.#lifetime.abort(error)
     this.#connected.reject(error)
     this.#calls?.close()
+    const problem = plainError(error)
+    if (problem.code === 'REPLICA_CLOSED') return
+    this.#status = { ...this.#status, isConnected: false, problem }
+    Promise.resolve(this.#status).then(this.#init.onStatus).catch(console.error)
   }
 
   /** Calls the thread that has the replica, and if that ends, the next one. */
@@ -285,9 +288,16 @@ export class ChannelReplica implements LocalReplica {
     return new LocalLiveRows<Row>(next)
   }
 
-  async write(input: StatementInput | readonly StatementInput[]): Promise<LocalWrite> {
+  async write(
+    input: StatementInput | readonly StatementInput[],
+    parameters?: StatementParameters,
+  ): Promise<LocalWrite> {
     const inputs = Array.isArray(input) ? input : [input as StatementInput] // not an array
-    const statements = toStatements(inputs).map((one) => owned(statementOf(one)))
+    if (typeof parameters === 'object' && inputs.length > 1)
+      throw new DebrosError('REQUEST_INVALID', 'in a list, each statement has its own parameters')
+    // As a callback of `map`, this gets an index.
+    const given = typeof parameters === 'object' ? parameters : undefined
+    const statements = toStatements(inputs).map((one) => owned(statementOf(one, given)))
     if (statements.length === 0)
       throw new DebrosError('REQUEST_INVALID', 'a write has at least one statement')
     const id = crypto.randomUUID()
@@ -399,9 +409,6 @@ export class ChannelReplica implements LocalReplica {
     const late = new AbortController()
     let timer = setTimeout(() => late.abort(), timeoutMs)
     const any = AbortSignal.any([late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])])
-    // Without a cause, the nodes may only be slow.
-    const onUnreachable = (error: DebrosError) =>
-      error.code === 'PEER_UNREACHABLE' && error.cause && late.abort()
     let known: ReplicaStatus | undefined
     try {
       for (;;) {
@@ -410,9 +417,11 @@ export class ChannelReplica implements LocalReplica {
         this.#status = known
         const { isReady, missingTables, problem, progress } = known
         const isOffline = device.navigator?.onLine === false || (problem !== undefined && !progress)
-        if (isReady && (!missingTables || isOffline || problem?.retryable === false)) return known
+        const isMissing = this.#what.tables.some(
+          ({ name, background }) => !background && missingTables?.includes(name),
+        )
+        if (isReady && (!isMissing || isOffline || problem?.retryable === false)) return known
         if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
-        if (isReady && !before) this.#init.probe?.({ timeoutMs: PROBE_MS }).catch(onUnreachable)
         if (progress?.receivedMs === before?.progress?.receivedMs) continue
         clearTimeout(timer)
         timer = setTimeout(() => late.abort(), timeoutMs)

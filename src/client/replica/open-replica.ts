@@ -52,7 +52,7 @@ export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'i
   readonly onNetwork: () => void
 }
 
-interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster' | 'probe'> {
+interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
   readonly files?: FileService<{ readonly signal: AbortSignal }>
   readonly identify: BoundClusterInit['identify']
   /** Whether the cluster is likely to respond immediately. Then a stored replica is checked before it is shown. @default false */
@@ -109,7 +109,6 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     cluster,
     what: { owner, tables, schema: options.schema },
     timeoutMs,
-    probe: init.probe,
     fetchFile:
       files &&
       (async (request, signal) => {

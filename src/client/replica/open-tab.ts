@@ -16,7 +16,7 @@ import { type Port, type WebWorker, web } from './web.ts'
 
 /** Only a worker that cannot open its storage takes so long. */
 const OPEN_MS = 30_000
-const REMOVED = 'the local replica was removed from this device, for example by a logout'
+const REMOVED = 'the local replica was removed from this device, by a logout or because site data was cleared'
 
 /** `kill` ends it like a crash: the files hold every write that was acknowledged. */
 type OwnWorker = ReplicaWorker & { kill(): void }
@@ -79,6 +79,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   web.document?.addEventListener('freeze', suspend, { signal })
   web.document?.addEventListener('resume', resume, { signal })
   web.addEventListener('online', onNetwork, { signal })
+  web.document?.addEventListener('visibilitychange', () => web.document?.hidden || onNetwork(), { signal })
   resume()
   const timer = setTimeout(() => fail(unanswered('not-applied')), OPEN_MS)
   await opened.promise.finally(() => clearTimeout(timer))

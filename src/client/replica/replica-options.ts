@@ -1,6 +1,7 @@
 /** Checks the options of a local replica. */
 import type { CopiedTable } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
+import { checkConditions, invalidFilter } from '../../sql/portable/index.ts'
 
 export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly CopiedTable[] {
   const isList = Array.isArray(tables) && tables.length > 0
@@ -8,7 +9,13 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
   if (!isList || copied.some((table) => typeof table?.name !== 'string')) {
     throw new DebrosError('REQUEST_INVALID', '`tables` is a list of names, or of objects with a `name`')
   }
-  for (const table of copied) warnOfUnknown(table, ['name', 'where', 'columns'], `the table ${table.name}`)
+  for (const table of copied) {
+    const { name, where = [], columns = [] } = table as CopiedTable
+    warnOfUnknown(table, ['name', 'where', 'columns', 'background'], `the table ${name}`)
+    checkConditions(where)
+    if (!Array.isArray(columns) || columns.some((column) => typeof column !== 'string'))
+      throw invalidFilter(`the \`columns\` of ${name} must be a list of names`)
+  }
   return copied
 }
 

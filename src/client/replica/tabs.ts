@@ -18,7 +18,7 @@ import { type Port, web } from './web.ts'
  * The version of all messages between a tab and the worker, including those in the other files here. Tabs of an app can have
  * loaded different versions of it.
  */
-export const PROTOCOL = 4
+export const PROTOCOL = 5
 
 /** On the bus. */
 export type BusMessage =

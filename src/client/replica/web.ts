@@ -16,7 +16,7 @@ export interface WebWorker {
 
 interface Events {
   addEventListener(
-    type: 'online' | 'pagehide' | 'pageshow' | 'freeze' | 'resume',
+    type: 'online' | 'pagehide' | 'pageshow' | 'freeze' | 'resume' | 'visibilitychange',
     listener: (event: { readonly persisted?: boolean }) => void,
     options: { readonly signal: AbortSignal },
   ): void
@@ -24,7 +24,7 @@ interface Events {
 
 interface Web extends Events {
   /** Undefined in workers. */
-  readonly document?: Events
+  readonly document?: Events & { readonly hidden: boolean }
   readonly BroadcastChannel: new (name: string) => Port
   readonly MessageChannel: new () => { readonly port1: Port; readonly port2: Port }
   readonly Worker: new (url: string | URL, options?: { readonly name?: string }) => WebWorker

@@ -78,8 +78,13 @@ export class StreamLocks implements NetworkLocks {
     task: (lock: NetworkLock) => Promise<T>,
     options?: NetworkLockOptions,
   ): Promise<T> {
-    await using lock = await this.acquire(name, options)
-    return await task(lock)
+    // Safari has neither `await using` nor its symbol.
+    const lock = await this.acquire(name, options)
+    try {
+      return await task(lock)
+    } finally {
+      await lock.release()
+    }
   }
 
   async acquire(name: string, options: NetworkLockOptions = {}): Promise<NetworkLock> {

@@ -2,6 +2,7 @@
 
 import {
   type ClusterSide,
+  COPY_INFLATED_BYTES_MAX,
   type CopyEvent,
   type CopyRequest,
   copyEventFromWire,
@@ -11,7 +12,7 @@ import {
   sqlRequestToWire,
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { ClientReadLevel, ClientSqlRequest, decodeFrame } from '../../wire/index.ts'
+import { ClientCopyEvent, ClientReadLevel, ClientSqlRequest, decodeFrame } from '../../wire/index.ts'
 import { changed } from '../link/cluster-link.ts'
 import { decodeStream, mayWorkLater } from './network-feed.ts'
 import { type NetworkCallOptions, RemoteService, readCall, type ServiceContext } from './service-call.ts'
@@ -77,19 +78,51 @@ export class RemoteCopies extends RemoteService implements ClusterSide {
     request: CopyRequest,
     { signal }: { readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<CopyEvent, void> {
-    const what = { method: 'copy/follow', request: copyRequestToWire(request) }
-    const decode = (message: Uint8Array) => decodeFrame('sync event', () => copyEventFromWire(message))
+    const what = { method: 'copy/follow', request: copyRequestToWire({ ...request, acceptsGzip: true }) }
     try {
       const call = await upload(this.context, readCall(this.context, what, { signal }))
       const chunks = await this.context.link().stream(call)
-      for await (const events of decodeStream(chunks, decode, { type: 'progress' })) yield* events
+      yield* syncEventsIn(chunks)
     } catch (error) {
       throw copyError(error)
     }
   }
 }
 
+export async function* syncEventsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<CopyEvent, void> {
+  const decode = (message: Uint8Array) => decodeFrame('sync event', () => copyEventFromWire(message))
+  const decodeOuter = (message: Uint8Array) =>
+    decode(message) ?? ClientCopyEvent.decode(message).gzip?.slice()
+  for await (const events of decodeStream(chunks, decodeOuter, { type: 'progress' })) {
+    for (const event of events) {
+      if (!(event instanceof Uint8Array)) yield event
+      else for await (const inner of decodeStream(inflated(event), decode)) yield* inner
+    }
+  }
+}
+
+async function* inflated(gzip: Uint8Array<ArrayBuffer>): AsyncGenerator<Uint8Array> {
+  const { readable, writable } = new DecompressionStream('gzip')
+  const [reader, writer] = [readable.getReader(), writable.getWriter()]
+  Promise.all([writer.write(gzip), writer.close()]).catch(() => {}) // the reader gets the error
+  let left = COPY_INFLATED_BYTES_MAX
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      left -= next.value.length
+      if (left < 0)
+        throw new DebrosError('RPC_RESPONSE_TOO_LARGE', 'a compressed sync event exceeds its limit')
+      yield next.value
+    }
+  } finally {
+    reader.cancel().catch(() => {}) // it has failed already
+  }
+}
+
 /** Marks the errors after which a local replica should reconnect as retryable. */
 export function copyError(error: unknown): unknown {
-  return error instanceof DebrosError && mayWorkLater(error) ? changed(error, { retryable: true }) : error
+  if (!(error instanceof DebrosError)) return error
+  // Under load, a read can time out or lose its thread.
+  return mayWorkLater(error) || error.code === 'SQL_READ_TIMEOUT' || error.code === 'SQL_READ_FAILED'
+    ? changed(error, { retryable: true })
+    : error
 }

@@ -34,6 +34,7 @@ export interface ServiceContext {
   readonly isAtOnce?: boolean
   readonly patienceMs?: number
   readonly waitsForLeader?: boolean
+  readonly backsOff?: boolean
 }
 
 export function readCall(
@@ -42,9 +43,20 @@ export function readCall(
   { signal, timeoutMs = context.timeoutMs, namespace = context.namespace }: NetworkCallOptions = {},
 ): LinkCall {
   if (!(timeoutMs > 0)) throw new DebrosError('REQUEST_INVALID', 'the time limit must be more than 0')
-  const { isAtOnce, patienceMs, waitsForLeader } = context
+  const { backsOff, isAtOnce, patienceMs, waitsForLeader } = context
   const head = { namespace: checkNamespace(namespace) }
-  return { method, request, head, isRead: true, isAtOnce, patienceMs, waitsForLeader, signal, timeoutMs }
+  return {
+    method,
+    request,
+    head,
+    isRead: true,
+    backsOff,
+    isAtOnce,
+    patienceMs,
+    waitsForLeader,
+    signal,
+    timeoutMs,
+  }
 }
 
 export function writeCall(

@@ -1,7 +1,7 @@
 /** The net effect of a log entry on rows: a transaction can change a row, and its key, several times. */
 
 import type { CopiedEvent, SqlValue } from '../../sql/index.ts'
-import { RowEncoder, type RowValue } from '../../sql/portable/index.ts'
+import { RowEncoder, type RowValue, shownText } from '../../sql/portable/index.ts'
 
 type Row = readonly RowValue[]
 
@@ -60,6 +60,7 @@ export function touchedRows<Table extends KeyedTable>(
 
 /** In comparisons and results, a whole real is like an integer. */
 export function plain(value: RowValue): SqlValue {
+  if (typeof value === 'string') return shownText(value)
   return value !== null && typeof value === 'object' && 'real' in value ? value.real : value
 }
 

@@ -37,14 +37,15 @@ export class Copies implements CopyService {
 }
 
 /** Throws `REQUEST_INVALID`, `FEED_FILTER_INVALID` or `FEED_CURSOR_INVALID`. */
-function checkRequest({ device, from, have, tables }: CopyRequest): void {
+function checkRequest({ device, from, have, tables, cursors }: CopyRequest): void {
   if (!DEVICE.test(device)) throw invalid('a sync client id must be 32 hexadecimal digits')
   if (tables.length === 0 || tables.length > copiedTablesMax)
     throw invalidFilter(`a local replica needs 1 to ${copiedTablesMax} tables`)
   const names = new Set(tables.map(({ name }) => name.toLowerCase()))
   if (names.size < tables.length) throw invalidFilter('a table is named twice')
   for (const { where = [] } of tables) checkConditions(where)
-  if (from !== undefined) parseCursor(plainCursor(from))
+  if (cursors && cursors.length !== tables.length) throw invalid('each table needs a cursor')
+  for (const cursor of [from, ...(cursors ?? [])]) if (cursor !== undefined) parseCursor(plainCursor(cursor))
   for (const { name, parts, digests } of have?.tables ?? []) {
     const isWhole = Number.isInteger(parts) && parts >= 1 && parts <= partsMax
     if (isWhole && digests.length === parts * PART_DIGEST_BYTES) continue

@@ -13,6 +13,7 @@ import type {
   Cursor,
   DeviceState,
 } from '../../api/index.ts'
+import { SCOPE_MARK } from '../../api/index.ts'
 import {
   byColumn,
   type CopiedEvent,
@@ -42,7 +43,6 @@ type Messages = AsyncGenerator<readonly CopyMessage[], void>
 type Changes = Extract<FeedStep, { readonly type: 'changes' }>
 
 const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
-const SCOPE_MARK = '~'
 /** 128 bits, because it must not stand for anybody else. */
 const SCOPE_LENGTH = 32
 /** By the first selected change of an entry, and then by scope. */
@@ -63,6 +63,9 @@ export class CopyFeed extends LocalStream<CopyMessage> {
    * not be filtered by new rules.
    */
   #scope = ''
+  readonly #callerScope: string
+  /** Tables whose changes the client has up to an index, by lower-case name. Empty once it is live. */
+  readonly #ahead = new Map<string, number>()
   #device = UNKNOWN
   #closed: readonly ClosedTable[] = []
   /** The client needs no `live` up to this index. */
@@ -72,6 +75,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     super()
     const { device, from, have, tables } = init.request
     this.#init = init
+    this.#callerScope = init.caller ? hash('sha256', JSON.stringify(init.caller)).slice(0, SCOPE_LENGTH) : ''
     this.#schemas = new Map(tables.map(({ name, schema }) => [name.toLowerCase(), schema]))
     this.#visible = new VisibleChanges(init, (name) => this.#schemas.has(name.toLowerCase()), device)
     if (from !== undefined && have === undefined) return
@@ -108,19 +112,33 @@ export class CopyFeed extends LocalStream<CopyMessage> {
 
   /** Subscribes to the history. If changes alone are enough, returns the changes of indexes that come before them. */
   async #resume(): Promise<readonly CopyMessage[] | undefined> {
-    const [from = '0', scope] = this.#init.request.from?.split(SCOPE_MARK) ?? []
-    const { index, log } = parseCursor(from)
+    const { applied, log, request } = this.#init
+    const cursors = (request.cursors ?? [request.from ?? '0']).map((cursor) => {
+      const [, scope, callerScope] = cursor.split(SCOPE_MARK)
+      return { ...parseCursor(plainCursor(cursor)), scope, callerScope }
+    })
+    const index = Math.min(...cursors.map((cursor) => cursor.index))
     const schemas = new Map(this.#schemas)
     const news: CopyMessage[] = []
-    if (scope !== undefined && log === this.#init.log && index <= this.#init.applied()) {
+    if (cursors.every((one) => one.scope !== undefined && one.log === log && one.index <= applied())) {
       for await (const messages of this.#read({ onlyDescribes: true })) news.push(...messages)
     }
     const keepsRows = news.every(
       (one) => one.type === 'schema' && one.tables.every((table) => table.keepsRows),
     )
-    const isSame = keepsRows && this.#scope !== '' && scope === this.#scope
-    await this.#visible.subscribe(isSame ? from : undefined)
-    if (isSame && (await this.#visible.resume(index))) return news
+    // With a cursor for each table, the client vouches for the conditions. The history shows any change of a rule.
+    const isSame =
+      keepsRows &&
+      this.#scope !== '' &&
+      cursors.every((one) =>
+        request.cursors ? one.callerScope === this.#callerScope : one.scope === this.#scope,
+      )
+    await this.#visible.subscribe(isSame ? cursorOf(index, { log }) : undefined)
+    if (isSame && (await this.#visible.resume(index))) {
+      for (const [i, { name }] of request.cursors ? request.tables.entries() : [])
+        this.#ahead.set(name.toLowerCase(), cursors[i]?.index ?? 0)
+      return news
+    }
     this.#schemas = schemas
     return undefined
   }
@@ -211,14 +229,20 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   #messageOf(step: Exclude<FeedStep, { readonly type: 'stale' }>): CopyMessage | undefined {
     if (!this.#visible.isRereading) this.#digests = undefined
     if (step.type === 'live') {
-      if (step.index <= this.#toldIndex) return undefined
+      if (step.index <= this.#toldIndex || step.index < Math.max(...this.#ahead.values())) return undefined
+      this.#ahead.clear()
       this.#toldIndex = step.index
       return this.#live()
     }
     const device = this.#deviceIn(step.changes)
     this.#device = device ?? this.#device
     const [first] = step.changes
-    if (first === undefined || device !== undefined || this.#init.caller !== undefined)
+    if (
+      first === undefined ||
+      device !== undefined ||
+      this.#init.caller !== undefined ||
+      this.#ahead.size > 0
+    )
       return this.#changed(step, device)
     // Copies of the same rows get the same message, which is made and encoded once for all of them.
     const messages = SHARED.get(first) ?? new Map<string, CopyMessage | undefined>()
@@ -231,7 +255,9 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     { changes: events, index, timeMs }: Changes,
     device: DeviceState | undefined,
   ): CopyMessage | undefined {
-    const touched = touchedRows(events, (name) => this.#tables.get(name.toLowerCase()))
+    const touched = touchedRows(events, (name) =>
+      index > (this.#ahead.get(name.toLowerCase()) ?? 0) ? this.#tables.get(name.toLowerCase()) : undefined,
+    )
     const changes = [...touched].flatMap(([{ name }, rows]) => changeOf(name, rows) ?? [])
     if (changes.length === 0 && device === undefined) return undefined
     return { type: 'changes', cursor: this.#cursorAt(index), timeMs, changes, ...(device && { device }) }
@@ -243,7 +269,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   }
 
   #cursorAt(index: number): Cursor {
-    return `${cursorOf(index, { log: this.#init.log })}${SCOPE_MARK}${this.#scope}`
+    return [cursorOf(index, { log: this.#init.log }), this.#scope, this.#callerScope].join(SCOPE_MARK)
   }
 
   /** Undefined if the events do not concern the device's writes. */

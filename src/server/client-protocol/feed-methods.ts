@@ -20,6 +20,7 @@ import type { Events } from '../../base/index.ts'
 import { ClientFeedRequest, decodeFrame, framePrefix } from '../../wire/index.ts'
 import { type ClientMethod, type ClientMethods, optionsOf } from './client-call.ts'
 import { DELIVERY_PACER, type DeliveryPacer } from './delivery-pacer.ts'
+import { compressFrame } from './sync-frames.ts'
 
 const syncFrame = sharedEncoder(copyMessageToWire, ({ type }) => type === 'changes')
 
@@ -35,7 +36,8 @@ export const FEED_METHODS: ClientMethods = {
   }),
   'copy/follow': async ({ services }, bytes, call) => {
     const request = decodeFrame('request for a copy', () => copyRequestFromWire(bytes))
-    return framesOf(await services.copies.follow(request, optionsOf(call)), syncFrame)
+    const feed = await services.copies.follow(request, optionsOf(call))
+    return framesOf(feed, request.acceptsGzip ? (event) => compressFrame(syncFrame(event)) : syncFrame)
   },
 }
 
@@ -74,12 +76,13 @@ function sharedEncoder<Event extends object>(
 /** Reads on when the client has room, and sends everything that has happened by then in one piece. */
 async function* framesOf<Event>(
   feed: Pick<Events<Event>, 'read' | 'close'>,
-  encoded: (event: Event) => Uint8Array,
+  encoded: (event: Event) => Uint8Array | Promise<Uint8Array>,
   pacer?: DeliveryPacer,
 ): AsyncGenerator<Uint8Array> {
   try {
     for (let events = await feed.read(); events.length > 0; events = await feed.read()) {
-      const frames = events.map(encoded)
+      const frames: Uint8Array[] = []
+      for (const frame of events.map(encoded)) frames.push(frame instanceof Promise ? await frame : frame)
       yield frames.length === 1 ? (frames[0] as Uint8Array) : Buffer.concat(frames)
       if (pacer !== undefined) await pacer.delivered(feed)
     }

@@ -312,10 +312,10 @@ export class SqlService implements GuardedDatabase {
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
     const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
-    for (let rest = writes; ; ) {
+    for (let rest = writes, count = countMax; ; ) {
       const prepared = classified(
         this.#components,
-        prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, countMax) }, options),
+        prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, count) }, options),
       )
       const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => decidedBy(results, rest))
       const decided = await deciding.catch((cause: unknown) => {
@@ -327,6 +327,8 @@ export class SqlService implements GuardedDatabase {
           cause,
         })
       })
+      // Costly writes end an entry early, and the log would carry the others again and again.
+      count = Math.min(countMax, 2 * rest.writes.filter(({ number }) => number <= decided).length || 1)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
     }

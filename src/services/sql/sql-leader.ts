@@ -41,7 +41,13 @@ import {
   type WriteKind,
 } from '../../cluster/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
-import { encodeSqlEntry, inspectRequest, type SqlMachine, type SqlResult } from '../../sql/index.ts'
+import {
+  encodeSqlEntry,
+  inspectRequest,
+  SHARE_WORK_MIN,
+  type SqlMachine,
+  type SqlResult,
+} from '../../sql/index.ts'
 import { DatabaseRequest as WireRequest } from '../../wire/index.ts'
 import type { LocalReads } from './local-reads.ts'
 import type { TimeLimits } from './time-limits.ts'
@@ -96,7 +102,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     if (needsSessions(featureLevel, proposal)) await featureLevel.require(SESSION_LEVEL, limits)
     const timeMs = Date.now()
     const limited = timeLimits.ofWrite(request)
-    const trial = limits.isTrial === true && trialOf(limited.stepsMax)
+    const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)
     const level = featureLevel.inForce
     const command = {
       ...atLevel(request, level),
@@ -178,7 +184,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     if (!logged || request.mode === 'query') return undefined
     const workMs = WORK_MS.full
     if (this.#components.featureLevel.inForce < TENANT_LEVEL) return { workMs }
-    return { workMs, trialMs: WORK_MS.trial * (request.device?.writes.length ?? 1) }
+    return { workMs, trialMs: trialMsOf(request) }
   }
 
   leased({ logged, request }: LeaderRequest): string | undefined {
@@ -214,8 +220,18 @@ function atLevel(request: SqlRequest, level: number): SqlRequest {
 }
 
 /** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */
-function trialOf(stepsMax = 0) {
-  return { isTrial: true, countsWork: true, stepsMax: Math.min(stepsMax || Infinity, stepsIn(WORK_MS.trial)) }
+function trialOf(request: SqlRequest, stepsMax = 0) {
+  return {
+    isTrial: true,
+    countsWork: true,
+    stepsMax: Math.min(stepsMax || Infinity, stepsIn(trialMsOf(request))),
+  }
+}
+
+/** An entry applies only as many offline writes as its budget has shares for. */
+function trialMsOf({ device }: SqlRequest): number {
+  if (device === undefined || device.writes.length === 1) return WORK_MS.trial
+  return Math.min(WORK_MS.full, (device.writes.length * SHARE_WORK_MIN) / stepsIn(1))
 }
 
 /** Whether the request needs session state, which the cluster's feature level does not have yet. */

@@ -9,7 +9,7 @@
  *   per value:
  *     1  SQLite's type   8  an integer or real | 4  length   …  text or blob
  */
-import type { RowValue } from '../portable/index.ts'
+import { exactText, type RowValue } from '../portable/index.ts'
 
 /** The name and columns of a table at the time of a change. */
 export interface ChangedTable {
@@ -82,7 +82,9 @@ export function* capturedEvents({
     }
     const from = at + 4
     at = from + buffer.readUInt32LE(at)
-    return type === TYPE.text ? buffer.toString('utf8', from, at) : new Uint8Array(buffer.subarray(from, at))
+    return type === TYPE.text
+      ? exactText(buffer.toString('utf8', from, at), () => buffer.subarray(from, at))
+      : new Uint8Array(buffer.subarray(from, at))
   }
   while (at < buffer.length) {
     const first = buffer[at++] as number // there is one

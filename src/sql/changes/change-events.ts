@@ -2,7 +2,7 @@
  * Prints captured changes for their three consumers: subscribers of rows get plain values by column, local replicas get
  * the exact values, and an endpoint of change data capture gets JSON.
  */
-import type { RowValue } from '../portable/index.ts'
+import { type RowValue, shownText } from '../portable/index.ts'
 import type { SqlValue } from '../types.ts'
 import {
   type CapturedChanges,
@@ -92,6 +92,7 @@ function valuesOf({ columns }: ChangedTable, values: readonly RowValue[]): Chang
 }
 
 function plain(value: RowValue): SqlValue {
+  if (typeof value === 'string') return shownText(value)
   return typeof value === 'object' && value !== null && 'real' in value ? value.real : value
 }
 

@@ -4,6 +4,8 @@
  *   per value:  1  SQLite's type   8  an integer or a real, big-endian | 4  length   …  text in UTF-8, or blob
  */
 
+import { exactText, rawTextOf } from './raw-text.ts'
+
 /** A value of SQLite. A whole real is `{ real }`, because a number would stand for an integer. */
 export type RowValue = null | number | bigint | string | Uint8Array | { readonly real: number }
 
@@ -37,10 +39,12 @@ export class RowEncoder {
   }
 
   add(value: RowValue): void {
-    if (typeof value === 'string') this.#text(value)
+    const raw = rawTextOf(value)
+    if (raw !== undefined) this.#bytes(TYPE.text, raw)
+    else if (typeof value === 'string') this.#text(value)
     else if (typeof value === 'bigint') this.#bigint(value)
     else if (value === null) this.#begin(TYPE.null, 1)
-    else if (value instanceof Uint8Array) this.#blob(value)
+    else if (value instanceof Uint8Array) this.#bytes(TYPE.blob, value)
     else if (typeof value === 'object') this.#real(value.real)
     // Zero has a sign only as a real.
     else if (Number.isSafeInteger(value) && !Object.is(value, -0)) this.#integer(value)
@@ -66,8 +70,8 @@ export class RowEncoder {
     this.length += 8
   }
 
-  #blob(value: Uint8Array): void {
-    this.#begin(TYPE.blob, LENGTH_BYTES + value.length)
+  #bytes(type: number, value: Uint8Array): void {
+    this.#begin(type, LENGTH_BYTES + value.length)
     this.#view.setUint32(this.length, value.length)
     this.bytes.set(value, this.length + 4)
     this.length += 4 + value.length
@@ -138,10 +142,10 @@ export function decodeRows(bytes: Uint8Array, columns: number): RowValue[][] {
 }
 
 function textOf(bytes: Uint8Array): string {
-  if (bytes.length > SHORT) return FROM_UTF8.decode(bytes)
+  if (bytes.length > SHORT) return exactText(FROM_UTF8.decode(bytes), () => bytes)
   let text = ''
   for (const byte of bytes) {
-    if (byte >= 0x80) return FROM_UTF8.decode(bytes)
+    if (byte >= 0x80) return exactText(FROM_UTF8.decode(bytes), () => bytes)
     text += String.fromCharCode(byte)
   }
   return text

@@ -2,7 +2,7 @@
 import { type ByteReader, messageEnd } from '../bytes/byte-reader.ts'
 import { PackedStatement, readParameter, VALUE_FIELD } from '../bytes/packed-statement.ts'
 import { StatementError } from '../errors.ts'
-import type { RowValue } from '../portable/index.ts'
+import { exactText, RawText, type RowValue } from '../portable/index.ts'
 import type { SqlParameter, SqlStatement, SqlValue } from '../types.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
 import { maxBytes, type RawConnection } from './raw-connection.ts'
@@ -222,6 +222,13 @@ export class Statement {
     })
   }
 
+  /** The same for a local replica, which also keeps the bytes of invalid UTF-8. */
+  syncedRow(): RowValue[] {
+    return this.exactRow().map((value, column) =>
+      typeof value === 'string' ? exactText(value, () => this.textBytes(column)) : value,
+    )
+  }
+
   /** Size of the last row, measured in the same way on every replica. */
   get rowBytes(): number {
     return this.#rowBytes
@@ -332,7 +339,8 @@ export class Statement {
       return api._sqlite3_bind_double(this.#pointer, index, parameter.real)
     const blob = this.#connection.reserve(parameter.length)
     memory.bytes.set(parameter, blob)
-    return api._sqlite3_bind_blob(this.#pointer, index, blob, parameter.length, TRANSIENT)
+    const bind = parameter instanceof RawText ? api._sqlite3_bind_text : api._sqlite3_bind_blob
+    return bind(this.#pointer, index, blob, parameter.length, TRANSIENT)
   }
 
   #bindInteger(index: number, integer: number | bigint): number {

@@ -295,7 +295,7 @@ class CopyReader {
     connection.use(text, (compiled) => {
       let left = ROWS_PER_LOOK
       while (compiled.step(guard)) {
-        run(compiled.exactRow())
+        run(compiled.syncedRow())
         if (--left > 0) continue
         left = ROWS_PER_LOOK
         this.#look()

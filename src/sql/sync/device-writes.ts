@@ -14,13 +14,14 @@ import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { replicatedDetails, resultOfError, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
-import { namesIn, type RowCaller } from '../portable/index.ts'
+import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
 import { changedClaims, claimsNamedIn } from '../row-security/changed-claims.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
+import { layoutConflict } from './column-layouts.ts'
 import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 import {
   DEVICES_TABLE,
@@ -71,6 +72,8 @@ const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are i
 const MARK_BYTES = 8
 /** See `StoredDevice`. */
 const LOST_MAX = 200
+/** Looking up columns is not metered. A replica has at most 100 tables at a time. */
+const LAYOUTS_MAX = 200
 const TIMEOUT = 'execute timeout'
 const TOO_SLOW: Problem = {
   code: 'SQL_FAILED',
@@ -81,7 +84,7 @@ const TOO_BIG = 18
 /** A lower limit would be counted exactly, for which each write needs a new connection. */
 const SHARE_STEPS_MIN = 1_000_000
 /** The same with `countsWork`, where that is rarely needed. */
-const SHARE_WORK_MIN = 100_000
+export const SHARE_WORK_MIN = 100_000
 const RAISE = 'see `debros namespace show`, and ask an administrator to raise it'
 
 /** How many writes one entry applies at most, so that their shares add up to its budget. */
@@ -117,6 +120,7 @@ class DeviceWrites {
   /** Whether the entry's feature level has effects of writes, and writes that a restore undid. */
   readonly #isChecked: boolean
   #sharesLeft: number
+  readonly #columns = new Map<string, readonly string[]>()
 
   constructor(
     target: DeviceTarget,
@@ -200,7 +204,11 @@ class DeviceWrites {
     const effects = parseEffects(json ?? '{}', this.#command.featureLevel ?? 0)
     const lost = effects?.followsPending === true ? (before.lost ?? []) : []
     const done = { ...before, last: number, mark: markOf(write), lost }
-    const run = new WriteRun({ expected: effects, lost })
+    const run = new WriteRun({
+      expected: effects,
+      lost,
+      conflict: isTooLong ? undefined : this.#layoutConflict(effects ?? {}, statements),
+    })
     const applied = (): StoredDevice => {
       const { counts } = run.effects
       const isSame = counts.every((count, at) => count === (effects?.counts?.[at] ?? count))
@@ -265,6 +273,32 @@ class DeviceWrites {
     const inspect = this.#session.connection.hasRowSecurity ? inspectCallerRequest : inspectLevel4Request
     const refusal = caller && inspect(statements).refusal
     return refusal === undefined ? undefined : refused(refusal)
+  }
+
+  #layoutConflict(
+    { layouts = [] }: Partial<WriteEffects>,
+    statements: readonly SqlStatement[],
+  ): string | undefined {
+    if ((this.#command.featureLevel ?? 0) < FAILURES_LEVEL) return undefined
+    if (layouts.length > LAYOUTS_MAX) return INVALID.message
+    return layoutConflict(layouts, statements, (table) => {
+      const known = this.#columns.get(table)
+      if (known !== undefined || this.#columns.size >= LAYOUTS_MAX) return known ?? []
+      const columns = this.#columnsOf(table)
+      this.#columns.set(table, columns)
+      return columns
+    })
+  }
+
+  #columnsOf(table: string): readonly string[] {
+    try {
+      return this.#session.connection
+        .texts(`PRAGMA main.table_xinfo(${quoteString(table)})`)
+        .map(([, name = '']) => name)
+    } catch (error) {
+      if (error instanceof StatementError) return [] // a broken view
+      throw error
+    }
   }
 
   #claimConflict(

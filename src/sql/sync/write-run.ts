@@ -7,6 +7,7 @@ import { FAILURES_LEVEL } from '../../base/index.ts'
 import { StatementError } from '../errors.ts'
 import type { RowCaller } from '../portable/index.ts'
 import type { ClaimEntry } from '../row-security/changed-claims.ts'
+import type { ColumnLayout } from './column-layouts.ts'
 
 /** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
 export interface WriteEffects {
@@ -20,6 +21,8 @@ export interface WriteEffects {
   readonly followsPending?: boolean
   /** The end user's claims on the device. Checked from feature level 6. */
   readonly claims?: readonly ClaimEntry[]
+  /** Of the tables that it names. Checked from feature level 6. */
+  readonly layouts?: readonly ColumnLayout[]
 }
 
 interface SegmentEffects {
@@ -70,6 +73,8 @@ interface WriteRunInit {
   readonly expected?: Pick<WriteEffects, 'segments'> | undefined
   /** Only for the first run: the pending write that gave a row its key, by the hash of that key. */
   readonly origins?: ReadonlyMap<number, string>
+  /** See `layoutConflict`. SQLite's own error, such as a missing column, comes first. */
+  readonly conflict?: string | undefined
   /** Recently rejected writes, see {@link tagOf}. */
   readonly lost?: readonly string[] | undefined
 }
@@ -137,6 +142,9 @@ export class WriteRun {
 
   /** Segment `i` of statement `at` has changed `count` rows. `countRows` runs a query as the caller. */
   end(at: number, i: number, count: number, countRows: (sql: string) => number): void {
+    const { conflict } = this.#init
+    if (conflict !== undefined)
+      throw new StatementError(CONFLICT_PREFIX + conflict, { reason: 'write-conflict' })
     const { reset } = this.#rows
     const expected = this.#init.expected?.segments?.[at]?.[i] ?? {}
     const { probe } = expected
@@ -201,7 +209,7 @@ const SHAPE_AT_5 = {
   parts: [{ table: '', where: '', omitted: [''] }],
   followsPending: true,
 }
-const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']] }
+const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']], layouts: [['']] }
 
 /** Undefined if a client has sent anything else. Any field may be missing. */
 export function parseEffects(json: string, featureLevel: number): Partial<WriteEffects> | undefined {

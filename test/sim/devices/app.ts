@@ -33,8 +33,9 @@ export const SCHEMA = [
   'CREATE TABLE members (team TEXT, person TEXT, PRIMARY KEY (team, person))',
   `CREATE TABLE notes (id TEXT PRIMARY KEY, owner TEXT NOT NULL, team TEXT, list TEXT, text TEXT,
     done INTEGER DEFAULT 0, locked INTEGER DEFAULT 0, photo TEXT)`,
+  'CREATE TABLE people (id TEXT PRIMARY KEY, phone, mail)',
   'CREATE TABLE tags (id TEXT PRIMARY KEY, note TEXT REFERENCES notes ON DELETE CASCADE)',
-  ...['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags'].flatMap(open),
+  ...['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'people'].flatMap(open),
   rule('notes', 'update', 'locked = 0'),
   rule('notes', 'delete', 'locked = 0'),
   ...EXTRA,
@@ -43,7 +44,7 @@ export const SCHEMA = [
   "INSERT INTO members VALUES ('red', 'ann'), ('red', 'bob'), ('blue', 'ann')",
 ]
 
-export const SYNCED = ['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'extra']
+export const SYNCED = ['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'extra', 'people']
 
 /** Which notes a device syncs. */
 export interface Part {
@@ -211,6 +212,19 @@ export const ACTIONS: Readonly<Record<string, readonly [weight: number, Action]>
       statements: ['INSERT INTO extra VALUES (?1)'],
       isMet: (changes) => only(changes, ({ after }) => after?.id === label),
     }),
+  ],
+  // Each value is the name of the column that the user sees in its place.
+  'add person': [
+    3,
+    async ({ query }) => {
+      const names = (await query("SELECT name FROM pragma_table_info('people') WHERE cid > 0")).map(
+        ({ name }) => name,
+      )
+      return {
+        statements: [`INSERT INTO people VALUES (?1, ${names.map((name) => `'${name}'`)})`],
+        isMet: (changes) => only(changes, ({ after }) => names.every((name) => after[name] === name)),
+      }
+    },
   ],
   'add note': [
     3,

@@ -135,8 +135,21 @@ function changesByOthers(world: World): Step[] {
     if (has(`SELECT 1 FROM ${table} WHERE ${where}`)) run(event, `DELETE FROM ${table} WHERE ${where}`)
     else run(event, `INSERT INTO ${table} VALUES (${row})`)
   }
+  const moveColumns = (): void => {
+    const [a, b] = world.node
+      .select("SELECT name FROM pragma_table_info('people') WHERE cid > 0")
+      .map(({ name }) => name)
+    const alter = (...changes: string[]) => changes.map((one) => `ALTER TABLE people ${one}`)
+    const migration = prng.pick([
+      alter(`DROP ${a}`, `ADD c${count++}`),
+      alter(`RENAME ${a} TO x`, `RENAME ${b} TO ${a}`, `RENAME x TO ${b}`),
+      ['DROP TABLE people', `CREATE TABLE people (id TEXT PRIMARY KEY, ${b}, ${a})`],
+    ])
+    run('columns moved', ...migration)
+  }
   for (let i = 0; i < 12; i++) add()
   return [
+    [2, moveColumns],
     [5, add],
     [4, change('note deleted', 'DELETE FROM notes')],
     [3, change('note locked', 'UPDATE notes SET locked = 1 - locked')],

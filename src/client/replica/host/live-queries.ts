@@ -41,7 +41,8 @@ export class LocalQuery {
   #seen: RowList | undefined
   #isDue = true
   #wake: (() => void) | undefined
-  #restMs = 0
+  /** The earliest time of the next run. */
+  #restedMs = 0
 
   /** The query ends when the signal is aborted. */
   constructor(statement: SqlStatement, init: LocalQuerySource, signal: AbortSignal) {
@@ -64,7 +65,8 @@ export class LocalQuery {
       this.#signal.throwIfAborted()
       if (this.#isDue) {
         // Changes that arrive together cause one run. The first rows come immediately.
-        if (this.#seen !== undefined) await this.#init.sleep(this.#restMs, this.#signal)
+        if (this.#seen !== undefined)
+          await this.#init.sleep(Math.max(0, this.#restedMs - performance.now()), this.#signal)
         this.#isDue = false
         const list = this.#run()
         const seen = this.#seen
@@ -93,7 +95,7 @@ export class LocalQuery {
       this.#tables = isSilent ? undefined : names
     }
     const tookMs = performance.now() - beganMs // including the rebase, which reruns all pending writes
-    this.#restMs = tookMs > CHEAP_MS ? tookMs * REST_FACTOR : 0
+    this.#restedMs = tookMs > CHEAP_MS ? performance.now() + tookMs * REST_FACTOR : 0
     return rowListOf(result.columns, result.values)
   }
 }

@@ -9,6 +9,7 @@ import {
   quoteIdentifier,
   RowParts,
   type RowPartsInit,
+  rawTextOf,
 } from '../../../sql/portable/index.ts'
 
 type Hash = RowPartsInit['createHash']
@@ -158,8 +159,8 @@ export class LocalTables {
   }
 
   /** What the database has, so that the cluster sends only what differs. */
-  digests(createHash?: Hash): CopyDigests['tables'] {
-    return this.schema.map(({ name, key }) => {
+  digests(tables: readonly CopiedSchema[], createHash?: Hash): CopyDigests['tables'] {
+    return tables.map(({ name, key }) => {
       const table = this.#table(name)
       const [[count = 0] = []] = selectAll(
         this.#database,
@@ -179,7 +180,7 @@ export class LocalTables {
 }
 
 export function statement(sql: string, positional: readonly SqlParameter[] = []): SqlStatement {
-  return { sql, positional, named: {} }
+  return { sql, positional: positional.map((value) => rawTextOf(value) ?? value), named: {} }
 }
 
 function run(database: LocalDatabase, statements: readonly (SqlStatement | string)[]): void {

@@ -1,9 +1,17 @@
 /** The database that apps read: a branch of the confirmed state, with the pending writes applied optimistically. */
 
 import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
-import { claimEntries, type LocalDatabase, tagOf, WriteRun } from '../../../sql/embedded.ts'
+import {
+  claimEntries,
+  type LocalDatabase,
+  layoutConflict,
+  namesIn,
+  tagOf,
+  WriteRun,
+} from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement, TablePart, WriteEffects } from '../../../sql/index.ts'
 import type { RowCaller } from '../../../sql/portable/index.ts'
+import { selectAll, statement } from './local-tables.ts'
 import { WriteFilters } from './write-filters.ts'
 import type { ReplicaWrite } from './write-queue.ts'
 
@@ -22,6 +30,7 @@ export class OptimisticView {
   readonly #hidden = new Set<string>()
   /** See `WriteRun`. */
   readonly #origins = new Map<number, string>()
+  readonly #columns = new Map<string, readonly string[]>()
   /** That of the last call, for rebases. It has no filters, because statements see all rows of the device. */
   #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
@@ -31,9 +40,13 @@ export class OptimisticView {
     const branch = confirmed.branch()
     this.#hidden.clear()
     this.#origins.clear()
+    this.#columns.clear()
     for (const write of pending) {
+      const conflict = layoutConflict(write.effects?.layouts ?? [], write.statements, (table) =>
+        this.#columnsOf(branch, table),
+      )
       // One that fails now may still succeed in the cluster, which decides. Until then, it does not show.
-      const results = this.#apply(branch, write, new WriteRun({ expected: write.effects }))
+      const results = this.#apply(branch, write, new WriteRun({ expected: write.effects, conflict }))
       if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
     }
     this.#database = branch
@@ -58,8 +71,30 @@ export class OptimisticView {
       filters.widen(view) // for rows that one statement has moved, and a later one uses
     }
     const parts = [...filters.parts, ...this.#scope.parts]
+    const names = write.statements.map(({ sql }) => namesIn(sql))
+    const layouts = (write.schema ?? [])
+      .filter(({ name }) => names.some((some) => some.has(name.toLowerCase())))
+      .map(({ name }) => [name, ...this.#columnsOf(view, name)])
     const claims = write.caller?.claims && { claims: claimEntries(write.caller) }
-    return { results, effects: { ...run.effects, ...claims, parts, followsPending: pending.length > 0 } }
+    return {
+      results,
+      effects: { ...run.effects, ...claims, layouts, parts, followsPending: pending.length > 0 },
+    }
+  }
+
+  #columnsOf(view: LocalDatabase, table: string): readonly string[] {
+    const columns =
+      this.#columns.get(table) ??
+      selectAll(view, statement('SELECT name FROM pragma_table_xinfo(?)', [table]))
+        .flat()
+        .map(String)
+    this.#columns.set(table, columns)
+    return columns
+  }
+
+  /** The view, unless the next read has to rebase. */
+  get current(): LocalDatabase | undefined {
+    return this.#database
   }
 
   /** Runs the app's queries. */

@@ -155,6 +155,12 @@ export function encodeRecord(value: unknown): Uint8Array {
   return bytes
 }
 
+/** Compares plain data, which may contain blobs and bigints. */
+export function areEqual<Data extends object>(a: Data, b: Data): boolean {
+  const [first, second] = [encodeRecord(a), encodeRecord(b)]
+  return first.length === second.length && first.every((byte, i) => byte === second[i])
+}
+
 /** The inverse of {@link encodeRecord}. */
 export function decodeRecord(bytes: Uint8Array): unknown {
   const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)

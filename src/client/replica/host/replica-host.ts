@@ -10,8 +10,8 @@ import { type ClusterHandlers, PageCluster } from '../cluster-relay.ts'
 import type { ReplicaStatus, WriteResult } from '../local-replica.ts'
 import type { FetchedFile } from './file-cache.ts'
 import { type LiveUpdate, LocalQuery } from './live-queries.ts'
+import { areEqual } from './record-file.ts'
 import {
-  areEqual,
   type NewWrite,
   ReplicaState,
   type ReplicaStateInit,
@@ -164,7 +164,7 @@ export class ReplicaHost {
   }
 
   /** Resolves when the files are gone. */
-  async #remove(): Promise<void> {
+  async remove(): Promise<void> {
     if (this.#closing !== undefined) throw threadEnded()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const removed = new DebrosError('REPLICA_REMOVED', 'the local replica was removed from this device')
@@ -240,7 +240,7 @@ export class ReplicaHost {
       },
       status: (known, signal) => this.#nextStatus(known, signal),
       hurry: () => this.#parts.sync.retryNow(),
-      remove: () => this.#remove(),
+      remove: () => this.remove(),
       'live/open': (statement) => {
         const end = new AbortController()
         const signal = AbortSignal.any([end.signal, closed, this.#lifetime.signal])

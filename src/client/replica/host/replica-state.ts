@@ -10,6 +10,9 @@
  *
  * A catch-up after a long time is first staged in a branch of the confirmed state, because it is only consistent at its end.
  * After an interruption, the digests of the staged rows let it resume. The first download is also stored as it arrives.
+ *
+ * A table that is added, or gets another filter, has a **side load**: a second subscription stages it, while the first keeps the
+ * other tables live, in both states. The next subscription joins their cursors, so no transaction is torn.
  */
 import type {
   ClosedTable,
@@ -21,6 +24,7 @@ import type {
   DeviceState,
   FileRef,
 } from '../../../api/index.ts'
+import { isJoinable } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type SqlFailure, sqlFailed } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
@@ -32,8 +36,9 @@ import { type CacheEntry, type FetchedFile, FileCache, type FoundFile, isPartial
 import { LocalSchema, writeLocally } from './local-schema.ts'
 import { LocalTables } from './local-tables.ts'
 import { OptimisticView, type ViewContext } from './optimistic-view.ts'
-import { encodeRecord, RecordFile } from './record-file.ts'
+import { areEqual, RecordFile } from './record-file.ts'
 import { ReplicaStore, type StoredReplica } from './replica-store.ts'
+import { firstToLoad, named, TableSet } from './table-set.ts'
 import {
   QUEUE_LIMITS,
   REGISTRATION,
@@ -100,11 +105,13 @@ export class ReplicaState {
   /** The names in the statements of the pending writes, whose effects may change with a rebase. */
   #pendingNames: Set<string> | undefined
   readonly #view = new OptimisticView()
-  /** The tables that were asked for when the confirmed state came. */
-  #tables: readonly CopiedTable[]
-  #wanted: readonly CopiedTable[]
-  /** Those of the wanted tables that are not among `#tables` with the same conditions and columns. */
-  #missing: readonly string[] = []
+  #tables: TableSet
+  /** The tables of the current subscription. */
+  #subscribed: readonly CopiedTable[]
+  /** The tables that a second subscription loads into the staged state, and their cursor once they have arrived. */
+  #side: { readonly tables: readonly CopiedTable[]; cursor?: Cursor } | undefined
+  /** Whether the subscription is bringing all staged tables to one cursor. */
+  #isJoining = false
   /** Whether the confirmed state has changed since it was stored. */
   #isChanged = false
   /** Whether there is a complete replica of these tables on the device. */
@@ -119,8 +126,8 @@ export class ReplicaState {
     const stored = this.#store.load()
     this.#local = new LocalSchema(init.schema ?? [], () => this.#store.scratch())
     this.queue = new ReplicaWriteQueue(new RecordFile([files['writes-0'], files['writes-1']]))
-    this.#tables = stored?.state.tables ?? init.tables
-    this.#wanted = this.#tables
+    this.#tables = new TableSet(stored?.state.tables ?? firstToLoad(init.tables), [])
+    this.#subscribed = this.#tables.loaded
     this.want(init.tables)
     const restored = stored && this.#restored(stored)
     this.#confirmed = restored ?? copied(this.#store.create())
@@ -141,9 +148,15 @@ export class ReplicaState {
   want(tables: readonly CopiedTable[]): void {
     const both = tables.find((table) => this.#local.has(table))
     if (both) throw new DebrosError('REQUEST_INVALID', `${both.name} is in both \`tables\` and \`schema\``)
-    this.#wanted = areEqual(tables, this.#tables) ? this.#tables : tables
-    const missing = tables.filter((table) => !this.#tables.some((other) => areEqual(table, other)))
-    this.#missing = missing.map(({ name }) => name)
+    this.#tables = new TableSet(this.#tables.loaded, tables)
+  }
+
+  get hasAllTables(): boolean {
+    return this.#tables.isComplete
+  }
+
+  get #missing(): readonly string[] {
+    return this.#tables.missing.map(({ name }) => name)
   }
 
   get status(): Pick<ReplicaStatus, 'progress' | 'missingTables' | 'closedTables' | 'problem'> {
@@ -291,6 +304,7 @@ export class ReplicaState {
     this.#store.startOver()
     this.#confirmed = copied(this.#store.create())
     this.#staged = undefined
+    this.#side = undefined
     this.#view.invalidate({ isLost: true })
     this.#cursor = undefined
     this.#isStored = false
@@ -334,11 +348,14 @@ export class ReplicaState {
   #writeLocally({ id, statements }: NewWrite): ReturnType<ReplicaState['write']> {
     const write = { statements, timeMs: this.#now, seed: 0, deviceSeed: { bytes: this.#randomSeed() } }
     const results = this.#checked(() => writeLocally(this.#confirmed.database, id, write))
-    this.#view.invalidate()
     this.#isChanged = true
-    this.#checked(() => this.#staged && writeLocally(this.#staged.database, id, write))
+    // Pending writes cannot use local-only tables, so the view needs no rebase.
+    for (const branch of [this.#view.current, this.#staged?.database])
+      this.#checked(() => branch && writeLocally(branch, id, write))
     const stored = this.save().catch((error: unknown) => {
       const message = `the write is visible, but not stored yet: ${errorMessage(error)}`
+      if (hasErrorCode(error, 'REPLICA_STORAGE_FAILED'))
+        throw new DebrosError('REPLICA_STORAGE_FAILED', message, { outcome: 'unknown' })
       throw new DebrosError('REPLICA_STORAGE_FULL', message, { outcome: 'unknown' })
     })
     return { results, stored }
@@ -356,7 +373,7 @@ export class ReplicaState {
   }
 
   get #context(): ViewContext {
-    return { caller: this.#caller, tables: this.#tables, schema: this.#confirmed.tables.schema }
+    return { caller: this.#caller, tables: this.#tables.loaded, schema: this.#confirmed.tables.schema }
   }
 
   /** The pending writes. `isShown`: whether reads show it. One that fails now may still succeed in the cluster. */
@@ -373,38 +390,74 @@ export class ReplicaState {
    * fetched from scratch.
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
+    const { loaded, missing, wanted } = this.#tables
+    const from = this.#cursor
     this.#isBehind = true
-    // Before the first sync, a missing table is most likely a typo.
-    const whole = {
-      device: this.queue.device,
-      tables: this.#wanted,
-      acceptsClosed: this.#cursorMs > 0 || this.queue.sentThrough > 0,
-      acceptsVectors: true,
+    this.#isJoining = false
+    if (isNew || !this.#tables.wants(this.#side?.tables ?? [])) this.#unstage()
+    // Without a side load, staged rows are from no single point in time.
+    const resumes = from !== undefined && !isCompared && !isNew && (this.#side !== undefined || !this.#staged)
+    if (!resumes || !(this.hasAllTables || isJoinable(from))) {
+      this.#side = undefined
+      this.#subscribed = this.isComplete ? wanted : firstToLoad(wanted)
+      if (isNew) this.#reshape((tables) => tables.keepOnly([]))
+      return this.#comparing(this.#subscribed)
     }
-    if (isNew) {
-      this.#staged?.database.discard()
-      this.#staged = undefined
-      this.#reshape((tables) => tables.keepOnly([]))
-      return whole
-    }
-    const { tables: present } = this.#staged ?? this.#confirmed
-    if (present.schema.length === 0) return whole
-    const tables = this.#wanted.map((table) => {
-      const known = present.schema.find(({ name }) => name.toLowerCase() === table.name.toLowerCase())
+    const { tables: arrived = [], cursor } = this.#side ?? {}
+    this.#isJoining = !this.hasAllTables && (cursor !== undefined || missing.length === 0)
+    this.#subscribed = this.#isJoining ? this.#tables.with(arrived) : loaded
+    if (!this.#isJoining) return { ...this.#requestFor(loaded, this.#confirmed), from }
+    const cursors = this.#subscribed.map(({ name }) => (named(arrived, name) && cursor) ?? from)
+    return { ...this.#requestFor(this.#subscribed, this.#staged ?? this.#confirmed), from, cursors }
+  }
+
+  #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Copied): CopyRequest {
+    const tables = wanted.map((table) => {
+      const known = named(schema, table.name)
       return { ...table, ...(known && { schema: known.digest }) }
     })
-    // Staged rows are from no single point in time.
-    const from = this.#staged === undefined && !this.#hasOtherTables && !isCompared ? this.#cursor : undefined
-    if (from !== undefined) return { ...whole, tables, from }
-    const digests = this.#checked(() => present.digests(this.#init.createHash)).map((table) => {
+    // Before the first sync, a missing table is most likely a typo.
+    const acceptsClosed = this.#cursorMs > 0 || this.queue.sentThrough > 0
+    return { device: this.queue.device, tables, acceptsClosed, acceptsVectors: true }
+  }
+
+  /** Asks for the rows of these tables that differ. */
+  #comparing(wanted: readonly CopiedTable[]): CopyRequest {
+    const copy = this.#staged ?? this.#confirmed
+    const present = copy.tables.schema.filter(({ name }) => named(wanted, name))
+    const tables = this.#checked(() => copy.tables.digests(present, this.#init.createHash)).map((table) => {
       const isPrefix = !this.isComplete || this.#filling.has(table.name.toLowerCase())
       return isPrefix ? table : { ...table, rows: 0 }
     })
-    return { ...whole, tables, have: { tables: digests } }
+    return { ...this.#requestFor(wanted, copy), ...(tables.length > 0 && { have: { tables } }) }
   }
 
-  get #hasOtherTables(): boolean {
-    return this.#tables !== this.#wanted
+  /**
+   * The request of a side load. Call this when the subscription is live, but lacks tables. Undefined: subscribe again instead.
+   */
+  sideRequest(): CopyRequest | undefined {
+    if (!isJoinable(this.#cursor) || this.#missing.length === 0) return undefined
+    this.#side ??= { tables: this.#tables.next }
+    this.#staging()
+    return this.#comparing(this.#side.tables)
+  }
+
+  /** Takes an event of the side load, up to its first `live`. Subscribe again after that. */
+  receiveSide(event: Exclude<CopyEvent, { readonly type: 'reset' | 'changes' }>): void {
+    if (event.type !== 'live') this.#checked(() => this.#receive(event))
+    else if (this.#side !== undefined) this.#side.cursor = event.cursor
+  }
+
+  /** Whether this event needs the staged state while a side load has it. Ask again with `isCompared` then. */
+  isBlocked({ type }: CopyEvent): boolean {
+    return this.#side !== undefined && !this.#isJoining && !['live', 'changes', 'progress'].includes(type)
+  }
+
+  #unstage(): void {
+    this.#staged?.database.discard()
+    this.#staged = undefined
+    this.#side = undefined
+    this.#filling.clear()
   }
 
   /**
@@ -416,6 +469,11 @@ export class ReplicaState {
   }
 
   #receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
+    if (event.type === 'changes' && this.#isJoining) {
+      this.#side = undefined // its cursor no longer holds
+      this.#staging().tables.apply(event.changes)
+      return NOTHING
+    }
     if (event.type === 'live' || event.type === 'changes') return this.#reach(event)
     const { rows = 0, rowsTotal } = this.#progress ?? {}
     const total = event.type === 'size' ? rows + event.rows : rowsTotal
@@ -450,18 +508,22 @@ export class ReplicaState {
     const { cursor, device } = event
     const changes = event.type === 'changes' ? event.changes : []
     const uploaded = device && this.queue.isOwn(device) ? this.#uploadedFiles(device) : []
-    const staged = this.#hasOtherTables ? this.#staging() : this.#staged
+    if (this.#isJoining) this.#side = undefined
+    this.#isJoining = false
+    const side = this.#side
+    const hasOtherTables = this.#subscribed !== this.#tables.loaded
+    const staged = hasOtherTables ? this.#staging() : side ? undefined : this.#staged
+    if (side) this.#staging().tables.apply(changes.filter(({ table }) => !named(side.tables, table)))
     ;(staged ?? this.#confirmed).tables.apply(changes)
     if (staged !== undefined) {
-      const tables = staged.tables.keepOnly(this.#wanted.map(({ name }) => name))
+      const tables = staged.tables.keepOnly(this.#subscribed.map(({ name }) => name))
       this.#local.install(staged.database, tables.schema)
       this.#confirmed.database.discard()
       this.#confirmed = { database: staged.database, tables }
       this.#staged = undefined
       this.#filling.clear()
-      this.#isStored &&= !this.#hasOtherTables
-      this.#tables = this.#wanted
-      this.#missing = []
+      this.#isStored &&= !hasOtherTables
+      this.#tables = new TableSet(this.#subscribed, this.#tables.wanted)
       filesIn(this.#confirmed).prune()
     }
     filesIn(this.#confirmed).follow(changes)
@@ -473,7 +535,7 @@ export class ReplicaState {
       this.#caller = event.caller
       this.#closed = event.closed ?? []
     }
-    this.#progress = undefined
+    if (side === undefined) this.#progress = undefined
     this.#cursor = cursor
     this.#cursorMs = this.#now
     this.#isChanged = true
@@ -555,7 +617,7 @@ export class ReplicaState {
       const { database, tables } = this.isComplete ? this.#confirmed : (this.#staged ?? this.#confirmed)
       const state = {
         owner: this.#init.owner,
-        tables: this.#tables,
+        tables: this.#tables.loaded,
         schema: tables.schema,
         cursor: this.#cursor,
         cursorMs: this.#cursorMs,
@@ -570,7 +632,7 @@ export class ReplicaState {
         this.#isChanged = true
         throw error
       }
-      this.#isStored = state.cursor !== undefined && state.tables === this.#tables
+      this.#isStored = state.cursor !== undefined && state.tables === this.#tables.loaded
       const isSame = name === this.queue.device && this.#device.last >= device.last
       if (isSame) await this.queue.settle(device.last)
     }
@@ -591,12 +653,6 @@ function filesIn({ database, tables }: Copied): FileCache {
 /** The tables that the statements write are among these names. */
 export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
   return new Set(statements.flatMap(({ sql }) => [...namesIn(sql)]))
-}
-
-/** Compares plain data, which may contain blobs and bigints. */
-export function areEqual<Data extends object>(a: Data, b: Data): boolean {
-  const [first, second] = [encodeRecord(a), encodeRecord(b)]
-  return first.length === second.length && first.every((byte, i) => byte === second[i])
 }
 
 function notComplete(tables = 'the tables'): DebrosError {

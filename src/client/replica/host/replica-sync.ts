@@ -2,7 +2,7 @@
  * Keeps a replica in sync with the cluster: subscribes to the tables, and sends the pending writes in their order. Both go on until the
  * replica is closed, whatever fails.
  */
-import type { ClusterSide, DeviceWrite } from '../../../api/index.ts'
+import type { ClusterSide, CopyRequest, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, sqlCodesFor, toError } from '../../../base/index.ts'
 import { threadEnded } from '../channel-calls.ts'
 import type { ReplicaState, Touched } from './replica-state.ts'
@@ -20,7 +20,7 @@ interface ReplicaSyncInit {
 }
 
 const RETRY_MS = 500
-const RETRY_MS_MAX = 30_000
+const RETRY_MS_MAX = 15_000
 /** The writes of one call. A larger one goes alone. */
 const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
@@ -133,7 +133,7 @@ export class ReplicaSync {
         if (hasErrorCode(error, 'DEVICE_TAKEN')) this.#renew(error)
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
-      if (this.#isLive) failures = 0
+      if (this.#isLive && copy.hasAllTables) failures = 0
       this.#isLive &&= this.#subscription.signal.reason === REFRESH
       how = next
       onStatus()
@@ -142,24 +142,58 @@ export class ReplicaSync {
   }
 
   /** Returns whether the cluster wants another request. */
-  async #subscribeOnce(request: ReturnType<ReplicaState['request']>): Promise<boolean> {
+  async #subscribeOnce(request: CopyRequest): Promise<boolean> {
+    const over = new AbortController()
+    const signal = AbortSignal.any([this.#subscription.signal, over.signal])
+    try {
+      const isReset = await this.#follow(request, signal, (error) => over.abort(error))
+      over.signal.throwIfAborted()
+      return isReset
+    } catch (error) {
+      throw over.signal.reason ?? error
+    } finally {
+      over.abort(REFRESH)
+    }
+  }
+
+  /** Loads the next missing tables beside the subscription, and then has a new one join them. */
+  async #loadSide(signal: AbortSignal): Promise<void> {
+    const { copy, cluster, onStatus } = this.#init
+    const request = copy.sideRequest()
+    for await (const event of request === undefined ? [] : cluster.follow(request, { signal })) {
+      if (signal.aborted || event.type === 'reset' || event.type === 'changes') break
+      copy.receiveSide(event)
+      this.#problem = undefined
+      if (event.type === 'live') break
+      onStatus()
+    }
+    if (!signal.aborted) this.#subscription.abort(REFRESH)
+  }
+
+  async #follow(request: CopyRequest, signal: AbortSignal, fail: (error: unknown) => void): Promise<boolean> {
     const { copy, cluster, onUpdate } = this.#init
-    const { signal } = this.#subscription
+    let isLoading = false
     const { device } = copy.queue
     const rounds = this.#rounds
     for await (const event of cluster.follow(request, { signal })) {
       if (signal.aborted) return false
-      if (event.type === 'reset') return true
+      if (event.type === 'reset' || copy.isBlocked(event)) return true
       const touched = copy.receive(event)
       this.#problem = undefined
       if (copy.queue.device !== device) this.resubscribe()
       else if (event.type === 'live') {
+        if (!this.#isLive) this.retryNow() // pending writes need not wait out their backoff
         this.#isLive = true
         // Only `live` tells the last write that the cluster has, also after a restore. Replayed changes have earlier ones.
         this.#decidedThrough = copy.device.last
         if (touched === 'all') this.#reloads++
-        rounds.caughtUp = rounds.current
-        if (rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
+        if (copy.hasAllTables) {
+          rounds.caughtUp = rounds.current
+          if (rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
+        } else if (!isLoading) {
+          isLoading = true
+          this.#loadSide(signal).catch(fail)
+        }
       }
       onUpdate(touched)
       this.wake()

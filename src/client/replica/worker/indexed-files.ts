@@ -28,7 +28,7 @@ export async function hasIndexedFiles(name: string): Promise<boolean> {
   return databases?.some((one) => one.name === databaseName(name)) ?? false
 }
 
-export async function openIndexedFiles(name: string): Promise<DeviceStorage> {
+export async function openIndexedFiles(name: string, onCleared = (): void => {}): Promise<DeviceStorage> {
   try {
     const opening = indexedDB.open(databaseName(name), 1)
     opening.onupgradeneeded = () => {
@@ -36,6 +36,11 @@ export async function openIndexedFiles(name: string): Promise<DeviceStorage> {
       opening.result.createObjectStore(SIZES)
     }
     const database = await done(opening)
+    // The browser also closes it after an I/O error, which must not delete the pending writes.
+    database.onclose = async () => {
+      const databases = await indexedDB.databases().catch(() => undefined)
+      if (databases?.every((one) => one.name !== databaseName(name))) onCleared()
+    }
     const storage = new IndexedFiles(database)
     await storage.load()
     return {

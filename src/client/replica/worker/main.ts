@@ -31,7 +31,12 @@ async function start({ protocol, copy, worker, port }: StartWorker): Promise<voi
   await markAlive(worker)
   tell({ type: 'living' })
   let isRemoved = false
-  opened = openStorage(copy).then(async (storage) => {
+  // A logout may have cleared the site's data, so the replica ends in all tabs instead of being stored again.
+  const onCleared = (): void => {
+    isRemoved = true
+    opened?.then((host) => host.remove()).catch(() => {}) // it is closing already
+  }
+  opened = openStorage(copy, onCleared).then(async (storage) => {
     const remove = async (): Promise<void> => {
       await storage.remove()
       isRemoved = true
@@ -80,8 +85,8 @@ function wrongVersion(): DebrosError {
  * Opens the storage of a replica, which nobody else may have open. Private files are faster, and need not fit in memory. But a
  * replica that began in IndexedDB stays there once the browser supports them: it may hold pending writes.
  */
-async function openStorage(name: string): Promise<DeviceStorage> {
+async function openStorage(name: string, onCleared: () => void): Promise<DeviceStorage> {
   await markAlive(`files/${name}`) // a terminated worker may run a little longer, and IndexedDB would let it write
-  const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name)
-  return stored ?? (await openIndexedFiles(name))
+  const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name, onCleared)
+  return stored ?? (await openIndexedFiles(name, onCleared))
 }

@@ -14,6 +14,7 @@ const DIRECTORY = 'debros'
 /** The worker of a tab that was just closed may still be ending. */
 const RELEASE_MS = 10_000
 const RETRY_MS = 20
+const VERIFY_MS = 5_000
 /** The errors for a file that has another handle: the standard's, and Safari's. */
 const HELD = ['NoModificationAllowedError', 'InvalidStateError']
 /** Chromium can return its error number -8, unsigned, as the count of bytes written. */
@@ -21,13 +22,34 @@ const NO_SPACE = 2 ** 32 - 8
 
 type Files = Readonly<Record<DeviceFileName, DeviceFile>>
 
-/** Undefined if this browser or window has no private files. */
-export async function openPrivateFiles(name: string): Promise<DeviceStorage | undefined> {
+/** Undefined if this browser or window has no private files. `onCleared`: the browser has deleted them. */
+export async function openPrivateFiles(
+  name: string,
+  onCleared = (): void => {},
+): Promise<DeviceStorage | undefined> {
   const parent = await parentDirectory()
   if (parent === undefined) return undefined
   const handles: FileSystemSyncAccessHandle[] = []
+  let isCleared = false
+  // Chromium's handles keep writing to files that were deleted, so only their path tells.
+  const verify = async (): Promise<void> => {
+    try {
+      const root = await navigator.storage.getDirectory()
+      await (await root.getDirectoryHandle(DIRECTORY)).getDirectoryHandle(directoryName(name))
+    } catch (error) {
+      if (error instanceof DOMException && error.name === 'NotFoundError') {
+        isCleared = true
+        onCleared()
+      }
+      throw storageFailure(error)
+    }
+  }
+  let watch: ReturnType<typeof setInterval> | undefined
   const close = async (): Promise<void> => {
-    for (const handle of handles.splice(0)) handle.close()
+    clearInterval(watch)
+    // Closing the handle of a deleted file blocks Chromium's worker for good.
+    if (handles.length > 0) await verify().catch(() => {})
+    if (!isCleared) for (const handle of handles.splice(0)) handle.close()
   }
   try {
     const directory = await parent.getDirectoryHandle(directoryName(name), { create: true })
@@ -35,14 +57,15 @@ export async function openPrivateFiles(name: string): Promise<DeviceStorage | un
     for (const file of DEVICE_FILES) {
       const handle = await openExclusively(await directory.getFileHandle(file, { create: true }))
       handles.push(handle)
-      files[file] = new PrivateFile(handle)
+      files[file] = new PrivateFile(handle, verify)
     }
+    watch = setInterval(() => verify().catch(() => {}), VERIFY_MS) // the next flush reports other errors
     return {
       files: files as Files, // all of them
       close,
       remove: async () => {
         await close()
-        await parent.removeEntry(directoryName(name), { recursive: true })
+        if (!isCleared) await parent.removeEntry(directoryName(name), { recursive: true })
       },
     }
   } catch (error) {
@@ -82,10 +105,12 @@ async function openExclusively(file: FileSystemFileHandle): Promise<FileSystemSy
 /** Browsers do not always throw when a call fails, so every result is checked. */
 class PrivateFile implements DeviceFile {
   readonly #handle: FileSystemSyncAccessHandle
+  readonly #verify: () => Promise<void>
   /** Asking the browser for it is slow. */
   #size: number
 
-  constructor(handle: FileSystemSyncAccessHandle) {
+  constructor(handle: FileSystemSyncAccessHandle, verify: () => Promise<void>) {
+    this.#verify = verify
     this.#handle = handle
     this.#size = handle.getSize()
     if (!Number.isSafeInteger(this.#size) || this.#size < 0) throw storageFailure(`a size is ${this.#size}`)
@@ -134,6 +159,7 @@ class PrivateFile implements DeviceFile {
 
   async flush(): Promise<void> {
     attempt(() => this.#handle.flush())
+    await this.#verify()
   }
 }
 

@@ -549,3 +549,50 @@ it('write effects - the device knows its caller', () => {
   expect(pair.shown('SELECT * FROM o WHERE owner = caller()')).toEqual([['anna', 'red']])
   expect(pair.sync()).toEqual(['done'])
 })
+
+describe('write effects - migrations', () => {
+  const TABLES = ['people', 'old'].map(
+    (name) => `CREATE TABLE ${name} (id TEXT PRIMARY KEY, phone, mail, note)`,
+  )
+  const alter = (...changes) => changes.map((change) => `ALTER TABLE people ${change}`).join(';')
+  const REPLACED = alter('DROP phone', 'ADD city')
+  const SWAPPED = alter('RENAME phone TO x', 'RENAME mail TO phone', 'RENAME x TO mail')
+  const REBUILT = 'DROP TABLE people; CREATE TABLE people (id TEXT PRIMARY KEY, mail, phone, note)'
+  const BY_POSITION = "INSERT INTO people VALUES ('1', '555', 'a@example.org', '')"
+  const BY_NAME = "INSERT INTO people (id, mail) VALUES ('1', 'a@example.org')"
+  const start = () =>
+    new Pair([...TABLES, "INSERT INTO people VALUES ('0', '1', '2', '3')"], {
+      schema: [{ name: 'people' }, { name: 'old' }],
+    })
+
+  it.each([
+    [BY_POSITION, REPLACED, CONFLICT],
+    [BY_POSITION, REBUILT, CONFLICT],
+    [BY_POSITION.replace('people', 'main."People" AS p'), SWAPPED, CONFLICT],
+    ['INSERT INTO old (id, phone, mail, note) SELECT * FROM people', REPLACED, CONFLICT],
+    ['UPDATE people SET mail = "phone"', REPLACED, CONFLICT],
+    [BY_NAME, SWAPPED, CONFLICT],
+    [BY_NAME, alter('RENAME mail TO old_mail', 'ADD mail'), CONFLICT],
+    [BY_NAME, REPLACED, 'done'],
+    [`${BY_NAME} RETURNING *`, alter('ADD city'), 'done'],
+    [BY_NAME, alter('RENAME phone TO tel'), 'done'],
+    ['UPDATE people SET note = (SELECT count(*) * 2 FROM people)', SWAPPED, 'done'],
+  ])('%s, then %s: %s', (sql, migration, outcome) => {
+    const pair = start()
+    pair.write(sql)
+    pair.others(migration)
+    pair.arrive(migration)
+    const all = 'SELECT * FROM people LEFT JOIN old'
+    const shown = pair.shown(all)
+    expect(pair.sync()).toEqual([outcome])
+    expect(pair.rows(all)).toEqual(shown)
+  })
+
+  it('entries of feature level 5 replay without the check', () => {
+    const pair = start()
+    pair.limits.featureLevel = 5
+    pair.write(BY_POSITION)
+    pair.others(REPLACED)
+    expect(pair.sync()).toEqual(['done'])
+  })
+})

@@ -1,0 +1,35 @@
+/** Compresses the large events of offline sync. */
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
+import { COPY_INFLATED_BYTES_MAX } from '../../api/index.ts'
+import { ClientCopyEvent, framePrefix } from '../../wire/index.ts'
+
+const BYTES_MIN = 4 * 1024
+/** Twice as fast as the default, and nearly as small. */
+const LEVEL = 4
+/** Beyond this backlog, CPU time is scarcer than bandwidth. */
+const QUEUED_BYTES_MAX = 8 * 1024 * 1024
+
+const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>()
+/** One at a time, because Raft's log writes need the same thread pool. */
+let last: Promise<unknown> = Promise.resolve()
+let queuedBytes = 0
+
+/** Returns the frame itself if compressing it does not pay. Subscribers that share a frame share the result. */
+export function compressFrame(frame: Uint8Array): Uint8Array | Promise<Uint8Array> {
+  if (frame.length < BYTES_MIN || frame.length > COPY_INFLATED_BYTES_MAX) return frame
+  const known = compressed.get(frame)
+  if (known !== undefined || queuedBytes > QUEUED_BYTES_MAX) return known ?? frame
+  queuedBytes += frame.length
+  const result = last.then(() => compress(frame)).catch(() => frame)
+  last = result.then(() => {
+    queuedBytes -= frame.length
+  })
+  compressed.set(frame, result)
+  return result
+}
+
+async function compress(frame: Uint8Array): Promise<Uint8Array> {
+  const message = ClientCopyEvent.encode({ gzip: await promisify(gzip)(frame, { level: LEVEL }) })
+  return message.length < frame.length ? Buffer.concat([framePrefix(message.length), message]) : frame
+}

@@ -1,0 +1,31 @@
+/**
+ * SQLite stores text that is not valid UTF-8, and a local replica must get the same bytes. In synced rows, such a text is a
+ * string in which each byte from 0x80 on is a lone surrogate, as with Python's `surrogateescape`. No valid text decodes to that.
+ */
+const ESCAPE = 0xdc00
+const UTF8 = new TextEncoder()
+const FROM_UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
+
+/** A parameter that binds these bytes as text. Only for a replica's own statements. */
+export class RawText extends Uint8Array {}
+
+/** `text`: the bytes, decoded with replacement characters. */
+export function exactText(text: string, bytesOf: () => Uint8Array): string {
+  if (!text.includes('\uFFFD')) return text
+  const [bytes, encoded] = [bytesOf(), UTF8.encode(text)]
+  if (bytes.length === encoded.length && bytes.every((byte, i) => byte === encoded[i])) return text
+  return Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : ESCAPE + byte)).join('')
+}
+
+/** Undefined for any value but an escaped text. */
+export function rawTextOf(value: unknown): RawText | undefined {
+  if (typeof value !== 'string' || value.isWellFormed() || /[\x80-\udc7f\udd00-\uffff]/.test(value))
+    return undefined
+  return RawText.from(value, (character) => character.charCodeAt(0) % ESCAPE)
+}
+
+/** The text as queries return it. */
+export function shownText(text: string): string {
+  const raw = rawTextOf(text)
+  return raw === undefined ? text : FROM_UTF8.decode(raw)
+}

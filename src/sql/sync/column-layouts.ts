@@ -1,0 +1,65 @@
+/**
+ * Keeps a migration from moving an offline write's values into other columns. The write records the columns that its tables
+ * had on the device. SQLite's columns have no identity, so swapped names look like a rebuild in another order, and both
+ * are conflicts. Replicas run this when they apply an entry: its results must not change within a feature level.
+ */
+import { foldCase, type SqlWord, wordsOf } from '../portable/index.ts'
+import type { SqlStatement } from '../types.ts'
+
+/** A table's name, followed by its columns. */
+export type ColumnLayout = readonly string[]
+
+/** Why the statements could now mean other columns. */
+export function layoutConflict(
+  layouts: readonly ColumnLayout[],
+  statements: readonly SqlStatement[],
+  columnsOf: (table: string) => readonly string[],
+): string | undefined {
+  let uses: readonly ColumnUse[] | undefined
+  for (const [table = '', ...columns] of layouts) {
+    const [before, now] = [columns.map(foldCase), columnsOf(table).map(foldCase)]
+    if (before.length === now.length && before.every((name, i) => name === now[i])) continue
+    uses ??= statements.map(({ sql }) => useIn(wordsOf(sql)))
+    const [name, moved] = [table.toLowerCase(), movedColumns(before, now)]
+    const isAffected = ({ names, expandsAll, byPosition }: ColumnUse): boolean =>
+      byPosition.has(name) || (names.has(name) && (expandsAll || !names.isDisjointFrom(moved)))
+    if (uses.some(isAffected))
+      return `a migration has changed the columns of ${table}. Check the values, and write again`
+  }
+  return undefined
+}
+
+/** The names that may stand for another column now, or for none. */
+function movedColumns(before: readonly string[], now: readonly string[]): ReadonlySet<string> {
+  const [old, present] = [new Set(before), new Set(now)]
+  const [wasKept, isKept] = [before.filter((name) => present.has(name)), now.filter((name) => old.has(name))]
+  const reordered = new Set(wasKept.filter((name, i) => name !== isKept[i]))
+  // A new name in a column's place may be that column, renamed.
+  const moved = before.filter(
+    (name, i) => now[i] !== name && (reordered.has(name) || !old.has(now[i] ?? name)),
+  )
+  return new Set([...moved, ...old.symmetricDifference(present)].map((name) => name.toLowerCase()))
+}
+
+interface ColumnUse {
+  readonly names: ReadonlySet<string>
+  /** By `SELECT *` or NATURAL JOIN. */
+  readonly expandsAll: boolean
+  /** The targets of INSERT without a column list, and the tables of `IN table`. */
+  readonly byPosition: ReadonlySet<string>
+}
+
+function useIn(words: readonly SqlWord[]): ColumnUse {
+  const token = (i: number): string => words[i]?.word || words[i]?.symbol || ''
+  const byPosition = new Set<string>()
+  let expandsAll = false
+  for (const i of words.keys()) {
+    const isStar = token(i) === '*' && ['select', 'distinct', 'all', ',', '.'].includes(token(i - 1))
+    expandsAll ||= token(i) === 'natural' || (isStar && token(i - 3) !== 'exists')
+    if (token(i) !== 'into' && (token(i) !== 'in' || token(i + 1) === '(')) continue
+    const table = token(i + 2) === '.' ? i + 3 : i + 1
+    const next = token(token(table + 1) === 'as' ? table + 3 : table + 1)
+    if (next !== '(' && next !== 'default') byPosition.add(words[table]?.name ?? '')
+  }
+  return { names: new Set(words.map(({ name }) => name)), expandsAll, byPosition }
+}
