@@ -22,7 +22,7 @@ const numbers = (from: number, count: number): string =>
 export const OPERATIONS = {
   list: 'SELECT id, text FROM comments ORDER BY id DESC',
   lookup: 'SELECT text FROM comments WHERE id = 7',
-  insert: `${numbers(1, OWN_ROWS)} INSERT INTO comments SELECT -i, 'me', 0, i, 'new' FROM n`,
+  insert: `${numbers(1, OWN_ROWS)} INSERT INTO comments (id, owner, team, task, text) SELECT -i, 'me', 0, i, 'new' FROM n`,
   update: "UPDATE comments SET text = 'edited'",
 } as const
 export const UNDO_INSERT = 'DELETE FROM comments WHERE id < 0'

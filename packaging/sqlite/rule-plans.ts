@@ -11,6 +11,8 @@ export const RULE_PLANS: readonly Change[] = [
     static void ruleCodeGuard(Parse*, SrcItem*, struct WhereLoop*, int addrSkip);
     static void hintInsert(WhereInfo*, SrcItem*, Expr*);
     static void hintCodeGates(WhereInfo*);
+    static void hintWeigh(WhereInfo*);
+    static void hintNoteGate(WhereInfo*, struct WhereLoop*);
     static void hintSelect(Parse*, Select*, SelectDest*);
     static void scansNote(WhereInfo*, SrcItem*, struct WhereLoop*);
     static void scansRegister(void);
@@ -19,13 +21,13 @@ export const RULE_PLANS: readonly Change[] = [
     static int topicActionOf(const SrcItem*);
     static Table *topicFindTable(Parse*, const char *zName, int action);`,
   ),
-  after('struct WhereInfo {', 'u8 gate;'),
+  after('struct WhereInfo {', 'u8 gate; Expr *pGate;'),
   after('  sqlite3RegisterJsonFunctions();', 'scansRegister();'),
   after('  sqlite3RegisterPerConnectionBuiltinFunctions(db);', 'topicRegister(db);'),
-  after('wctrlFlags = rlsPlan(pWInfo, nTabList);', 'hintCodeGates(pWInfo);'),
+  after('wctrlFlags = rlsPlan(pWInfo, nTabList);', 'hintCodeGates(pWInfo); hintWeigh(pWInfo);'),
   [
     'rlsCodeGuard(pParse, pTabItem, addrCont);',
-    'scansNote(pWInfo, pTabItem, pLoop); ruleCodeGuard(pParse, pTabItem, pLoop, addrCont);',
+    'hintNoteGate(pWInfo, pLoop); scansNote(pWInfo, pTabItem, pLoop); ruleCodeGuard(pParse, pTabItem, pLoop, addrCont);',
   ],
   before('        pSubWInfo = sqlite3WhereBegin(pParse, pOrTab,', 'pAroundOr = pWC;'),
   // The parser's action for a statement that is a query.

@@ -18,10 +18,19 @@ static int ruleReads(Expr *p, int iCursor){
   return ruleFind(p, rlsFindCursor, iCursor);
 }
 
+static int ruleIsCall(const Expr *p, const char *zName){
+  return p->op==TK_FUNCTION && sqlite3_stricmp(p->u.zToken, zName)==0;
+}
+
+static int ruleFindCaller(Walker *pWalker, Expr *p){
+  if( ruleIsCall(p, "caller") || ruleIsCall(p, "claim") ) pWalker->eCode = 1;
+  return WRC_Continue;
+}
+
 /* caller() and claim() are only declared constant on the restricted connection. */
 static int ruleFindVolatile(Walker *pWalker, Expr *p){
   if( p->op==TK_FUNCTION && !ExprHasProperty(p, EP_ConstFunc) && !rlsIsMatch(p)
-   && sqlite3_stricmp(p->u.zToken, "caller")!=0 && sqlite3_stricmp(p->u.zToken, "claim")!=0 ){
+   && !ruleIsCall(p, "caller") && !ruleIsCall(p, "claim") ){
     pWalker->eCode = 1;
   }
   return WRC_Continue;

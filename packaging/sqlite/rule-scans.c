@@ -3,8 +3,6 @@
 ** element for each scan: the table's name, followed by the compared columns that no index begins with.
 */
 
-static JsonString *pScans;
-
 static void scansAppendName(const char *zName){
   jsonAppendSeparator(pScans);
   jsonAppendString(pScans, zName, sqlite3Strlen30(zName));
@@ -20,15 +18,18 @@ static void scansAppendColumns(const WhereClause *pWC, const SrcItem *pItem){
     else if( pTerm->leftCursor==pItem->iCursor && (pTerm->eOperator & (WO_EQ|WO_IN|WO_IS|WO_ISNULL)) ){
       int iCol = pTerm->u.x.leftColumn;
       while( pIdx && (pIdx->aiColumn[0]!=iCol || pIdx->pPartIdxWhere) ) pIdx = pIdx->pNext;
-      if( pIdx==0 && iCol>=0 ) scansAppendName(pItem->pSTab->aCol[iCol].zCnName);
+      if( pIdx==0 && iCol>=0 && !hintIsUnselective(pTerm, 1) ) scansAppendName(pItem->pSTab->aCol[iCol].zCnName);
     }
   }
 }
 
 /* Called for each loop that is compiled. */
 static void scansNote(WhereInfo *pWInfo, SrcItem *pItem, WhereLoop *pLoop){
+  int i;
   if( pScans==0 || pWInfo->gate==GATE_WHOLE || pWInfo->sWC.nTerm==0 || pItem->pSTab->tnum==0 ) return;
-  if( pLoop->nLTerm>0 && !(pLoop->wsFlags & WHERE_AUTO_INDEX) ) return;
+  for(i=0; i<pLoop->nLTerm && !(pLoop->wsFlags & WHERE_AUTO_INDEX); i++){
+    if( pLoop->aLTerm[i]->truthProb!=HINT_UNSELECTIVE ) return;
+  }
   if( (pLoop->wsFlags & WHERE_INDEXED) && pLoop->u.btree.pIndex->pPartIdxWhere ) return;
   jsonAppendSeparator(pScans);
   jsonAppendChar(pScans, '[');

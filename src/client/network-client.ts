@@ -195,7 +195,13 @@ class StreamClient implements NetworkClient {
     this.#link = this.#newLink(() => this.#greeting)
     this.#person = personOf(config)
     const personLeft = (): AbortSignal => this.#personLeft.signal
-    this.#context = { ...this.#config, link: () => this.#connected, open: new Set(), personLeft }
+    this.#context = {
+      ...this.#config,
+      link: () => this.#connected,
+      open: new Set(),
+      personLeft,
+      isTokenExpired: () => this.#tokens?.isExpired === true,
+    }
   }
 
   #newTokens(): TokenSource | undefined {

@@ -18,7 +18,14 @@ import {
   type TopicsOptions,
 } from '../api/index.ts'
 import { enforce, type Identity, type Quotas } from '../auth/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, plainBytes, TIMER_MS_MAX } from '../base/index.ts'
+import {
+  checkNamespace,
+  DEFAULT_NAMESPACE,
+  DebrosError,
+  hasErrorCode,
+  plainBytes,
+  TIMER_MS_MAX,
+} from '../base/index.ts'
 import { abortable } from '../base/system/index.ts'
 import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn } from '../cluster/index.ts'
 import type { TopicName } from './durable/durable-pages.ts'
@@ -132,9 +139,15 @@ export class PubSub implements NodePubSub {
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
+    // An app that adopts private topics withdraws `subscribe`. Clients then subscribe again, by the rule.
+    const onDenied = (reason: Error): void => {
+      const other = this.#access.decide(principal, needsRule ? 'subscribe' : 'rows', { namespace, topic })
+      const mayRetry = other.allowed && hasErrorCode(reason, 'NOT_AUTHORIZED')
+      end(mayRetry ? new DebrosError('NOT_AUTHORIZED', reason.message, { retryable: true }) : reason)
+    }
     const unwatch = [
       this.#identity.watch(principal, end),
-      this.#identity.watchRight(principal, needsRule ? 'rows' : 'subscribe', resource, end),
+      this.#identity.watchRight(principal, needsRule ? 'rows' : 'subscribe', resource, onDenied),
     ]
     const recheck = needsRule ? setInterval(() => authorize().catch(end), IDLE_CHECK_MS).unref() : undefined
     live.onClosed(() => {

@@ -84,7 +84,7 @@ export class TopicAccess {
     return verdict
   }
 
-  /** The topics that the rule allows. Undefined if no working rule applies to this caller. */
+  /** The topics that the rule allows. Undefined if no rule applies to this caller. */
   async admitted(
     right: TopicRight,
     namespace: string,
@@ -96,18 +96,27 @@ export class TopicAccess {
     const caller = this.#callerOf(principal, namespace)
     if (caller === undefined) return undefined
     await catchUp(options)
-    const sql = `SELECT key FROM json_each(?) CROSS JOIN debros_topics(value, '${ACTIONS[right]}')`
-    // An API key's patterns also limit what rules can allow.
+    const sql = `SELECT 1 FROM debros_topics(?, '${ACTIONS[right]}')`
+    // An API key's patterns also limit what rules can allow. NULL only compiles the rule.
     const left = topics.filter((topic) => this.decide(principal, 'rows', { namespace, topic }).allowed)
     const admitted = new Set<string>()
     do {
-      const some = left.splice(0, TOPICS_PER_QUERY)
-      const statement = { sql, positional: [JSON.stringify(some)], named: {} }
-      const [result] = (await queryAt(namespace, [statement], { caller })).results
-      if (result?.kind === 'error' && detailsOf(result).reason === 'timeout')
-        throw new DebrosError('RPC_BUSY', 'the rule for topics has timed out', { retryable: true })
-      if (result?.kind !== 'rows') return undefined
-      for (const [position] of result.values) admitted.add(some[Number(position)] ?? '')
+      const some = left.length === 0 ? [null] : left.splice(0, TOPICS_PER_QUERY)
+      // One statement each, because the rule may fail on some names.
+      const { results } = await queryAt(
+        namespace,
+        some.map((topic) => ({ sql, positional: [topic], named: {} })),
+        { caller },
+      )
+      for (const [i, result] of results.entries()) {
+        const { reason } = result.kind === 'error' ? detailsOf(result) : {}
+        if (reason === 'denied') return undefined
+        if (reason === 'timeout')
+          throw new DebrosError('RPC_BUSY', 'the rule for topics has timed out', { retryable: true })
+        if (reason === 'rule-broken')
+          throw new DebrosError('NOT_AUTHORIZED', 'the rule for topics is broken; see "debros rules check"')
+        if (result.kind === 'rows' && result.values.length > 0) admitted.add(some[i] ?? '')
+      }
     } while (left.length > 0)
     return admitted
   }

@@ -39,7 +39,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-6': {
-    sha256: '394963cba2af272fe7f5a96af852ff1c17f359a1b48363208fee6883191826cf',
+    sha256: 'b1ef59a73e0696a28decf3833b917d1cf9e9723beb7a176b634551cd20b54a65',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

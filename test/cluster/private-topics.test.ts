@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { checkRules } from '../../src/server/console/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { PoorNetwork } from '../browser/poor-network.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { rule } from '../unit/sql/rules-support.ts'
 
@@ -31,7 +32,11 @@ beforeAll(async () => {
       "INSERT INTO members VALUES ('acme:ann', 1, 1), ('acme:bob', 1, 0), ('acme:cy', 1, 0), ('acme:eve', 2, 1)",
       'CREATE TABLE items (id TEXT PRIMARY KEY, shop INTEGER)',
       "INSERT INTO items VALUES ('one', 1), ('two', 2)",
-      rule('debros_topics', 'read', `topic IN (${MINE}) OR topic = 'shop/' || claim('shop')`),
+      rule(
+        'debros_topics',
+        'read',
+        `topic IN (${MINE}) OR topic = 'shop/' || claim('shop') OR topic = json(claim('name'))`,
+      ),
       rule('debros_topics', 'insert', `new.topic IN (${MINE} AND posts)`),
       ...['read', 'insert'].map((action) => rule('items', action, "shop = claim('shop')")),
     ])
@@ -153,13 +158,66 @@ test.each([
     { shop: 6 },
     { kind: 'refused', code: 'WRITE_CONFLICT' },
   ],
-  ['is applied if only an unused claim has', { shop: 5, name: 'Dan' }, { kind: 'done' }],
+  ['is applied if only a claim of other rules has', { shop: 5, name: 'Dan' }, { kind: 'done' }],
 ])('a new token - an offline write %s', async (_, claims, expected) => {
   const { client, replica, renew } = await shopper(5)
   await client.disconnect()
   const { outcome } = await replica.write("INSERT INTO items VALUES ('offline', claim('shop'))")
   await Promise.all([client.connect(), renew(claims)])
   expect(await outcome).toMatchObject(expected)
+})
+
+test.each(['returns a token', 'throws'])(
+  'an outage that outlasts the token - feeds resume if getAccessToken %s meanwhile',
+  { tags: 'ci' },
+  async (how) => {
+    const network = await PoorNetwork.start([
+      Number(/tcp\/(\d+)/.exec(cluster.nodes[0].node.multiaddrs[0])[1]),
+    ])
+    onTestFinished(() => network.close())
+    let isFirst = true
+    const getAccessToken = async () => {
+      if (how === 'throws' && network.quality === 'off') throw new TypeError('fetch failed')
+      return await provider.token('ann', namespace, {
+        shop: 9,
+        ...(isFirst && { exp: Date.now() / 1_000 + 2 }),
+      })
+    }
+    const client = cluster.client({
+      namespace,
+      getAccessToken,
+      timeoutMs: 1_000,
+      bootstrapPeers: [`127.0.0.1:${network.ports[0]}`],
+    })
+    const { events } = collect(
+      await client.database().live('SELECT id FROM items', [], { timeoutMs: 30_000 }),
+    )
+    network.quality = 'off'
+    isFirst = false
+    await sleep(3_500)
+    network.quality = 'good'
+    await admin.database().query('INSERT INTO items VALUES (?, 9)', [how])
+    await expect.poll(() => JSON.stringify(events)).toContain(how)
+    await client.disconnect()
+  },
+)
+
+test('private topics - a member keeps her subscription when the right is withdrawn', async () => {
+  await admin.logins().grant('acme:bob', ['rows', 'subscribe'])
+  await cluster.converged()
+  const heard = collect(await (await user('bob')).pubsub().subscribe('team/1'))
+  await admin.logins().grant('acme:bob', ['rows'])
+  await cluster.converged()
+  await admin.pubsub().publish('team/1', 'still')
+  await expect.poll(heard.texts).toEqual(['still'])
+})
+
+test('private topics - a rule that fails denies only that name, and a broken one says so', async () => {
+  const ann = (await user('ann', { name: 'no JSON' })).pubsub()
+  await expect(ann.history('team/2')).rejects.toThrow('the rules do not allow')
+  await admin.database().query('CREATE TABLE kept AS SELECT * FROM members; DROP TABLE members')
+  await expect(ann.history('team/1')).rejects.toThrow('is broken')
+  await admin.database().query('CREATE TABLE members AS SELECT * FROM kept')
 })
 
 test('private topics - a node that is cut off admits nobody', async () => {

@@ -67,6 +67,7 @@ function conditionOf(dice: Dice, rows: string[], depth: number): string {
       `${own()} IN (SELECT ${dice.either(`max(${s}.id) ${from()}`, `${s}.id ${from()} ORDER BY 1 LIMIT 2`)})`,
     () => `${value()} IN (${set()} AND ${link()})`,
     () => `EXISTS (SELECT 1 ${from()} AND ${link()})`,
+    () => `EXISTS (SELECT 1 ${from()} AND (${link()} OR ${conditionOf(dice, [...rows, s], 0)}))`,
     () => `EXISTS (SELECT ${dice.pick(['*', '1', 'count(*)'])} ${from()} AND ${link()} AND ${link()})`,
   )
 }

@@ -183,7 +183,7 @@ export class ClusterLink {
     if (ready === undefined) return undefined
     const { promise: late, reject } = Promise.withResolvers<never>()
     const message = 'the application did not return an access token in time'
-    const tooLate = (): void => reject(new DebrosError('AUTH_REQUIRED', message))
+    const tooLate = (): void => reject(new DebrosError('AUTH_REQUIRED', message, { cause: 'timeout' }))
     const timer = setTimeout(tooLate, Math.min(timeoutMs, TIMER_MS_MAX))
     const abort = (): void => reject(signal?.reason)
     signal?.addEventListener('abort', abort)

@@ -10,6 +10,18 @@ const PAUSE_MS = 1_000
 /** All calls wait for the same `get`, so one that hangs is given up. */
 const GET_MS_MAX = 30_000
 
+const NO_TOKEN = new Error('getAccessToken returned none')
+
+/** Whether `getAccessToken` threw or hung, as it does offline, rather than saying that nobody is logged in. */
+export function isTokenUnavailable(error: unknown): boolean {
+  return (
+    error instanceof DebrosError &&
+    error.code === 'AUTH_REQUIRED' &&
+    error.cause !== undefined &&
+    error.cause !== NO_TOKEN
+  )
+}
+
 interface TokenSourceInit {
   readonly get: NonNullable<ClientConfig['getAccessToken']>
   /** Whether calls may go out while the program says that nobody is logged in. */
@@ -28,6 +40,7 @@ export class TokenSource {
   /** How often {@link doubt} was called, and how often before the program last answered. */
   #doubts = 0
   #answered = 0
+  #stops = 0
   #asking: Promise<void> | undefined
   #timer: ReturnType<typeof setTimeout> | undefined
 
@@ -49,6 +62,10 @@ export class TokenSource {
     return isKnown && Date.now() < Math.max(this.#expiresMs, this.#dueMs)
   }
 
+  get isExpired(): boolean {
+    return Date.now() >= this.#expiresMs
+  }
+
   /** Somebody else may have logged in. Calls wait until the program has been asked again. */
   doubt(): void {
     this.#doubts++
@@ -56,6 +73,7 @@ export class TokenSource {
 
   /** The next call asks again. */
   stop(): void {
+    this.#stops++
     clearTimeout(this.#timer)
     this.#token = undefined
   }
@@ -68,20 +86,24 @@ export class TokenSource {
   }
 
   async #next(): Promise<void> {
-    const doubts = this.#doubts
+    const [doubts, stops] = [this.#doubts, this.#stops]
     let token: string | null | undefined
     try {
       token = await waitWithin({ timeoutMs: GET_MS_MAX }, Promise.resolve(this.#init.get()))
       if (!token && this.#init.isOptional?.()) return
-      if (typeof token !== 'string' || token === '') throw new Error('getAccessToken returned none')
+      if (typeof token !== 'string' || token === '') throw NO_TOKEN
     } catch (cause) {
       this.#scheduleRenewal()
       throw new DebrosError('AUTH_REQUIRED', `there is no access token: ${errorMessage(cause)}`, { cause })
     }
     const isNew = token !== this.#token
-    this.#expiresMs = expiryOf(token)
-    this.#scheduleRenewal()
-    if (isNew) await this.#init.present(token)
+    try {
+      if (isNew) await this.#init.present(token)
+      // Not earlier: if no node got the token, the client still has the last one.
+      this.#expiresMs = expiryOf(token)
+    } finally {
+      if (stops === this.#stops) this.#scheduleRenewal()
+    }
     this.#token = token
     this.#answered = doubts
     if (doubts !== this.#doubts) await this.#next()

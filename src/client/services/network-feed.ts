@@ -10,8 +10,9 @@ import {
   type FollowOptions,
   feedEventFromWire,
 } from '../../api/index.ts'
-import { DebrosError, EventStream } from '../../base/index.ts'
+import { DebrosError, EventStream, hasErrorCode } from '../../base/index.ts'
 import { ClientFeedRequest, FrameDecoder, RPC_RESPONSE_BYTES_MAX } from '../../wire/index.ts'
+import { isTokenUnavailable } from '../link/token-source.ts'
 import { type NetworkCallOptions, readCall, type ServiceContext } from './service-call.ts'
 
 /** Errors that another node may not have, although some are not marked as retryable. */
@@ -30,6 +31,9 @@ const NODE_FAILED = new Set([
 
 /** The pause between attempts when all nodes fail. */
 const PAUSE_MS = 250
+const TOKEN_PAUSE_MS = 2_000
+/** After so many, the app keeps returning an expired token. */
+const REFUSALS_MAX = 2
 
 /** Any other error ends the subscription. */
 export function mayWorkLater(error: unknown): boolean {
@@ -64,6 +68,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   readonly #closing = new AbortController()
   /** Ends only the current call. */
   #attempt = new AbortController()
+  #refusals = 0
   #received: AsyncIterator<readonly Received[]> | undefined
 
   constructor(context: ServiceContext, options: NetworkCallOptions) {
@@ -108,14 +113,19 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
       try {
         this.#received ??= await this.#subscribe()
         const next = await this.#received.next()
+        this.#refusals = 0
         if (next.done !== true) return next.value
       } catch (error) {
         if (this.isOver) break
-        if (!mayWorkLater(error)) {
+        // The token can expire while the connection is down. The next attempt asks for another.
+        const isExpired = hasErrorCode(error, 'AUTH_INVALID') && this.context.isTokenExpired?.() === true
+        const needsToken = isTokenUnavailable(error) || (isExpired && this.#refusals++ < REFUSALS_MAX)
+        if (!needsToken && !mayWorkLater(error)) {
           this.#end.reject(error)
           throw error
         }
-        if (this.#received === undefined) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+        if (this.#received === undefined)
+          await new Promise((resolve) => setTimeout(resolve, needsToken ? TOKEN_PAUSE_MS : PAUSE_MS))
       }
       this.#received = undefined
     }

@@ -28,6 +28,8 @@ export interface ServiceContext {
   readonly open: Set<Pick<Events<unknown>, 'close'>>
   /** Returns a signal that aborts when the client stops acting for its present person. */
   readonly personLeft?: () => AbortSignal
+  /** Whether the last token from `getAccessToken` that a node has accepted has expired. */
+  readonly isTokenExpired?: () => boolean
   readonly namespace: string
   readonly timeoutMs: number
   /** See `LinkCall`. */

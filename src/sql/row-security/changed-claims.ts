@@ -2,7 +2,7 @@
  * Finds out whether an offline write could mean something else under the caller's present claims. This goes by the texts
  * that name a claim: whether a rule really evaluates it depends on hidden rows, which a rejection would then reveal.
  */
-import { type RowCaller, wordsOf } from '../portable/index.ts'
+import { namesIn, type RowCaller, wordsOf } from '../portable/index.ts'
 
 /** A claim's name, and its value as JSON. */
 export type ClaimEntry = readonly string[]
@@ -11,8 +11,42 @@ export function claimEntries({ claims = {} }: RowCaller): readonly ClaimEntry[] 
   return Object.entries(claims).map(([name, value]) => [name, JSON.stringify(value)])
 }
 
-/** Undefined stands for a name that is computed, and so for any claim. */
-export function claimsNamedIn(texts: readonly string[]): ReadonlySet<string | undefined> {
+/** A table, view, trigger or rule. */
+interface Definition {
+  readonly type: string | undefined
+  readonly table: string
+  readonly sql: string
+  readonly names: ReadonlySet<string>
+}
+
+/** The claims in the statements, and in all that they can run. Undefined stands for a computed name, and so for any. */
+export function claimsReached(
+  texts: readonly string[],
+  all: readonly Definition[],
+): ReadonlySet<string | undefined> {
+  const byTable = Map.groupBy(all, ({ table }) => table)
+  const children = all.filter(({ type, names }) => type === 'table' && names.has('references'))
+  const tables = new Set(texts.flatMap((sql) => [...namesIn(sql)]))
+  const reached = new Set(texts)
+  const visit = (table: string, types: readonly unknown[]): void => {
+    for (const { type, sql, names } of byTable.get(table) ?? []) {
+      if (!types.includes(type)) continue
+      reached.add(sql)
+      if (type !== 'table') for (const name of names) tables.add(name)
+    }
+  }
+  // Iterating over a set also visits what is added meanwhile. Rules apply through views, but not to rules or triggers.
+  for (const table of tables) visit(table, ['view'])
+  for (const table of [...tables]) visit(table, ['rule'])
+  for (const table of tables) {
+    visit(table, ['view', 'trigger', 'table'])
+    for (const child of byTable.has(table) ? children : [])
+      if (child.names.has(table)) tables.add(child.table)
+  }
+  return claimsNamedIn([...reached])
+}
+
+function claimsNamedIn(texts: readonly string[]): ReadonlySet<string | undefined> {
   const names = new Set<string | undefined>()
   for (const sql of texts.filter((text) => /claim/i.test(text))) {
     const words = wordsOf(sql)

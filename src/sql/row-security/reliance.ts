@@ -4,7 +4,7 @@
  * secret that a trigger generates. This must never miss a case, so any use of a name counts.
  */
 import { foldCase, namesIn, wordsOf } from '../portable/index.ts'
-import { claimsNamedIn } from './changed-claims.ts'
+import { claimsReached } from './changed-claims.ts'
 
 const TIME = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
 const CURRENT = ['current_date', 'current_time', 'current_timestamp']
@@ -13,8 +13,8 @@ const RANDOM = ['random', 'randomblob']
 export interface Reliance {
   readonly time: boolean
   readonly random: boolean
-  /** See `claimsNamedIn`. */
-  readonly claims?: ReadonlySet<string | undefined>
+  /** The claims that these statements can depend on, see `claimsReached`. */
+  readonly claimsOf?: (texts: readonly string[]) => ReadonlySet<string | undefined>
   /** Only statements that name one of these tables or views can reach the random values. Undefined: all can. */
   readonly randomIn?: ReadonlySet<string> | undefined
 }
@@ -24,7 +24,7 @@ type Rules = readonly { readonly table: string; readonly action: string; readonl
 /** `schema`: see `RuleSet`. */
 export function relianceOf(rules: Rules, schema: readonly (readonly string[])[]): Reliance {
   const readable = new Set(rules.flatMap(({ table, action }) => (action === 'read' ? foldCase(table) : [])))
-  const objects = [...schema, ...rules.map(({ allow }) => ['rule', '', allow])].map(
+  const objects = [...schema, ...rules.map(({ allow, table }) => ['rule', '', allow, table])].map(
     ([type, name = '', sql = '', table = '']) => {
       const isHidden = type !== 'table' || !readable.has(foldCase(name))
       return { type, sql, isHidden, table: table.toLowerCase(), names: namesIn(sql) }
@@ -36,7 +36,7 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   const reliance = {
     time: using([...TIME, ...CURRENT]).length > 0,
     random: random.length > 0,
-    claims: claimsNamedIn(objects.map(({ sql }) => sql)),
+    claimsOf: (texts: readonly string[]) => claimsReached(texts, objects),
   }
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')

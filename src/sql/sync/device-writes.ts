@@ -16,7 +16,7 @@ import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
-import { changedClaims, claimsNamedIn } from '../row-security/changed-claims.ts'
+import { changedClaims } from '../row-security/changed-claims.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
@@ -308,9 +308,7 @@ class DeviceWrites {
     const { caller, featureLevel = 0 } = this.#command
     const changed = caller && claims && featureLevel >= FAILURES_LEVEL ? changedClaims(claims, caller) : []
     if (changed.length === 0) return undefined
-    const used = claimsNamedIn(statements.map(({ sql }) => sql)).union(
-      this.#session.reliesOn.claims ?? new Set(),
-    )
+    const used = this.#session.reliesOn.claimsOf?.(statements.map(({ sql }) => sql)) ?? new Set([undefined])
     const name = changed.find((one) => used.has(one) || used.has(undefined))
     if (name === undefined) return undefined
     const message = `the claim ${JSON.stringify(name)} has changed since this write was made. Redo it if it still applies`

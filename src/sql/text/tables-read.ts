@@ -38,7 +38,8 @@ const SILENT_TYPES = new Set<unknown>(['virtual', 'shadow'])
 /** Any argument can be 'now', so every call counts. A column with such a name does not. */
 const CLOCK =
   /\bcurrent_(?:date|time|timestamp)\b|\b(?:date|time|datetime|julianday|unixepoch|strftime|timediff)["`\]]?\s*(?:\(|\/\*|--)/i
-const OF_SQLITE = /^(?:sqlite|pragma)_/
+/** `debros_topics` can depend on its insert rule, which the questions leave out. */
+const INTERNAL = /^(?:sqlite_|pragma_|debros_topics$)/
 
 export function tablesRead(
   sql: string,
@@ -66,6 +67,6 @@ export function tablesRead(
   }
   const silent = list.values.filter(([, , type]) => SILENT_TYPES.has(type)).map(([, name]) => String(name))
   const isSilent =
-    silent.some((name) => names.has(name.toLowerCase())) || [...names].some((name) => OF_SQLITE.test(name))
+    silent.some((name) => names.has(name.toLowerCase())) || [...names].some((name) => INTERNAL.test(name))
   return { names, isSilent, usesClock }
 }

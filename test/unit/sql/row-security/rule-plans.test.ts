@@ -14,7 +14,10 @@ import { TestEngine } from '../support.ts'
 let db: TestEngine
 beforeAll(() => {
   db = new TestEngine()
-  db.execute(...setUpShapes(100_000))
+  db.execute(
+    ...setUpShapes(100_000),
+    'ALTER TABLE comments ADD deleted DEFAULT 0; CREATE INDEX by_deleted ON comments (deleted)',
+  )
 })
 
 /** The budget is too small to scan any large table. */
@@ -35,11 +38,15 @@ test.each(
     'nested EXISTS': `EXISTS (SELECT 1 FROM tasks t WHERE t.id = task AND
     EXISTS (SELECT 1 FROM members m WHERE m.team = t.team AND person = caller()))`,
     join: 'EXISTS (SELECT 1 FROM tasks t JOIN members m USING (team) WHERE t.id = task AND person = caller())',
+    'OR in EXISTS':
+      'EXISTS (SELECT 1 FROM members m WHERE person = caller() AND (m.team < 0 OR m.team = comments.team))',
+    'soft delete': `deleted = 0 AND ${SHAPES['team IN']}`,
     'claim AND': "(claim('role') = 'clerk' AND text <> '') OR owner = caller()",
   }),
 )('rule plans - %s does not read the rows of other tenants', async (shape, allow) => {
   db.execute(rulesOf(allow))
   expect(Object.values(OPERATIONS).map((sql) => within(sql))).toEqual([200, 1, 200, 200])
+  expect(within('SELECT id FROM comments WHERE deleted = 0')).toBe(200)
   expect(await scansIn(db)).toHaveLength(shape === 'claim AND' ? 1 : 0)
 })
 
@@ -50,12 +57,30 @@ test.each(['claim OR owner', 'admins OR team'])(
     const as = { caller: { id: 'boss', claims: { role: 'admin' } } }
     expect(within('SELECT id FROM comments ORDER BY id DESC LIMIT 20', as)).toBe(20)
     expect(within("UPDATE comments SET text = '' WHERE task BETWEEN 1 AND 30", as)).toBe(30)
+    for (const where of [
+      'id IN (SELECT id FROM comments ORDER BY id LIMIT 1)',
+      'id = (SELECT max(id) FROM comments)',
+      '(task, id) IN (VALUES (1, 1))',
+    ])
+      for (const verb of ['SELECT * FROM comments', "UPDATE comments SET text = ''"])
+        expect(within(`${verb} WHERE ${where}`, as), verb + where).toBe(1)
     expect(
       within("UPDATE comments SET text = '' WHERE id IN (SELECT value FROM json_each('[1,2]'))", as),
     ).toBe(2)
     expect(within('SELECT count(*) FROM comments', as)).toBe('query timeout')
   },
 )
+
+test.each([
+  'EXISTS (SELECT 1 FROM tasks t WHERE t.id = task AND t.team >= 0)',
+  "EXISTS (SELECT 1 FROM tasks t WHERE t.id = task AND json(iif(t.team, 'malformed', '1')) <> caller())",
+  "EXISTS (SELECT 1 FROM tasks t WHERE t.id = task AND (t.team = claim('team') OR claim('role') = 'member'))",
+  "(claim('role') = 'member' AND text NOTNULL) OR owner = caller()",
+  'EXISTS (SELECT 1 FROM json_each WHERE json = comments.task AND value <> caller())',
+])('rule plans - a first page reads only its own rows under %s', (allow) => {
+  db.execute(rulesOf(allow))
+  expect(within('SELECT id FROM comments ORDER BY id LIMIT 20')).toBe(20)
+})
 
 test("rule plans - testing a row does not read the team's other tasks", () => {
   const on = new TestEngine()
@@ -81,6 +106,8 @@ test('rules check - names the missing indexes, and is silent once they exist', a
   )
   on.execute(...scans.map((text) => text.split('Missing: ')[1]))
   expect(await scansIn(on)).toEqual([])
+  on.execute(rulesOf("text = '' AND task = 0 AND owner = caller()"))
+  expect(await scansIn(on)).toEqual([expect.stringMatching(/Missing: [^;]*\("owner"\);$/)])
   on.execute(rulesOf('lower(owner) = caller()'))
   expect(await scansIn(on)).toEqual([expect.stringContaining('scans all rows of comments. Compare')])
   expect(within("SELECT debros_rule_scans('tasks', 'read', 'team = 1')", { on })).toMatch(
