@@ -173,6 +173,10 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
   }
 
   const work = () => {
+    const { wait } = timers
+    bucket.beforeBase = async () => {
+      for (let waits = prng.pick([0, 0, 500]); waits > 0; waits--) await wait()
+    }
     repeat(30, () => cluster.write())
     repeat(400, () => cluster.elect())
     for (const node of cluster.nodes) {
@@ -195,12 +199,24 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
 
   const heal = async () => {
     bucket.failureRate = 0
+    bucket.beforeBase = async () => {}
     cluster.write()
     const { catchUp, newCopy } = cluster.start(cluster.leader)
     const copy = newCopy()
     catchUp()
     for (let looks = 0; looks < 4; looks++) await copy.look()
     expect(copy.status).toMatchObject({ problem: undefined, behindMs: 0 })
+    // The log flows on while the next base snapshot never arrives.
+    const fails = prng.chance(0.5)
+    bucket.beforeBase = () => {
+      happened('a base snapshot is stuck')
+      return fails ? Promise.reject(new Error('connection reset')) : new Promise(() => {})
+    }
+    for (let looks = 0; looks < 5; looks++) {
+      for (let writes = 0; writes < 12; writes++) cluster.write()
+      catchUp()
+      await copy.look()
+    }
   }
 
   const unmount = files.mount()
@@ -237,5 +253,6 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
 test('off-site archive - every catalog restores one true history, whoever writes and whatever fails', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
   const happened = await simulate(seedsOf(runs(24, 12)), simulateOffSite)
-  if (process.env.SEEDS === undefined) expect(happened).toHaveProperty('several timelines')
+  if (process.env.SEEDS === undefined)
+    expect(Object.keys(happened).sort()).toEqual(['a base snapshot is stuck', 'several timelines'])
 })

@@ -191,9 +191,14 @@ export class Catalog {
     chunks: AsyncIterable<Uint8Array> | readonly Uint8Array[],
     signal: AbortSignal,
   ): Promise<void> {
+    this.adopt(name)
+    await this.#store.write(name, chunks, signal)
+  }
+
+  /** The same for a file whose upload has run beside other writes, and has ended. */
+  adopt(name: string): void {
     // Bounded, because every failed attempt adds one.
     this.#uncommitted = [...this.#uncommitted.slice(-255), { name }]
-    await this.#store.write(name, chunks, signal)
   }
 
   /** Replaces what was read, or rejects with `WriteConflict`. Files that it no longer names become trash. */

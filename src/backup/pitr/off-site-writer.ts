@@ -17,7 +17,14 @@ import { asAsync, encrypted, type Lock, SCRYPT_WORK_FACTOR } from '../format/ind
 import { PROBE } from '../stores/bucket.ts'
 import { type ObjectStore, WriteConflict } from '../stores/object-store.ts'
 import type { Archive } from './archive.ts'
-import { type ArchiveFile, type ArchiveLogFile, archiveFileName, emptyLog, extend } from './archive-file.ts'
+import {
+  type ArchiveFile,
+  type ArchiveLogFile,
+  archiveFileName,
+  type BaseFile,
+  emptyLog,
+  extend,
+} from './archive-file.ts'
 import { encodeEntries, regrouped } from './archive-log.ts'
 import { baseSnapshotsOf, bytesSinceSnapshot, erasable, lastIndexIn, outdated } from './base-snapshots.ts'
 import { Catalog, filesOf, type OffSiteLog, objectsOf, type Timeline, uniqueName } from './catalog.ts'
@@ -98,6 +105,17 @@ interface Work {
   wantedBase: number | undefined
 }
 
+interface BaseUpload {
+  readonly base: BaseFile
+  /** It is void once one of these has changed. */
+  readonly resets: number
+  readonly keyId: string
+  readonly cancel: AbortController
+  /** Never rejects. */
+  readonly ended: Promise<void>
+  outcome?: { readonly problem?: string }
+}
+
 export class OffSiteWriter {
   readonly #components: OffSiteWriterComponents
   readonly #init: OffSiteWriterInit
@@ -109,6 +127,8 @@ export class OffSiteWriter {
   #running: Promise<void> | undefined
   #stopped: Promise<void> | undefined
   #work: Work | undefined
+  #baseUpload: BaseUpload | undefined
+  #baseProblem: string | undefined
   #audits = 0
   #allowance = TRICKLE.burst * TRICKLE.bytes
   #uploadedMs = 0
@@ -142,6 +162,8 @@ export class OffSiteWriter {
       const timer = setTimeout(() => this.#lifetime.abort(late), STOP_MS)
       await this.#running
       if ('about' in this.#components.archive) await this.#attempt()
+      this.#baseUpload?.cancel.abort()
+      await this.#baseUpload?.ended
       clearTimeout(timer)
       this.#components.store.close()
     })()
@@ -183,20 +205,20 @@ export class OffSiteWriter {
   /** Uploads new entries if this node leads. One call at a time. Never rejects. */
   async look(): Promise<void> {
     if (this.#components.isLeader()) return await this.#attempt()
+    this.#baseUpload?.cancel.abort()
+    this.#baseProblem = undefined
     this.#upToDateMs = undefined
     this.#tryingSinceMs = undefined
     this.#problem = undefined
   }
 
   async #attempt(): Promise<void> {
-    const { logger, store } = this.#components
     const sinceMs = this.#now()
     this.#tryingSinceMs ??= sinceMs
     for (let count = 1; ; count++) {
       try {
         if (await this.#copy()) this.#upToDateMs = sinceMs
-        this.#problem = undefined
-        return
+        return this.#report(this.#baseProblem)
       } catch (error) {
         // A write may have succeeded all the same. The catalog will tell.
         this.#catalog.forget()
@@ -204,13 +226,16 @@ export class OffSiteWriter {
           await sleep(Math.random() * 50 * count)
           continue
         }
-        const problem = errorMessage(error)
-        if (problem !== this.#problem)
-          logger.error({ to: store.url, error: problem }, 'the archive cannot be copied to its destination')
-        this.#problem = problem
-        return
+        return this.#report(errorMessage(error))
       }
     }
+  }
+
+  #report(problem: string | undefined): void {
+    const { logger, store } = this.#components
+    if (problem !== undefined && problem !== this.#problem)
+      logger.error({ to: store.url, error: problem }, 'the archive cannot be copied to its destination')
+    this.#problem = problem
   }
 
   /** Returns whether the destination has everything. */
@@ -244,7 +269,7 @@ export class OffSiteWriter {
     const end = lastIndexIn(work.timeline)
     if (state === 'gap') work.wantedBase = Math.max(work.wantedBase ?? 0, end + 1)
     else if (isRoutine && end > 0 && (await this.#needsBase(work))) work.wantedBase ??= end
-    if (work.wantedBase !== undefined && (isRoutine || state === 'gap')) {
+    if (work.wantedBase !== undefined && (isRoutine ? this.#baseProblem === undefined : state === 'gap')) {
       await this.#renew(archive, work.wantedBase)
       await this.#addBase(work)
       state = await this.#addLog(work)
@@ -365,20 +390,67 @@ export class OffSiteWriter {
     return true
   }
 
-  /** Uploads the newest base snapshot if it is needed, or if it shortens a restore enough to be worth its size. */
-  async #addBase(work: Work): Promise<void> {
+  /** Starts to upload the newest base snapshot if it is needed, or if it shortens a restore enough to be worth its size. */
+  async #startBase(work: Work): Promise<BaseUpload | undefined> {
+    const { store, encrypt = encrypted, lock } = this.#components
     const newest = work.archive.newestBase
-    if (newest === undefined) return
+    if (newest === undefined) return undefined
     const { base } = newest
     const isWorthIt =
       base.index > (work.timeline.bases.at(-1)?.index ?? 0) &&
       bytesSinceSnapshot(work.timeline).bytes >= 2 * base.bytes
-    if (!(work.wantedBase === undefined ? isWorthIt : base.index >= work.wantedBase)) return
+    if (!(work.wantedBase === undefined ? isWorthIt : base.index >= work.wantedBase)) return undefined
     // No file holds entries from both sides of it, so that those before it expire together.
     if (lastIndexIn(work.timeline) > 0) await this.#addLog(work, base.index)
-    delete work.growing
+    if (this.#baseProblem === undefined) delete work.growing
     const name = uniqueName(base.name, ENCRYPTED)
-    await this.#upload(name, newest.open())
+    const cancel = new AbortController()
+    const signal = AbortSignal.any([this.#lifetime.signal, cancel.signal])
+    const upload: BaseUpload = {
+      base: { ...base, name },
+      resets: work.resets,
+      keyId: this.#keyId,
+      cancel,
+      ended: store
+        .write(name, encrypt(newest.open(), lock()), signal)
+        .then(
+          () => ({}),
+          (error: unknown) => ({ problem: errorMessage(error) }),
+        )
+        .then((outcome) => {
+          upload.outcome = outcome
+        }),
+    }
+    await Promise.race([upload.ended, sleep(LOOK_MS, undefined, { ref: false })])
+    return upload
+  }
+
+  /** A large upload spans many looks, or fails again and again. Meanwhile the log extends the previous base snapshot. */
+  async #addBase(work: Work): Promise<void> {
+    this.#baseUpload ??= await this.#startBase(work)
+    const upload = this.#baseUpload
+    if (upload === undefined) {
+      this.#baseProblem = undefined
+      return
+    }
+    const { base } = upload
+    const end = lastIndexIn(work.timeline)
+    if (base.index > end) await upload.ended // no log can follow without it
+    if (upload.outcome === undefined) return
+    this.#baseUpload = undefined
+    this.#catalog.adopt(base.name)
+    if (upload.cancel.signal.aborted) return
+    this.#baseProblem = upload.outcome.problem
+    const indexMin = work.timeline.bases.at(-1)?.index ?? 0
+    const isWanted = base.index >= (work.wantedBase ?? indexMin)
+    const isCurrent = upload.resets === work.resets && upload.keyId === this.#keyId
+    if (this.#baseProblem !== undefined || !isCurrent || !(isWanted || (end > 0 && base.index >= indexMin)))
+      return
+    await this.#commitBase(work, base)
+    if (isWanted) work.wantedBase = undefined
+  }
+
+  async #commitBase(work: Work, base: BaseFile): Promise<void> {
     let { mark, bases } = work.timeline
     if (base.index > lastIndexIn(work.timeline)) {
       const { logs } = await work.archive.contents()
@@ -389,10 +461,9 @@ export class OffSiteWriter {
     const timeMs = bases.find(({ index }) => index === base.index)?.timeMs ?? base.timeMs
     bases = [
       ...bases.filter(({ index }) => index < base.index),
-      { ...base, name, timeMs, storedMs: this.#now(), node: this.#init.selfId },
+      { ...base, timeMs, storedMs: this.#now(), node: this.#init.selfId },
     ]
     await this.#commit(work, { bases, mark, keyId: this.#keyId })
-    work.wantedBase = undefined
   }
 
   /** Uploads the entries that follow the timeline, up to `through`. 'gap': this node does not have the next one. */

@@ -15,6 +15,8 @@ export class SimBucket implements Omit<ObjectStore, 'stagingDirectory' | 'putBac
   /** That of the current process. */
   wait: () => Promise<void> = async () => {}
   failureRate = 0
+  /** Delays or fails the upload of a base snapshot. */
+  beforeBase: () => Promise<void> = async () => {}
   /** The content just before each change of the catalog, when the most files of that catalog have been deleted. */
   readonly past: Objects[] = []
 
@@ -70,6 +72,7 @@ export class SimBucket implements Omit<ObjectStore, 'stagingDirectory' | 'putBac
 
   write: ObjectStore['write'] = async (name, chunks, _signal, expected) => {
     const bytes = Buffer.concat(await Array.fromAsync(chunks))
+    if (name.includes('base')) await this.beforeBase()
     return await this.#request(() => {
       if (expected !== undefined) {
         if ((this.#objects.get(name)?.version ?? null) !== expected) throw new WriteConflict()
