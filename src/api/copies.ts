@@ -94,8 +94,8 @@ export interface CopyRequest {
   /** Whether large events may be compressed in transit. @default false */
   readonly acceptsGzip?: boolean
   /**
-   * In place of `from`, the cursor of each table. The replica is then not consistent before `live`. Also set `from`, to
-   * which earlier versions respond with a `reset`.
+   * In place of `from`, the cursor of each table. The replica is then not consistent before `live`. Also set a `from` without
+   * its scope, so that earlier versions respond with a `reset`.
    */
   readonly cursors?: readonly Cursor[]
 }

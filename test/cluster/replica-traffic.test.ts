@@ -99,3 +99,14 @@ test("offline - the replica backs off, and an end user's queued writes later sha
   expect(local.status).toMatchObject({ waiting: 0, refused: 0 })
   expect((await index()) - before).toBeLessThan(12)
 })
+
+test('replica - a background table that cannot be loaded is reported, and delays no write', async () => {
+  const { follow } = Copies.prototype
+  vi.spyOn(Copies.prototype, 'follow').mockImplementation(function (...args) {
+    return args[0].tables[0].name === 'big' ? Promise.reject(readTooLong(1)) : follow.apply(this, args)
+  })
+  const { local } = await device(['notes', { name: 'big', background: true }])
+  await expect.poll(() => local.status).toMatchObject({ isConnected: true, problem: {} })
+  const { outcome } = await local.write("INSERT INTO notes VALUES (9000, '')")
+  expect(await outcome).toMatchObject({ kind: 'done' })
+})

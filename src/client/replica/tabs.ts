@@ -305,9 +305,7 @@ export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): Tab
   return {
     end,
     async remove() {
-      const removal = new web.BroadcastChannel(removalName(copy))
-      removal.postMessage(null)
-      removal.close()
+      announceRemoval(copy)
       await new Promise<void>((resolve) => {
         onEmpty = resolve
         if (tabs.size === 0) resolve()
@@ -316,4 +314,10 @@ export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): Tab
       end()
     },
   }
+}
+
+export function announceRemoval(copy: string): void {
+  const removal = new web.BroadcastChannel(removalName(copy))
+  removal.postMessage(null)
+  removal.close()
 }

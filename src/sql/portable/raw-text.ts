@@ -3,6 +3,7 @@
  * string in which each byte from 0x80 on is a lone surrogate, as with Python's `surrogateescape`. No valid text decodes to that.
  */
 const ESCAPE = 0xdc00
+const ARGUMENTS_MAX = 8_192
 const UTF8 = new TextEncoder()
 const FROM_UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
@@ -14,14 +15,25 @@ export function exactText(text: string, bytesOf: () => Uint8Array): string {
   if (!text.includes('\uFFFD')) return text
   const [bytes, encoded] = [bytesOf(), UTF8.encode(text)]
   if (bytes.length === encoded.length && bytes.every((byte, i) => byte === encoded[i])) return text
-  return Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : ESCAPE + byte)).join('')
+  let escaped = ''
+  for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX) {
+    const codes = new Uint16Array(bytes.subarray(at, at + ARGUMENTS_MAX))
+    escaped += Reflect.apply(
+      String.fromCharCode,
+      null,
+      codes.map((byte) => (byte < 0x80 ? byte : ESCAPE + byte)),
+    )
+  }
+  return escaped
 }
 
 /** Undefined for any value but an escaped text. */
 export function rawTextOf(value: unknown): RawText | undefined {
   if (typeof value !== 'string' || value.isWellFormed() || /[\x80-\udc7f\udd00-\uffff]/.test(value))
     return undefined
-  return RawText.from(value, (character) => character.charCodeAt(0) % ESCAPE)
+  const raw = new RawText(value.length)
+  for (let i = 0; i < raw.length; i++) raw[i] = value.charCodeAt(i) % ESCAPE
+  return raw
 }
 
 /** The text as queries return it. */

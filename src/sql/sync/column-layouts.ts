@@ -19,10 +19,13 @@ export function layoutConflict(
   for (const [table = '', ...columns] of layouts) {
     const [before, now] = [columns.map(foldCase), columnsOf(table).map(foldCase)]
     if (before.length === now.length && before.every((name, i) => name === now[i])) continue
-    uses ??= statements.map(({ sql }) => useIn(wordsOf(sql)))
+    uses ??= statements.map(({ sql }) => useIn(withoutReturning(wordsOf(sql))))
     const [name, moved] = [table.toLowerCase(), movedColumns(before, now)]
-    const isAffected = ({ names, expandsAll, byPosition }: ColumnUse): boolean =>
-      byPosition.has(name) || (names.has(name) && (expandsAll || !names.isDisjointFrom(moved)))
+    const added = now.filter((column) => !before.includes(column)).map((column) => column.toLowerCase())
+    const isAffected = ({ names, references, expandsAll, byPosition }: ColumnUse): boolean =>
+      byPosition.has(name) ||
+      (names.has(name) &&
+        (expandsAll || !names.isDisjointFrom(moved) || added.some((one) => references.has(one))))
     if (uses.some(isAffected))
       return `a migration has changed the columns of ${table}. Check the values, and write again`
   }
@@ -38,11 +41,13 @@ function movedColumns(before: readonly string[], now: readonly string[]): Readon
   const moved = before.filter(
     (name, i) => now[i] !== name && (reordered.has(name) || !old.has(now[i] ?? name)),
   )
-  return new Set([...moved, ...old.symmetricDifference(present)].map((name) => name.toLowerCase()))
+  return new Set([...moved, ...old.difference(present)].map((name) => name.toLowerCase()))
 }
 
 interface ColumnUse {
   readonly names: ReadonlySet<string>
+  /** The names that a new column could capture: no strings or functions. */
+  readonly references: ReadonlySet<string>
   /** By `SELECT *` or NATURAL JOIN. */
   readonly expandsAll: boolean
   /** The targets of INSERT without a column list, and the tables of `IN table`. */
@@ -61,5 +66,16 @@ function useIn(words: readonly SqlWord[]): ColumnUse {
     const next = token(token(table + 1) === 'as' ? table + 3 : table + 1)
     if (next !== '(' && next !== 'default') byPosition.add(words[table]?.name ?? '')
   }
-  return { names: new Set(words.map(({ name }) => name)), expandsAll, byPosition }
+  const namesOf = (some: readonly SqlWord[]): Set<string> => new Set(some.map(({ name }) => name))
+  const references = namesOf(words.filter(({ kind }, i) => kind !== 'string' && token(i + 1) !== '('))
+  return { names: namesOf(words), references, expandsAll, byPosition }
+}
+
+/** RETURNING stores nothing. */
+function withoutReturning(words: readonly SqlWord[]): readonly SqlWord[] {
+  let isInside = false
+  return words.filter(({ word, symbol }) => {
+    isInside = word === 'returning' || (isInside && symbol !== ';')
+    return !isInside
+  })
 }

@@ -24,7 +24,7 @@ import type {
   DeviceState,
   FileRef,
 } from '../../../api/index.ts'
-import { isJoinable } from '../../../api/index.ts'
+import { isJoinable, SCOPE_MARK } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type SqlFailure, sqlFailed } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
@@ -394,7 +394,7 @@ export class ReplicaState {
     const from = this.#cursor
     this.#isBehind = true
     this.#isJoining = false
-    if (isNew || !this.#tables.wants(this.#side?.tables ?? [])) this.#unstage()
+    if (isNew || !this.#tables.mayGoOnWith(this.#side?.tables ?? [])) this.#unstage()
     // Without a side load, staged rows are from no single point in time.
     const resumes = from !== undefined && !isCompared && !isNew && (this.#side !== undefined || !this.#staged)
     if (!resumes || !(this.hasAllTables || isJoinable(from))) {
@@ -408,7 +408,8 @@ export class ReplicaState {
     this.#subscribed = this.#isJoining ? this.#tables.with(arrived) : loaded
     if (!this.#isJoining) return { ...this.#requestFor(loaded, this.#confirmed), from }
     const cursors = this.#subscribed.map(({ name }) => (named(arrived, name) && cursor) ?? from)
-    return { ...this.#requestFor(this.#subscribed, this.#staged ?? this.#confirmed), from, cursors }
+    const request = this.#requestFor(this.#subscribed, this.#staged ?? this.#confirmed)
+    return { ...request, from: from.slice(0, from.indexOf(SCOPE_MARK)), cursors }
   }
 
   #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Copied): CopyRequest {

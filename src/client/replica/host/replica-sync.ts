@@ -42,6 +42,7 @@ export class ReplicaSync {
   /** Counts catch-ups. A response from before one may be about writes that a restore has undone. */
   #reloads = 0
   #problem: Error | undefined
+  #sideProblem: Error | undefined
   #sendProblem: Error | undefined
   #isSending = false
   /** Subscriptions are numbered: the current one, the last that has caught up, and the one that {@link refresh} awaits. */
@@ -72,7 +73,7 @@ export class ReplicaSync {
   /** Why it is not live, or why writes do not get through. */
   get problem(): Error | undefined {
     const isDue = this.#isLive && this.#init.copy.queue.waiting.length > 0
-    return this.#problem ?? (isDue ? this.#sendProblem : undefined)
+    return this.#problem ?? this.#sideProblem ?? (isDue ? this.#sendProblem : undefined)
   }
 
   /** Whether a call with writes is in progress. */
@@ -102,6 +103,7 @@ export class ReplicaSync {
   resubscribe(): void {
     this.#isLive = false
     this.#problem = undefined
+    this.#sideProblem = undefined
     this.#subscription.abort()
     this.retryNow()
   }
@@ -153,17 +155,32 @@ export class ReplicaSync {
       throw over.signal.reason ?? error
     } finally {
       over.abort(REFRESH)
+      this.#sideProblem = undefined
     }
   }
 
   /** Loads the next missing tables beside the subscription, and then has a new one join them. */
   async #loadSide(signal: AbortSignal): Promise<void> {
+    for (let failures = 1; !signal.aborted; failures++) {
+      try {
+        return await this.#loadSideOnce(signal)
+      } catch (error) {
+        // Only a fault of the replica itself concerns the tables that are live.
+        if (signal.aborted || !(error instanceof DebrosError) || error.code.startsWith('REPLICA')) throw error
+        this.#sideProblem = error
+        this.#init.onStatus()
+        await this.#pause(failures)
+      }
+    }
+  }
+
+  async #loadSideOnce(signal: AbortSignal): Promise<void> {
     const { copy, cluster, onStatus } = this.#init
     const request = copy.sideRequest()
     for await (const event of request === undefined ? [] : cluster.follow(request, { signal })) {
       if (signal.aborted || event.type === 'reset' || event.type === 'changes') break
       copy.receiveSide(event)
-      this.#problem = undefined
+      this.#sideProblem = undefined
       if (event.type === 'live') break
       onStatus()
     }

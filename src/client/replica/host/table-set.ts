@@ -26,13 +26,18 @@ export class TableSet {
     return firstToLoad(this.missing)
   }
 
-  wants(tables: Tables): boolean {
-    return tables.every((table) => includes(this.wanted, table))
+  /** Whether a load of these is still wanted, and delays no table that the app waits for. */
+  mayGoOnWith(tables: Tables): boolean {
+    const due = this.missing.every(({ background }) => background) ? this.missing : this.next
+    return tables.every((table) => includes(due, table))
   }
 
   /** The tables once these have arrived. Other missing ones keep their earlier conditions. */
   with(arrived: Tables): Tables {
-    return this.wanted.flatMap(({ name }) => named(arrived, name) ?? named(this.loaded, name) ?? [])
+    const present = [...arrived, ...this.loaded]
+    return this.wanted.flatMap((table) =>
+      includes(present, table) ? table : (named(present, table.name) ?? []),
+    )
   }
 }
 
@@ -49,5 +54,8 @@ export function named<Table extends { readonly name: string }>(
 }
 
 function includes(tables: Tables, table: CopiedTable): boolean {
-  return areEqual([named(tables, table.name)], [table])
+  const found = named(tables, table.name)
+  return (
+    found !== undefined && areEqual([found.where ?? [], found.columns], [table.where ?? [], table.columns])
+  )
 }

@@ -8,7 +8,15 @@ import { compileSqlite } from '../../../sql/embedded.ts'
 import { PortChannel } from '../channel.ts'
 import type { DeviceStorage } from '../device-storage.ts'
 import { ReplicaHost } from '../host/replica-host.ts'
-import { type FromWorker, markAlive, PROTOCOL, type StartWorker, serveTabs, type ToWorker } from '../tabs.ts'
+import {
+  announceRemoval,
+  type FromWorker,
+  markAlive,
+  PROTOCOL,
+  type StartWorker,
+  serveTabs,
+  type ToWorker,
+} from '../tabs.ts'
 import { hasIndexedFiles, openIndexedFiles } from './indexed-files.ts'
 import { openPrivateFiles } from './private-files.ts'
 import compressed from './sqlite-text.ts'
@@ -33,6 +41,7 @@ async function start({ protocol, copy, worker, port }: StartWorker): Promise<voi
   let isRemoved = false
   // A logout may have cleared the site's data, so the replica ends in all tabs instead of being stored again.
   const onCleared = (): void => {
+    if (!isRemoved) announceRemoval(copy) // first, because the browser may stall storage calls now
     isRemoved = true
     opened?.then((host) => host.remove()).catch(() => {}) // it is closing already
   }

@@ -11,6 +11,7 @@ import {
 } from '../device-storage.ts'
 
 const DIRECTORY = 'debros'
+const MARKER = 'id-'
 /** The worker of a tab that was just closed may still be ending. */
 const RELEASE_MS = 10_000
 const RETRY_MS = 20
@@ -31,11 +32,15 @@ export async function openPrivateFiles(
   if (parent === undefined) return undefined
   const handles: FileSystemSyncAccessHandle[] = []
   let isCleared = false
+  let marker = ''
   // Chromium's handles keep writing to files that were deleted, so only their path tells.
   const verify = async (): Promise<void> => {
     try {
       const root = await navigator.storage.getDirectory()
-      await (await root.getDirectoryHandle(DIRECTORY)).getDirectoryHandle(directoryName(name))
+      const directory = await (await root.getDirectoryHandle(DIRECTORY)).getDirectoryHandle(
+        directoryName(name),
+      )
+      await directory.getFileHandle(marker)
     } catch (error) {
       if (error instanceof DOMException && error.name === 'NotFoundError') {
         isCleared = true
@@ -53,6 +58,7 @@ export async function openPrivateFiles(
   }
   try {
     const directory = await parent.getDirectoryHandle(directoryName(name), { create: true })
+    marker = await markerIn(directory)
     const files: Partial<Record<DeviceFileName, DeviceFile>> = {}
     for (const file of DEVICE_FILES) {
       const handle = await openExclusively(await directory.getFileHandle(file, { create: true }))
@@ -72,6 +78,15 @@ export async function openPrivateFiles(
     await close()
     throw storageFailure(error)
   }
+}
+
+/** An empty file whose name distinguishes this directory from one that another tab creates after site data was cleared. */
+async function markerIn(directory: FileSystemDirectoryHandle): Promise<string> {
+  for await (const name of directory.keys()) if (name.startsWith(MARKER)) return name
+  return await directory.getFileHandle(MARKER + crypto.randomUUID(), { create: true }).then(
+    ({ name }) => name,
+    (): DeviceFileName => 'pages', // a full device must still open its replica
+  )
 }
 
 async function parentDirectory(): Promise<FileSystemDirectoryHandle | undefined> {

@@ -64,3 +64,22 @@ test.each(['claims', 'rule'])('side loads - rows are not joined after a change o
   await replica.sync()
   expect(replica.query('SELECT id FROM b')).toEqual([[1]])
 })
+
+test('side loads - a table that the app waits for overtakes a background table', async () => {
+  const background = { name: 'a', background: true }
+  const { replica, state } = await start([background, only(1)])
+  await replica.loadSide(({ type }) => type === 'rows')
+  state.want([background, only(2)])
+  await replica.subscribe()
+  expect(state.sideRequest().tables).toMatchObject([{ name: 'b' }])
+  await replica.sync()
+  state.want([{ name: 'a', where: [] }, only(2)])
+  expect([state.status, rowsIn(await replica.sync()), state.hasAllTables]).toEqual([{}, [], true])
+})
+
+test('side loads - a node of 0.2.0, which ignores the cursors of a join, does not resume', async () => {
+  const { source, state } = await start([{ name: 'a' }])
+  state.want([{ name: 'a', where: [] }])
+  const feed = await source.follow({ ...state.request(), cursors: undefined })
+  expect((await feed[Symbol.asyncIterator]().next()).value).toMatchObject({ type: 'reset' })
+})

@@ -574,7 +574,9 @@ describe('write effects - migrations', () => {
     [BY_NAME, SWAPPED, CONFLICT],
     [BY_NAME, alter('RENAME mail TO old_mail', 'ADD mail'), CONFLICT],
     [BY_NAME, REPLACED, 'done'],
-    [`${BY_NAME} RETURNING *`, alter('ADD city'), 'done'],
+    [`${BY_NAME} RETURNING id, *`, alter('ADD city'), 'done'],
+    ["UPDATE people SET note = 'archived', mail = date(0)", alter('ADD archived', 'ADD date'), 'done'],
+    [`${BY_NAME} RETURNING id; ${BY_POSITION.replace('1', '2')}`, REPLACED, CONFLICT],
     [BY_NAME, alter('RENAME phone TO tel'), 'done'],
     ['UPDATE people SET note = (SELECT count(*) * 2 FROM people)', SWAPPED, 'done'],
   ])('%s, then %s: %s', (sql, migration, outcome) => {
