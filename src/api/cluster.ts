@@ -90,6 +90,8 @@ export interface ClusterService {
   leader(): LeaderAddress | undefined
   /** Whether this node has a leader, but has not caught up with it since it started. */
   readonly catchingUp?: boolean
+  /** As of the last second. Undefined in memory. */
+  readonly disk?: NodeStatus['disk']
   /** Full URL of the leader's HTTP API. Asks the leader if necessary. */
   leaderApiAddress(options?: CallOptions): Promise<string | undefined>
   /** Every member, learners included, sorted by id. Asks all of them in parallel. */

@@ -28,6 +28,8 @@ export interface NodeStatus {
   readonly detached: Detached | undefined
   readonly dataDir: string
   readonly dataDirBytes: number
+  /** Undefined in memory. */
+  readonly disk?: DiskSpace | undefined
   readonly leader: LeaderAddress | undefined
   readonly raft: {
     readonly state: 'Leader' | 'Follower' | 'Candidate' | 'Shutdown'
@@ -229,6 +231,10 @@ export interface CheckupFindings {
   readonly unenforcedKeys?: readonly string[]
   /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */
   readonly orphanedRows?: readonly string[]
+  /** Undefined in memory, and on older versions. */
+  readonly disk?: DiskSpace | undefined
+  /** Why a test write to the data directory failed. */
+  readonly diskProblem?: string | undefined
   /** Namespaces from before feature level 5 whose untrusted callers lack limits, each followed by the flags that set them. */
   readonly missingLimits?: readonly string[]
 }
@@ -284,4 +290,11 @@ export interface ActivityService {
   /** The latest slow statements, newest first: reads that ran on this node, and writes that it accepted. */
   slow(): readonly SlowStatement[]
   pulse(): Pulse
+}
+
+/** The file system of a node's data directory. */
+export interface DiskSpace {
+  readonly availableBytes: number
+  /** A leader with less available rejects writes that add data. */
+  readonly reserveBytes: number
 }

@@ -149,3 +149,6 @@ export function checkRevised(found: RevisedLevel): number {
       '("debros backup --all") and restore that into a new cluster',
   )
 }
+
+/** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
+export const CLUSTER_LIMITS_LEVEL = 6

@@ -45,6 +45,7 @@ export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from 
 export {
   AUTO_UPGRADE_LEVEL_MAX,
   BATCH_LEVEL,
+  CLUSTER_LIMITS_LEVEL,
   checkLevel,
   checkRevised,
   FAILURES_LEVEL,

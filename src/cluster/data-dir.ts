@@ -43,6 +43,7 @@ import {
   writeFounding,
   writeIdentity,
 } from '../raft/index.ts'
+import { adjustBallast } from './disk/ballast.ts'
 
 export interface DataDir {
   readonly kind: 'directory' | 'memory'
@@ -126,6 +127,7 @@ async function openDirectory(
       { cause: error },
     )
   }
+  await adjustBallast(path).catch(() => {}) // opening the log reports what is wrong with the directory
   // Opened first because of its lock: only the process that holds it may read the rest.
   const raft = await openLogDirectory(join(path, 'raft'), { groupId: GROUP })
   if (raft.isConverted) {

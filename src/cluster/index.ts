@@ -26,6 +26,7 @@ export {
   WRITE_QUEUE_BYTES_MAX,
   WRITE_QUEUE_DRAIN_MS,
 } from './defaults.ts'
+export { DiskReserve, diskFull } from './disk/disk-reserve.ts'
 export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'

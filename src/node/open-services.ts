@@ -23,6 +23,7 @@ import {
   ClusterChanges,
   type ClusterSecret,
   type DataDir,
+  DiskReserve,
   FeatureLevel,
   Integrity,
   JoinResponder,
@@ -138,8 +139,20 @@ function createLogParts(
   const logTime = new LogTime({ consensus, kv, logger })
   const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
   const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
+  const disk = new DiskReserve({ consensus, dataDir, logger: nodeLogger })
   return {
-    core: { ...writing, selfId, stateMachine, sql, kv, authorizer, counters, timing, logger: nodeLogger },
+    core: {
+      ...writing,
+      disk,
+      selfId,
+      stateMachine,
+      sql,
+      kv,
+      authorizer,
+      counters,
+      timing,
+      logger: nodeLogger,
+    },
     integrity: new Integrity(
       {
         consensus,
@@ -296,7 +309,7 @@ function createCluster(
   const leaderPriority = new LeaderPriority(
     {
       ...core,
-      isReady: () => cluster.ready && consensus.resumed,
+      isReady: () => cluster.ready && consensus.resumed && (consensus.isLeader || !core.disk.isBelow(2)),
       isDiverged: () => stateMachine.integrity?.diverged.includes(selfId) ?? false,
       isConnected: (peerId) => network.host.connection(peerId) !== undefined,
       logger,
@@ -407,6 +420,11 @@ async function startServices(
   cleanup.add('feature level', () => featureLevel.stop())
   identity.start()
   cleanup.add('identity', () => identity.stop())
+  await parts.disk.watch({
+    checkups: () => parts.cluster.checkups(),
+    touch: (limits) => parts.system.write([{ sql: 'SELECT 1', named: {} }], limits),
+  })
+  cleanup.add('disk reserve', () => parts.disk.stop())
   parts.quotas.start()
   cleanup.add('quotas', () => parts.quotas.stop())
   cleanup.add('feeds', () => feeds.end())

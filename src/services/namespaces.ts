@@ -2,6 +2,7 @@
 import { type Authorizer, checkPermission, isBound, type Principal, permits } from '../api/access/index.ts'
 import {
   type CallOptions,
+  DEFAULT_LIMITS,
   type Erased,
   LIMIT_NAMES,
   LIMITS,
@@ -25,6 +26,7 @@ import {
   WALLETS_DEFAULTS,
 } from '../auth/index.ts'
 import {
+  CLUSTER_LIMITS_LEVEL,
   checkNamespace,
   DEFAULT_NAMESPACE,
   DebrosError,
@@ -83,6 +85,8 @@ export class Namespaces {
       const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
       return this.#describe(name, claimed, stored, await this.#components.usage(claimed))
     }
+    if (name === DEFAULT_LIMITS)
+      return this.#describe(name, [...names], stored, await this.#components.usage([...names]))
     if (names.has(name)) return this.#describe(name, [name], stored, await this.#components.usage([name]))
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
   }
@@ -94,6 +98,8 @@ export class Namespaces {
     const names = checkChanges(namespace, changes)
     await this.#catchUp(options)
     await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
+    if (namespace === DEFAULT_LIMITS)
+      await featureLevel.require(CLUSTER_LIMITS_LEVEL, limitsOf(options), 'default limits')
     const current = identity.tenants.limitsOf(namespace)
     if (names.length === 0) return current
     const isOperator = this.#isOperator(principal)
@@ -153,7 +159,8 @@ export class Namespaces {
 
   /** Returns the principal of the call. Throws `NAMESPACE_INVALID` and `NOT_AUTHORIZED`. */
   #authorize(name: string, options: CallOptions): Principal {
-    if (name !== WALLETS_SHARE) return this.#components.identity.requireAdmin(checkNamespace(name), options)
+    if (name !== WALLETS_SHARE && name !== DEFAULT_LIMITS)
+      return this.#components.identity.requireAdmin(checkNamespace(name), options)
     const principal = principalIn(options)
     if (this.#isOperator(principal)) return principal
     throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)

@@ -3,12 +3,13 @@
  * just before it proposes an entry. It knows the size of keys and messages, so it rejects them itself, and reserves space
  * for those in flight. The growth of a database is only known afterwards, so a SQL entry carries the largest allowed size,
  * and is rolled back beyond it. That size is absolute, so concurrent writes to a database share the free space.
+ * The room on the leader's disk is one more quota.
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
-import { DebrosError, TENANT_LEVEL } from '../../base/index.ts'
+import { CLUSTER_LIMITS_LEVEL, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
-import type { FeatureLevel } from '../../cluster/index.ts'
+import { type DiskReserve, diskFull, type FeatureLevel } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
 import {
   isDatabaseFull,
@@ -30,6 +31,10 @@ const INTERVAL_MS = 1_000
  */
 const DELETION_SLACK = 1 / 4
 const DEVICES_SLACK_BYTES = 1024 * 1024
+/** The part of the disk's reserve that only deletions may use. */
+const DELETIONS_ONLY = 1 / 2
+
+type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
 
 /** The id of a write's restricted caller, or else the empty string. A write without a payer is exempt from quotas. */
 export type Payer = string | undefined
@@ -41,6 +46,7 @@ export function payerFor(caller: RowCaller | undefined): string {
 interface QuotasComponents extends DailyBytesComponents {
   readonly sql: SqlMachine
   readonly identity: Identity
+  readonly disk: DiskReserve
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
 }
 
@@ -51,6 +57,8 @@ export class Quotas extends BackgroundJob {
   readonly #reserved = new Map<string, number>()
   /** The ids of their requests. */
   readonly #inFlight = new Set<string>()
+  /** The sizes of databases whose growth was last charged to the disk. */
+  readonly #countedBytes = new Map<string, number>()
   /** The size of the wallets' namespaces as of this interval's first write, without the `active` ones, written to since. */
   #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
 
@@ -63,6 +71,7 @@ export class Quotas extends BackgroundJob {
   protected async run(): Promise<void> {
     await repeat(INTERVAL_MS, this.signal, async () => {
       this.#wallets = undefined
+      this.#countedBytes.clear()
       // Every node counts in advance, so that writes need not wait for it after an election.
       if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
       await this.#daily.save({ timeoutMs: INTERVAL_MS }).catch(() => {}) // another node may lead now
@@ -71,6 +80,16 @@ export class Quotas extends BackgroundJob {
 
   get #isInForce(): boolean {
     return this.#components.featureLevel.inForce >= TENANT_LEVEL
+  }
+
+  get #diskRoom(): number {
+    const { featureLevel, disk } = this.#components
+    return featureLevel.inForce < CLUSTER_LIMITS_LEVEL ? Infinity : disk.roomBytes
+  }
+
+  /** For the leader: throws `DISK_FULL` unless its disk has room for these bytes. */
+  takeDisk(bytes: number): void {
+    if (this.#diskRoom < Infinity) this.#components.disk.take(bytes)
   }
 
   /** For all namespaces that are not empty, as this node has applied them. */
@@ -105,6 +124,12 @@ export class Quotas extends BackgroundJob {
     const tenant = this.#tenantOf(namespace, payer)
     let bytes = writtenBy(command)
     this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
+    if (this.#diskRoom < Infinity) {
+      const { disk, kv } = this.#components
+      const growth =
+        bytes <= disk.roomBytes || disk.isBelow(DELETIONS_ONLY) ? bytes : await growthOf(command, kv)
+      if (!kv.hasApplied(id)) disk.take(growth)
+    }
     if (tenant === undefined) return await propose()
     const roomNow = await this.#roomFor(tenant, payer)
     // Only a write that would not fit pays for looking up the values that it replaces.
@@ -128,9 +153,48 @@ export class Quotas extends BackgroundJob {
     else this.#reserved.set(namespace, bytes)
   }
 
-  /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` if the entry exceeded it. */
-  async grow<T extends { readonly result: readonly SqlResult[] }>(
-    request: Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>,
+  /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` or `DISK_FULL` beyond it. */
+  grow<T extends { readonly result: readonly SqlResult[] }>(
+    request: GrowingRequest,
+    payer: Payer,
+    propose: (databaseBytesMax?: number) => Promise<T>,
+  ): Promise<T> {
+    const isFree = payer === undefined || this.#diskRoom === Infinity
+    return this.#growInQuota(
+      request,
+      payer,
+      isFree ? propose : (max) => this.#growOnDisk(request, max, propose),
+    )
+  }
+
+  async #growOnDisk<T extends { readonly result: readonly SqlResult[] }>(
+    { namespace, statements = [], device }: GrowingRequest,
+    quotaMax: number | undefined,
+    propose: (databaseBytesMax?: number) => Promise<T>,
+  ): Promise<T> {
+    const { sql, disk } = this.#components
+    const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
+    // The entry's limit decides. The text only keeps hopeless writes from filling the reserve with their log.
+    const isHopeless = () =>
+      !has(/\b(?:delete\s+from|drop)\b/i) &&
+      (disk.isBelow(DELETIONS_ONLY) || has(/^\s*(?:insert|replace)\b/i))
+    if (disk.roomBytes === 0 && (device !== undefined || isHopeless()))
+      throw diskFull({ retryable: device !== undefined })
+    const before = sql.usedBytes(namespace)
+    const slackBytes = statements.every(onlyDeletes) ? (disk.space?.availableBytes ?? 0) * DELETION_SLACK : 0
+    const diskMax = before + disk.roomBytes + Math.floor(slackBytes)
+    // An offline write that exceeded the limit would be rejected for good.
+    const isTighter = device === undefined && diskMax < (quotaMax ?? Infinity)
+    const outcome = await propose(isTighter ? diskMax : quotaMax)
+    // Concurrent writes see each other's growth, which must count once.
+    disk.spend(sql.usedBytes(namespace) - Math.max(before, this.#countedBytes.get(namespace) ?? 0))
+    this.#countedBytes.set(namespace, sql.usedBytes(namespace))
+    if (isTighter && isDatabaseFull(outcome.result)) throw diskFull()
+    return outcome
+  }
+
+  async #growInQuota<T extends { readonly result: readonly SqlResult[] }>(
+    request: GrowingRequest,
     payer: Payer,
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {

@@ -1,6 +1,7 @@
 /** Tells services whose fair share a request uses and which limits apply to it, and enforces request rates. */
 import { Allowance, ownerName, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import {
+  DEFAULT_LIMITS,
   formatLimit,
   LIMIT_NAMES,
   LIMITS,
@@ -8,7 +9,7 @@ import {
   type NamespaceLimits,
   WALLETS_SHARE,
 } from '../../api/index.ts'
-import { DebrosError, type Holder, TIMING, type Timing } from '../../base/index.ts'
+import { DebrosError, type Holder, SYSTEM_NAMESPACE, TIMING, type Timing } from '../../base/index.ts'
 import { type LogSharer, namespaceDeleted } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
@@ -144,7 +145,7 @@ export class Tenants {
 
   #resolve(namespace: string, isClaimed: boolean): Resolved {
     if (!this.#isInForce()) return UNLIMITED
-    const key = isClaimed || this.stored.has(namespace) ? namespace : ''
+    const key = isClaimed || namespace === SYSTEM_NAMESPACE || this.stored.has(namespace) ? namespace : ''
     const known = this.#resolved.get(key)
     if (known !== undefined) return known
     const defaults = this.defaultsOf(namespace)
@@ -165,8 +166,14 @@ export class Tenants {
 
   defaultsOf(namespace: string): NamespaceLimits {
     if (namespace === WALLETS_SHARE) return WALLETS_DEFAULTS
-    const defaults = this.#logins.claimIn(namespace) === undefined ? callerDefaults : claimedDefaults
-    return defaults(this.#readTimeMs)
+    const builtIn = callerDefaults(this.#readTimeMs)
+    if (namespace === SYSTEM_NAMESPACE) return builtIn
+    const chosen = this.stored.of(DEFAULT_LIMITS, builtIn)
+    if (this.#logins.claimIn(namespace) === undefined) return chosen
+    // Anybody can claim a namespace, so generous defaults must not raise its limits.
+    const claimed = claimedDefaults(this.#readTimeMs)
+    const lower = LIMIT_NAMES.filter((name) => (chosen[name] ?? Infinity) < (claimed[name] ?? Infinity))
+    return { ...claimed, ...Object.fromEntries(lower.map((name) => [name, chosen[name]])) }
   }
 
   /** The defaults from which the upgrade has exempted the namespace, and about which nobody has decided since. */

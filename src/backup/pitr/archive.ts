@@ -6,9 +6,9 @@
  * A killed process loses what it had not written. The next one applies these entries again. If they have left the log
  * meanwhile, or came in a snapshot, they are missing here; other nodes have them.
  */
-import { statfs } from 'node:fs/promises'
 import type { ArchiveStatus, FoundMoment } from '../../api/index.ts'
 import { assert, errorMessage, type Logger, paced } from '../../base/index.ts'
+import { diskSpaceOf } from '../../base/system/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts'
 import { type ArchiveFiles, bytesSinceSnapshot, lastIndexIn, spansOf } from './base-snapshots.ts'
@@ -24,7 +24,7 @@ const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
 /** After a failure, and twice as long after each further one: an attempt may write gigabytes before it finds no room. */
 const BASE_RETRY_MS = { first: 10 * 60_000, max: 24 * 3_600_000 }
 /** How often to compare the archive with the disk. */
-const LIMIT_MS = 60_000
+const LIMIT_MS = 1_000
 /** How long a corrupt file counts as a problem. The gap that it leaves stays in the spans. */
 const CORRUPTION_SHOWN_MS = 24 * 3_600_000
 /** How often to look for expired files, at most. */
@@ -238,9 +238,9 @@ export class Archive {
 
   /** It leaves at least as much free as it takes, so that the log always has room. */
   async #bytesMax(store: ArchiveStore): Promise<number> {
-    const { bsize, blocks, bavail } = await statfs(this.#init.directory)
-    const share = (blocks * bsize * this.#init.diskPercent) / 100
-    return Math.floor(Math.min(share, (store.bytes + bavail * bsize) / 2))
+    const { totalBytes, availableBytes } = await diskSpaceOf(this.#init.directory)
+    const share = (totalBytes * this.#init.diskPercent) / 100
+    return Math.floor(Math.min(share, (store.bytes + availableBytes) / 2))
   }
 
   /** A new base snapshot makes it possible to delete older ones, and to restore what comes after a gap. */
@@ -289,8 +289,9 @@ export class Archive {
     const distrusted = this.#distrusted
     const state = await take()
     try {
+      const { availableBytes } = await diskSpaceOf(this.#init.directory)
       // The old one and the new one are there at the same time.
-      const bytesMax = (this.#limit?.bytes ?? Number.POSITIVE_INFINITY) / 2
+      const bytesMax = Math.min(this.#limit?.bytes ?? Infinity, availableBytes) / 2
       const { signal } = this.#lifetime
       const base = await store.writeBase(state, { timeMs: this.#now(), bytesMax, signal })
       await this.#inTurn(async () => {

@@ -4,6 +4,7 @@ export {
   certificatesInUse,
   type TlsMaterial,
 } from './certificate-files.ts'
+export { diskSpaceOf } from './disk-space.ts'
 export { randomLatin1, randomUint32 } from './random.ts'
 export { abortable, BackgroundJob, pause, repeat } from './repeat.ts'
 export {

@@ -24,11 +24,13 @@ type Action = (call: Call, name: string) => Promise<number> | Promise<void>
 
 const HELP = `
 Usage is the sum over the nodes that respond, since each started. The name _wallets stands for all namespaces that
-wallets have claimed. Limits that you do not name stay unchanged, and "none" removes one.
+wallets have claimed, and '*' for the defaults of all namespaces.
+Limits that you do not name stay unchanged, and "none" removes one.
 
 Examples:
   $ debros namespace list
   $ debros namespace limit shop --storage 1GB --write-time 100ms --caller-daily-writes none
+  $ debros namespace limit '*' --write-time 1s
   $ debros namespace limit _wallets --storage 20GiB
   $ debros namespace delete shop-test
   $ debros namespace erase shop    after you have deleted a user's rows

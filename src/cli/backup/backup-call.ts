@@ -38,3 +38,7 @@ export async function isUnknownNamespace(
   answer.discard()
   return answer.status === 404
 }
+
+export const SAVE_NEW_SECRET =
+  "If this is a new cluster, save the cluster.secret of its data directory off the nodes now. It decrypts this cluster's " +
+  'backups and archive, unless you have set recipients. Keep the old key for the old backups.'

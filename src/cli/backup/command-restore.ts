@@ -11,7 +11,7 @@ import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { loadFile } from '../shell/commands-data.ts'
 import { asArray, askJson, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
-import { type BackupCall, isUnknownNamespace, withEndpoint } from './backup-call.ts'
+import { type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET, withEndpoint } from './backup-call.ts'
 import { keyFileOption, readKey } from './command-backup.ts'
 import type { PitrOptions } from './restore-archive.ts'
 import { atOption, parseIndex } from './restore-point.ts'
@@ -112,7 +112,7 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   const what = names.length === 1 ? `the namespace ${names[0]}` : `${names.length} namespaces`
   const access =
     restored.access === 'taken'
-      ? `API keys and rights are those of ${made} UTC. Repeat any later revocations ("debros key list").`
+      ? `API keys and rights are those of ${made} UTC. Repeat any later revocations ("debros key list").\n${SAVE_NEW_SECRET}`
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
 }

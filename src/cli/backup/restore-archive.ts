@@ -17,7 +17,7 @@ import {
   withOfflineArchive,
   withReplay,
 } from './archive-source.ts'
-import { type BackupCall, isUnknownNamespace } from './backup-call.ts'
+import { type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
 import { formatLocalTime, type GivenRestorePoint } from './restore-point.ts'
 
 export interface PitrOptions {
@@ -86,6 +86,7 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
   const names = namespaces.map(({ name }) => name).join(', ')
   io.out(`Restored everything as it was after ${describe(replayed)}: ${names || 'nothing was there'}`)
   io.out('Repeat any later revocations ("debros key list").')
+  io.out(SAVE_NEW_SECRET)
 }
 
 async function restoreNamespace(

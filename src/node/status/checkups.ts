@@ -14,6 +14,7 @@ import { certificatesInUse } from '../../base/system/index.ts'
 import {
   type Consensus,
   type DataDir,
+  type DiskReserve,
   type FeatureLevel,
   NODE_INFO_TIMEOUT_MS,
   type NodeStateMachine,
@@ -36,6 +37,7 @@ export interface CheckupComponents {
   readonly host: Pick<PeerHost, 'connection'>
   readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
+  readonly disk: Pick<DiskReserve, 'space'>
   readonly isReady: () => boolean
   readonly stateMachine: Pick<NodeStateMachine, 'integrity'>
   readonly outbound: Pick<Outbound, 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
@@ -114,7 +116,10 @@ export class Checkups {
   async #own(): Promise<CheckupAnswer> {
     const { consensus, host, members, dataDir, isReady, outbound, archive, endUsers } = this.#components
     const since = performance.now()
-    const diskMs = await dataDir.measureDisk()
+    const written = await dataDir.measureDisk().then(
+      (diskMs) => ({ diskMs }),
+      (error: NodeJS.ErrnoException) => ({ diskMs: 0, diskProblem: error.code ?? errorMessage(error) }),
+    )
     const { commit, applied } = consensus.status
     // Whoever may read a namespace may ask for this.
     const leftOut = outbound.backsUpAll
@@ -125,7 +130,8 @@ export class Checkups {
     return {
       version: this.#init.version,
       ready: isReady(),
-      diskMs,
+      ...written,
+      disk: this.#components.disk.space,
       diverged: this.#components.stateMachine.integrity?.diverged.includes(this.#init.selfId) ?? false,
       behind: Math.max(0, commit - applied),
       connected: members.list().flatMap(({ id, peerId }) => (host.connection(peerId) ? [id] : [])),

@@ -53,6 +53,7 @@ export interface ClusterComponents {
   readonly kv: KvMachine
   readonly stateMachine: NodeStateMachine
   readonly dataDir: DataDir
+  readonly disk: CheckupComponents['disk']
   readonly backups: Pick<ClusterBackups, 'backup' | 'restore'>
   readonly database: Pick<SqlService, 'branch'>
   readonly archive: ArchiveService | undefined
@@ -226,6 +227,10 @@ export class Cluster implements ClusterService {
     return this.#components.changes.finalize(options)
   }
 
+  get disk(): NodeStatus['disk'] {
+    return this.#components.disk.space
+  }
+
   async snapshot({ trailingEntries, ...options }: SnapshotOptions = {}): Promise<SnapshotTaken> {
     const limits = limitsOf({ timeoutMs: SNAPSHOT_TIMEOUT_MS, ...options })
     return { taken: await this.#components.consensus.takeSnapshot(trailingEntries, limits) }
@@ -273,6 +278,7 @@ export class Cluster implements ClusterService {
       detached: this.detached,
       dataDir: dataDir.location,
       dataDirBytes,
+      disk: this.disk,
       leader: this.leader(),
       raft: {
         state: STATE_NAMES[raft.role],

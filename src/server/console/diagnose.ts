@@ -48,6 +48,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...quorum(checkups, answering),
     ...silent(checkups, answering),
     ...answering.filter(({ found }) => found.diverged).map(diverged),
+    ...answering.flatMap(diskSpace),
     ...addresses(checkups),
     ...links(answering),
     ...versions(answering),
@@ -104,6 +105,28 @@ function diverged({ id }: Answering): Finding {
     problem: `the data of ${id} is corrupt, or differs from that of other members`,
     next: 'a majority with intact data repairs the node. If the problem persists, restore the namespaces named in its log (docs/operating/recovery.md)',
   }
+}
+
+function diskSpace({ id, leader, found: { disk, diskProblem } }: Answering): Finding[] {
+  if (disk === undefined || disk.availableBytes >= 2 * disk.reserveBytes) {
+    const problem = `${id} cannot write to its data directory: ${diskProblem}`
+    return diskProblem
+      ? [{ kind: 'disk', problem, next: 'check the disk, its quota and its permissions' }]
+      : []
+  }
+  const [free, reserve] = [disk.availableBytes, disk.reserveBytes].map((bytes) => Math.floor(bytes / 2 ** 20))
+  const state = disk.availableBytes < disk.reserveBytes ? 'full' : 'nearly full'
+  const effect = leader
+    ? `Below ${reserve} MiB, writes that add data are rejected`
+    : 'The node stops when none is left'
+  const problem = `the disk of ${id} is ${state}: ${free} MiB are free. ${effect}`
+  return [
+    {
+      kind: 'disk',
+      problem,
+      next: 'enlarge the disk, or delete data (docs/operating/recovery.md#full-disk)',
+    },
+  ]
 }
 
 function addresses(checkups: readonly Checkup[]): Finding[] {

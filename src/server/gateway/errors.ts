@@ -86,6 +86,7 @@ export function gatewayErrorReply(error: unknown): ShortReply {
   if (outcome !== 'not-applied') return reply(OUTCOME_UNKNOWN, body)
   // Callers must not learn the addresses of nodes. The log contains them.
   if (code === 'PEER_UNREACHABLE') return reply(503, { error: 'no node is responding', code })
+  if (code === 'DISK_FULL') return reply(507, body)
   if (code === 'LIMIT_EXCEEDED') return reply(retryable ? 429 : 422, body)
   const known = STATUS[code] ?? (TOO_LARGE.test(code) ? 413 : undefined)
   const isInput = /^(?:FEED|KV|PUBSUB)_/.test(code) && !retryable

@@ -87,6 +87,7 @@ export function failureReply(error: unknown, asked: Asked, prefix = ''): HttpRep
   const isSettled = asked === 'read' || error.outcome === 'not-applied'
   const text = (isSettled ? mapping.text : mapping.unknownText) ?? error.message
   if (!isSettled) return asked === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
+  if (error.code === 'DISK_FULL') return errorReply(507, text)
   if (error.code === 'LIMIT_EXCEEDED') {
     return error.retryable ? errorReply(429, text, { 'retry-after': '1' }) : errorReply(422, text)
   }

@@ -163,6 +163,7 @@ export class LoadSteps {
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
     const request = step.step === 'commit' ? { ...name, timeMs } : undefined
     const countTime = (ms: number) => identity.tenants.usage.add(step.namespace, 'writeTimeMs', ms)
+    if ('data' in step) quotas.takeDisk(step.data.length)
     if ('data' in step) identity.tenants.usage.add(step.namespace, 'writtenBytes', step.data.length)
     const { result, index } = await quotas.grow(step, request && payer, (databaseBytesMax) => {
       const command = { kind: 'load', request, load: { ...load, databaseBytesMax } } as const

@@ -128,7 +128,7 @@ function openError(path: string, error: unknown): RaftStorageError {
   return new RaftStorageError(
     'DATA_DIR_UNREADABLE',
     `cannot open ${path}: ${errorMessage(reason)}. Check that the directory exists, belongs to this user and is on a ` +
-      'healthy disk with free space; a node whose directory is lost can rejoin as a new member with an empty one',
+      'healthy disk with free space. Do not empty it: it may hold the only copy',
     { path, cause: error },
   )
 }

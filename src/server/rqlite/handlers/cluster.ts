@@ -89,6 +89,10 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
     if (failure !== undefined) return `db not ok: ${failure}`
   }
   lines.push('[+]db ok')
+  const { availableBytes = Infinity, reserveBytes = 0 } = cluster.disk ?? {}
+  if (availableBytes < reserveBytes / 100) return 'disk exhausted'
+  // Still ready, because a load balancer must keep sending reads and deletions.
+  if (availableBytes < reserveBytes) lines.push('[+]disk full: only its reserve is left')
   return undefined
 }
 

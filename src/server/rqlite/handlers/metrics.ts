@@ -58,6 +58,16 @@ const METRICS: readonly Metric[] = [
     read: ({ dataDirBytes }) => dataDirBytes,
   },
   {
+    name: 'debros_disk_available_bytes',
+    help: 'Free space on the file system of the data directory',
+    read: ({ disk }) => disk?.availableBytes,
+  },
+  {
+    name: 'debros_disk_reserve_bytes',
+    help: 'With less free space, a leader rejects writes that add data',
+    read: ({ disk }) => disk?.reserveBytes,
+  },
+  {
     name: 'debros_proxy_up',
     help: 'The SOCKS5 proxy answered when it was last needed: 1, else 0; absent without one',
     read: ({ proxy }) => (proxy === undefined ? undefined : Number(proxy.reachable)),

@@ -1,0 +1,19 @@
+import { statfs } from 'node:fs/promises'
+
+const MIB = 1024 * 1024
+/** The smallest holds a few segments of the log, and the pages that a deletion changes. */
+const RESERVE = { share: 1 / 10, bytesMin: 48 * MIB, bytesMax: 512 * MIB }
+
+/** The space on a directory's file system. Data must not grow into the last `reserveBytes`. */
+export async function diskSpaceOf(
+  directory: string,
+): Promise<Record<'totalBytes' | 'availableBytes' | 'reserveBytes', number>> {
+  const { bsize, blocks, bavail } = await statfs(directory)
+  const totalBytes = blocks * bsize
+  const reserve = Math.min(
+    Math.max(totalBytes * RESERVE.share, RESERVE.bytesMin),
+    RESERVE.bytesMax,
+    totalBytes / 2,
+  )
+  return { totalBytes, availableBytes: bavail * bsize, reserveBytes: Math.floor(reserve) }
+}

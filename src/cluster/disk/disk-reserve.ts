@@ -1,0 +1,160 @@
+/**
+ * Keeps the end of the disk free, so that a full node can still log deletions. Every node watches its own disk and trims
+ * its log. Only the leader's disk limits writes, through `Quotas`, so no replica's disk decides what an entry does.
+ */
+import type { Checkup, DiskSpace } from '../../api/index.ts'
+import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
+import type { Consensus } from '../consensus.ts'
+import type { DataDir } from '../data-dir.ts'
+import { adjustBallast } from './ballast.ts'
+
+/** No write fills this much between two measurements, so with more room they need no limit. */
+const PLENTY_BYTES = 2 * 1024 ** 3
+const MEASURE_MS = { plenty: 1_000, scarce: 100 }
+/** Short-lived nodes with plenty of room are spared writing the ballast. */
+const BALLAST_AFTER_MS = 10 * 60_000
+const RELIEVE_MS = 1_000
+const HAND_OVER_MS = 5_000
+const LIMITS = { timeoutMs: 60_000 }
+/** Freed pages stay while the last two snapshots use them, and so do those that compaction then moves. */
+const SNAPSHOTS_TO_FREE = 8
+
+interface DiskReserveComponents {
+  readonly consensus: Consensus
+  readonly dataDir: Pick<DataDir, 'kind' | 'location'>
+  readonly logger: Logger
+}
+
+/** Services that are created later. */
+interface Relief {
+  readonly checkups: () => Promise<readonly Checkup[]>
+  /** Commits an entry without effect, because each snapshot needs a new one. */
+  readonly touch: (limits: typeof LIMITS) => Promise<unknown>
+}
+
+export class DiskReserve extends BackgroundJob {
+  readonly #components: DiskReserveComponents
+  #relief: Relief | undefined
+  /** Undefined in memory, and on file systems that report no size. */
+  space: DiskSpace | undefined
+  /** Growth that may only be in memory so far, and the part of it that a snapshot at `index` has stored. */
+  #unsavedBytes = 0
+  #saving = { index: 0, bytes: 0 }
+  #snapshotsDue = SNAPSHOTS_TO_FREE
+  #relievedMs = 0
+  #askedMs = -Infinity
+
+  constructor(components: DiskReserveComponents) {
+    super()
+    this.#components = components
+  }
+
+  async watch(relief: Relief): Promise<void> {
+    if (this.#components.dataDir.kind === 'memory') return
+    this.#relief = relief
+    await this.#measure(false)
+    this.start()
+  }
+
+  /** By how much the data may grow. Infinity: by more than any write adds. */
+  get roomBytes(): number {
+    if (this.space === undefined) return Infinity
+    const bytes = this.space.availableBytes - this.space.reserveBytes - this.#unsavedBytes
+    return bytes > PLENTY_BYTES ? Infinity : Math.max(0, bytes)
+  }
+
+  /** Whether less than this many reserves are available. */
+  isBelow(reserves: number): boolean {
+    return this.space !== undefined && this.space.availableBytes < reserves * this.space.reserveBytes
+  }
+
+  /** Call this for each write while the room is finite, also for deletions. */
+  spend(bytes: number): void {
+    this.#unsavedBytes += Math.max(0, bytes)
+    this.#snapshotsDue = SNAPSHOTS_TO_FREE
+  }
+
+  /** Spends the bytes, or throws if they do not fit. */
+  take(bytes: number): void {
+    if (bytes > this.roomBytes) throw diskFull()
+    this.spend(bytes)
+  }
+
+  protected async run(): Promise<void> {
+    const sinceMs = performance.now()
+    let relieving: Promise<void> | undefined
+    while (await pause(MEASURE_MS[this.roomBytes < Infinity ? 'scarce' : 'plenty'], this.signal)) {
+      await this.#measure(this.roomBytes < Infinity || performance.now() - sinceMs > BALLAST_AFTER_MS)
+      if (relieving !== undefined) continue
+      relieving = this.#relieve()
+        .catch((error: unknown) => this.#note(error))
+        .finally(() => {
+          relieving = undefined
+        })
+    }
+  }
+
+  async #measure(mayCreate: boolean): Promise<void> {
+    const { consensus, dataDir, logger } = this.#components
+    const { snapshot, applied } = consensus.status
+    const [wasLow, wasFull] = [this.isBelow(2), this.isBelow(1)]
+    await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#note(error))
+    const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#note(error))
+    if (!found?.totalBytes) return
+    this.space = { availableBytes: found.availableBytes, reserveBytes: found.reserveBytes }
+    if ((snapshot?.index ?? 0) >= this.#saving.index) {
+      this.#unsavedBytes -= this.#saving.bytes
+      this.#saving = { index: applied, bytes: this.#unsavedBytes }
+    }
+    if (this.isBelow(1) && !wasFull)
+      logger.error({ ...this.space }, 'the disk is full, except for its reserve')
+    else if (this.isBelow(2) && !wasLow) logger.warn({ ...this.space }, 'the disk is nearly full')
+  }
+
+  /** A snapshot stores the unsaved growth, and frees the log and the pages of deleted rows. */
+  async #relieve(): Promise<void> {
+    const { consensus } = this.#components
+    const reserveBytes = this.space?.reserveBytes ?? 0
+    if (this.roomBytes > reserveBytes) return
+    const isUrgent = this.#unsavedBytes > reserveBytes / 4
+    if (!isUrgent && performance.now() < this.#relievedMs + RELIEVE_MS) return
+    this.#relievedMs = performance.now()
+    const isTight = this.roomBytes < reserveBytes / 2
+    if (isTight && consensus.isLeader) await this.#handOver().catch((error: unknown) => this.#note(error))
+    if (consensus.isLeader && isTight && this.#snapshotsDue-- > 0) await this.#relief?.touch(LIMITS)
+    if (isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
+      await consensus.takeSnapshot(0, LIMITS)
+  }
+
+  /** One full disk must not stop a majority that has room. */
+  async #handOver(): Promise<void> {
+    const { consensus, logger } = this.#components
+    const { voters } = consensus.config
+    if (voters.length < 3 || performance.now() < this.#askedMs + HAND_OVER_MS) return
+    this.#askedMs = performance.now()
+    const roomy = ((await this.#relief?.checkups()) ?? []).filter(
+      ({ voter, leader, found }) =>
+        voter &&
+        !leader &&
+        found?.ready &&
+        found.disk &&
+        found.disk.availableBytes > 3 * found.disk.reserveBytes,
+    )
+    const to = roomy[0]?.id
+    if (to === undefined || 2 * roomy.length <= voters.length) return
+    logger.warn({ to }, `transferring leadership to node ${to}, which has more disk space`)
+    await consensus.transferLeadership(to, LIMITS)
+  }
+
+  #note(error: unknown): undefined {
+    this.#components.logger.debug({ error: errorMessage(error) }, 'watching the disk failed, and is retried')
+  }
+}
+
+/** `retryable`: for sync clients, whose writes wait instead of being rejected. */
+export function diskFull({ retryable = false } = {}): DebrosError {
+  const message =
+    "the leader's disk is too full for this write. Reads and deletions still work: delete data, or enlarge the disk"
+  return new DebrosError('DISK_FULL', message, { retryable })
+}
