@@ -100,6 +100,8 @@ export interface ClusterService {
    * Whether this node has started (restore, replay, join), can read its database, and belongs to its cluster.
    */
   readonly ready: boolean
+  /** The feature level in force, as far as this node has applied the log. `finalize` raises it. */
+  readonly featureLevel?: number
   /** Set while this node knows that it is no longer part of its cluster. */
   readonly detached: Detached | undefined
   /** Resolves once everything that the leader had committed at the time of the call is applied here. */

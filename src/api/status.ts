@@ -68,6 +68,8 @@ export interface NodeStatus {
   }
   /** Index of the last entry that changed a database. */
   readonly dbAppliedIndex: number
+  /** The feature level in force. */
+  readonly featureLevel?: number
   readonly applying?: ApplyingEntry | undefined
   /** The namespaces that have kept this node busiest, in that order, and then the rest as `_other`. */
   readonly usage?: readonly (NamespaceUsage & { readonly namespace: string })[]

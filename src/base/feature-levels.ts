@@ -152,3 +152,9 @@ export function checkRevised(found: RevisedLevel): number {
 
 /** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
 export const CLUSTER_LIMITS_LEVEL = 6
+
+/** For operators: the level in force, and whether an upgrade awaits `finalize`. */
+export function describeFeatureLevel(inForce: number, supported: number = NEWEST_LEVEL): string {
+  if (inForce >= supported) return `level ${inForce}`
+  return `level ${inForce}; the upgrade to level ${supported} is pending: run "debros cluster finalize" once every member is upgraded`
+}

@@ -48,6 +48,7 @@ export {
   CLUSTER_LIMITS_LEVEL,
   checkLevel,
   checkRevised,
+  describeFeatureLevel,
   FAILURES_LEVEL,
   FEEDS_LEVEL,
   FIRST_LEVEL,

@@ -212,7 +212,7 @@ test('status, metrics and the console name the entry that keeps the SQL thread b
       () => leader.activity.applying()?.ranForMs > 100 && leader.activity.applying(),
       SOON,
     )
-    const [{ out }, status, metrics, activity] = await Promise.all([
+    const [{ out }, status, metrics, activity, , health] = await Promise.all([
       debros(`status --api ${leader.apiUrl} --timeout 60s`),
       ...['status', 'metrics'].map((path) => ask(path)),
       ...['activity', 'session', 'health'].map((call) => ask(`console/api/${call}`, 'POST')),
@@ -222,6 +222,7 @@ test('status, metrics and the console name the entry that keeps the SQL thread b
     await write
     if (!wasBusy) continue
     expect(out).toMatch(/^Applying: entry \d+ for \S+: namespace busy, caller mallory$/m)
+    expect(JSON.parse(health).features).toMatch(/^Feature level \d+\.$/)
     expect(status).not.toContain('INSERT INTO')
     expect(metrics).toMatch(/^debros_applying_seconds (?!0$)/m)
     expect(JSON.parse(activity).applying).toMatchObject({ namespace: 'busy', caller: 'mallory', sql })

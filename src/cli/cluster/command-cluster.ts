@@ -1,4 +1,6 @@
 import type { Command } from 'commander'
+import { DebrosError, NEWEST_LEVEL } from '../../base/index.ts'
+import type { ClusterClientInit } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
@@ -163,11 +165,34 @@ function addFinalize(parent: Command, io: Io): void {
     .addHelpText('after', FINALIZE_HELP)
     .action(async ({ api, timeout, json, ...options }: ClusterOptions) => {
       const connection = connectionInit(options, io.env)
-      await askAnyNode(api, async (url) => {
-        const client = await openClusterClient({ url, timeoutMs: timeout, ...connection })
-        await client.finalize()
-      })
-      if (json) io.out(JSON.stringify({ finalized: true }))
-      else io.out('the upgrade is final: all members run the new version, and none can be downgraded')
+      const { answer: featureLevel } = await askAnyNode(api, (url) =>
+        finalize({ url, timeoutMs: timeout, ...connection }),
+      )
+      if (json) io.out(JSON.stringify({ finalized: true, featureLevel }))
+      else
+        io.out(
+          `the upgrade is final: all members run the new version, and none can be downgraded (feature level ${featureLevel})`,
+        )
     })
+}
+
+/** Returns the level reached. Success alone proves nothing: an older node reports it once its own newest level is in force. */
+async function finalize(init: ClusterClientInit): Promise<number> {
+  let level = 0
+  const client = await openClusterClient({
+    ...init,
+    fetch: async (...request) => {
+      const response = await (init.fetch ?? fetch)(...request)
+      level = Number(response.headers.get('x-debros-feature-level'))
+      return response
+    },
+  })
+  await client.finalize()
+  if (level >= NEWEST_LEVEL) return level
+  const why = level > 0 ? `is at level ${level}` : 'reports no level, so it runs an older version'
+  throw new DebrosError(
+    'CLUSTER_VERSION_MIXED',
+    `the upgrade to feature level ${NEWEST_LEVEL} is not final: the node at ${init.url} ${why}. Upgrade every member, and retry`,
+    { retryable: true },
+  )
 }

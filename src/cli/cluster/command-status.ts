@@ -1,5 +1,5 @@
 /** `debros status`: shows a node and its cluster, through the HTTP API. */
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, describeFeatureLevel } from '../../base/index.ts'
 import type { ClusterMember, ConnectionInit } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
@@ -98,6 +98,8 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
   const facts: readonly (readonly [string, unknown])[] = [
     ['Node', `${text(at('store.node_id')) || '(not open yet)'} at ${report.url}: ${state}`],
     ['Version', text(at('build.version'))],
+    // Until it has caught up, a node knows only an earlier level.
+    ['Features', report.ready ? featuresLine(asObject(at('store.feature_level'))) : ''],
     ['Leader', text(at('store.leader.node_id')) || paint(io, 'red', 'none')],
     ['Raft', raftLine(at)],
     ['Applying', applyingLine(asObject(at('store.applying')))],
@@ -139,6 +141,11 @@ function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<str
   return index === undefined
     ? ''
     : `entry ${text(index)} for ${text(elapsed)}: namespace ${text(namespace)}${by}`
+}
+
+/** '' for versions that do not report their level. */
+function featuresLine({ in_force: inForce, supported }: Readonly<Record<string, unknown>>): string {
+  return typeof inForce === 'number' ? describeFeatureLevel(inForce, Number(supported)) : ''
 }
 
 function raftLine(at: (path: string) => unknown): string {

@@ -116,6 +116,10 @@ export class Cluster implements ClusterService {
     return this.#ready && this.detached === undefined
   }
 
+  get featureLevel(): number {
+    return this.#components.featureLevel.inForce
+  }
+
   get catchingUp(): boolean {
     return !this.#ready && this.#components.consensus.leaderId !== undefined
   }
@@ -305,6 +309,7 @@ export class Cluster implements ClusterService {
       })),
       snapshots: { location: dataDir.snapshotsLocation, bytes: snapshotBytes, stored },
       dbAppliedIndex: stateMachine.dbAppliedIndex,
+      featureLevel: this.featureLevel,
       applying: sql.applying,
       usage: this.#components.identity.tenants.usage.busiest(),
       outbound: outboundStatus,

@@ -71,6 +71,8 @@ export interface Health {
   readonly findings: readonly { readonly problem: string; readonly next: string }[]
   /** Sentences about backups. */
   readonly backups: readonly string[]
+  /** A sentence about the feature level. Nodes of released versions do not send it. */
+  readonly features?: string
   readonly members: readonly MemberHealth[]
 }
 

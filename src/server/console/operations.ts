@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import type { ArchiveService, Checkup } from '../../api/index.ts'
 import { checkNotFuture } from '../../backup/format/index.ts'
-import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, describeFeatureLevel } from '../../base/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { backupNotes } from './backup-notes.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, check, rawCall } from './call.ts'
@@ -21,7 +21,11 @@ const BACKUP = z.object({ format: z.enum(['binary', 'sql']) })
 export const OPERATION_CALLS: ConsoleRoutes = {
   health: call(undefined, async ({ node, caller, options: { signal, principal } }) => {
     check(caller, 'status')
-    return describeHealth(await node.cluster.checkups({ signal, principal }))
+    const health = describeHealth(await node.cluster.checkups({ signal, principal }))
+    const { ready, featureLevel } = node.cluster
+    // Until it has caught up, a node knows only an earlier level.
+    if (!ready || featureLevel === undefined) return health
+    return { ...health, features: `Feature ${describeFeatureLevel(featureLevel)}.` }
   }),
   history: call(undefined, async ({ node, caller, state }): Promise<NodeHistory> => {
     check(caller, 'status')

@@ -67,6 +67,7 @@ function Members(): JSX.Element {
               <MemberRow key={member.id} {...member} />
             ))}
           </Listing>
+          {data.features && <p class="quiet">{data.features}</p>}
         </>
       )}
     </>

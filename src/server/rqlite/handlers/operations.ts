@@ -96,8 +96,9 @@ export const handleRemove = failing('order', async (context) => {
 
 /** Not in rqlite, whose upgrades cannot be undone. */
 export const handleFinalize = failing('order', async ({ principal, parameters, server, signal }) => {
-  await openNode(server).cluster.finalize({ principal, signal, timeoutMs: parameters.timeoutMs })
-  return emptyReply(200)
+  const { cluster } = openNode(server)
+  await cluster.finalize({ principal, signal, timeoutMs: parameters.timeoutMs })
+  return emptyReply(200, { 'x-debros-feature-level': String(cluster.featureLevel) })
 })
 
 async function readNodeId(context: RequestContext): Promise<string> {

@@ -18,6 +18,7 @@ import {
   exactInteger,
   formatDuration,
   formatHostPort,
+  NEWEST_LEVEL,
 } from '../../../base/index.ts'
 import { type HttpReply, type HttpTlsInit, jsonReply } from '../../http/index.ts'
 import { type RequestContext, type ServerContext, within } from '../context.ts'
@@ -165,6 +166,7 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
     fsm_index: raft.appliedIndex,
     fsm_term: raft.appliedTerm,
     db_applied_index: status.dbAppliedIndex,
+    feature_level: { in_force: status.featureLevel, supported: NEWEST_LEVEL },
     applying: status.applying && describeApplying(status.applying),
     usage: status.usage?.map((one) => ({ namespace: one.namespace, ...describeUsage(one) })),
     raft: describeRaft(status),

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Counters, DebrosError, silentLogger } from '../../../../src/base/index.ts'
+import { Counters, DebrosError, NEWEST_LEVEL, silentLogger } from '../../../../src/base/index.ts'
 import { createRqliteServer } from '../../../../src/server/rqlite/index.ts'
 import { FakeNode, member } from '../../server/rqlite/fake-node.ts'
 import { debros } from '../fake-io.ts'
@@ -234,12 +234,47 @@ test('cluster - wrong use', async () => {
 })
 
 describe('cluster finalize', () => {
+  function reportLevel(node, featureLevel) {
+    const { cluster } = node
+    const status = async () => ({ ...(await cluster.status()), featureLevel })
+    Object.defineProperty(node, 'cluster', {
+      value: { ...cluster, featureLevel, status },
+      configurable: true,
+    })
+  }
+
   test('says that there is no way back', async () => {
     const { node, api } = await cluster()
+    reportLevel(node, NEWEST_LEVEL)
     const { code, out, error } = await debros(['cluster', 'finalize', '--api', api])
     expect([code, error]).toEqual([0, ''])
-    expect(out).toBe('the upgrade is final: all members run the new version, and none can be downgraded')
+    expect(out).toBe(
+      `the upgrade is final: all members run the new version, and none can be downgraded (feature level ${NEWEST_LEVEL})`,
+    )
     expect(node.asked).toEqual([{ finalize: true, timeoutMs: 30_000 }])
+  })
+
+  test.each([
+    [undefined, 'runs an older version'],
+    [5, 'is at level 5'],
+  ])('success at level %s - is a failure', async (featureLevel, why) => {
+    const { node, api } = await cluster()
+    reportLevel(node, featureLevel)
+    expect(await debros(['cluster', 'finalize', '--api', api])).toEqual({
+      code: 1,
+      out: '',
+      error: expect.stringContaining(why),
+    })
+  })
+
+  test('status - shows that it is pending', async () => {
+    const { node, api } = await cluster()
+    const at = async (featureLevel) => {
+      reportLevel(node, featureLevel)
+      return (await debros(['status', '--api', api])).out
+    }
+    expect(await at(5)).toMatch(/Features: level 5; .* pending: run "debros cluster finalize"/)
+    expect(await at(NEWEST_LEVEL)).toContain(`Features: level ${NEWEST_LEVEL}\n`)
   })
 
   test('a member that is behind - the reason is shown', async () => {
