@@ -19,7 +19,7 @@ Order of precedence: flags, environment variables, the \`--config\` file, defaul
 
 \`\`\`sh
 debros config init - > my.yaml   # write an annotated file
-debros config validate my.yaml   # check a file
+debros config validate my.yaml   # check a file, and the files that it names
 debros config print              # show the effective settings
 \`\`\`
 

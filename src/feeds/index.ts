@@ -4,7 +4,7 @@ export {
   createChangeCaptureConfig,
   readChangeCaptureConfig,
 } from './cdc/change-capture-config.ts'
-export { openChangeEndpoint } from './cdc/change-endpoint.ts'
+export { openChangeEndpoint, tlsOptions } from './cdc/change-endpoint.ts'
 export { ChangeSender, declareChangeCounters } from './cdc/change-sender.ts'
 export { ChangeSwitch } from './cdc/change-switch.ts'
 export { logName } from './core/cursor.ts'

@@ -2,6 +2,7 @@ export {
   CertificateFiles,
   type CertificatePaths,
   certificatesInUse,
+  describeValidity,
   type TlsMaterial,
 } from './certificate-files.ts'
 export { diskSpaceOf } from './disk-space.ts'

@@ -91,11 +91,17 @@ function addValidate(parent: Command, io: Io, finish: (code: number) => void): v
     .summary('check a configuration file')
     .description('Validates a file as "debros node --config" would on this machine, and lists all problems.')
     .argument('<file>', 'YAML file')
-    .action((file: string) => {
+    .action(async (file: string) => {
       try {
-        const { warnings } = readConfig({ file, env: io.env })
-        for (const warning of warnings) io.error(`warning: ${warning}`)
-        io.out(`${file}: valid`)
+        const { config, warnings } = readConfig({ file, env: io.env })
+        const warn = (warning: string): void => io.error(`warning: ${warning}`)
+        warnings.forEach(warn)
+        // Imported here, so that help and invalid command lines do not wait for the servers.
+        const { checkFiles } = await import('./check-files.ts')
+        const problems = await checkFiles(config, io.env, warn)
+        if (problems.length === 0) return io.out(`${file}: valid`)
+        io.error(['debros: invalid config:', ...problems].join('\n  '))
+        finish(EXIT_FAILURE)
       } catch (error) {
         if (!(error instanceof ConfigError)) throw error
         // An invalid file is this command's result, not a usage error.

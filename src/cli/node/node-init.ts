@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { readCredentialsFile } from '../../api/access/index.ts'
 import { DebrosError, formatHostPort, type Logger, parseHostPort } from '../../base/index.ts'
-import type { Environment } from '../../base/system/index.ts'
+import { type Environment, readServiceFile } from '../../base/system/index.ts'
 import {
   type Checked,
   type GatewaySection,
@@ -130,14 +130,41 @@ export async function readOutboundInit(
   // Imported here, so that commands without a node do not wait for libp2p and the engine.
   const backup = await import('../../backup/index.ts')
   const { readChangeCaptureConfig } = await import('../../feeds/index.ts')
-  const read = async <T>(source: string | undefined, reader: (source: string, env: Environment) => T) =>
-    source === undefined ? undefined : await reader(source, env)
+  const read = async <T>(
+    source: string | undefined,
+    reader: (source: string, env: Environment) => Promise<T>,
+  ) => (source === undefined ? undefined : await readExpanded(source, env, reader))
   const inFile = await read(autoBackupFile, backup.readAutoBackupConfig)
   return {
     autoBackup: inFile ? { ...inFile, ...(takeOver !== undefined && { takeOver }) } : autoBackup,
     autoRestore: await read(autoRestoreFile, backup.readAutoRestoreConfig),
     changeCapture: changeCapture === 'off' ? 'off' : await read(changeCapture, readChangeCaptureConfig),
   }
+}
+
+/** Unset variables expand to nothing, as in rqlite. If the file is then invalid, the error names them. */
+async function readExpanded<T>(
+  file: string,
+  env: Environment,
+  read: (file: string, env: Environment) => Promise<T>,
+): Promise<T> {
+  try {
+    return await read(file, env)
+  } catch (error) {
+    const unset = await describeUnsetVariables(file, env)
+    if (unset === undefined || !(error instanceof DebrosError)) throw error
+    throw new DebrosError('SERVICE_CONFIG_INVALID', `${error.message} (${unset})`)
+  }
+}
+
+/** Undefined if there are none, or the file cannot be read. */
+export async function describeUnsetVariables(file: string, env: Environment): Promise<string | undefined> {
+  const text = await readServiceFile(file, file).catch(() => '')
+  // A dollar sign within a word may be part of a password, which must not be logged.
+  const names = text.match(/(?<=\$\{)\w+(?=\})|(?<=\W\$)\w+/g) ?? []
+  const unset = [...new Set(names)].filter((name) => !env[name]).map((name) => `$${name}`)
+  if (unset.length === 0) return undefined
+  return `${file} uses ${unset.join(', ')}, which ${unset.length === 1 ? 'is' : 'are'} not set`
 }
 
 type Authorization = Pick<NodeInit, 'authorizer' | 'joinCredentials' | 'loginProviders'>
@@ -158,7 +185,7 @@ export async function readAuthorization(
   if (config.loginProvidersFile === undefined) return users
   // Imported here, so that commands without a node do not wait for libp2p and the engine.
   const { readLoginProviders } = await import('../../auth/index.ts')
-  return { ...users, loginProviders: await readLoginProviders(config.loginProvidersFile, env) }
+  return { ...users, loginProviders: await readExpanded(config.loginProvidersFile, env, readLoginProviders) }
 }
 
 export async function readUsers(

@@ -106,7 +106,7 @@ function redirected(location: string, from: URL): URL {
   return to
 }
 
-async function tlsOptions(tls: ChangeCaptureTls): Promise<object> {
+export async function tlsOptions(tls: ChangeCaptureTls): Promise<object> {
   const { caFile, certFile, keyFile, serverName, insecureSkipVerify = false } = tls
   return {
     rejectUnauthorized: !insecureSkipVerify,

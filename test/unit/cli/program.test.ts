@@ -179,6 +179,39 @@ describe('config validate', () => {
     })
   })
 
+  test('files that would stop the node - are all named, as are unset variables', async () => {
+    const directory = temporaryDirectory()
+    const saved = (name, text) => {
+      writeFileSync(join(directory, name), text)
+      return join(directory, name)
+    }
+    const [missing, bad] = [join(directory, 'missing'), saved('bad', '{"a": 1,}')]
+    const wrong = {
+      'node.key_file': bad,
+      'cluster.secret_file': bad,
+      'http.auth_file': missing,
+      'http.tls_cert_file': bad,
+      'node.login_providers': saved('login', '[{"name": "a", "issuer": "$APP_URL", "audience": "pa$sword"}]'),
+      'database.auto_backup_file': bad,
+      'database.change_capture': saved(
+        'cdc',
+        JSON.stringify({ endpoint: 'https://localhost/$HOOK', ca_cert_file: missing }),
+      ),
+      'gateway.public_dir': join(directory, 'public'),
+      'logging.file': directory,
+    }
+    const config = { http: { tls_key_file: bad }, gateway: { listen_addr: '127.0.0.1:8080' } }
+    for (const [path, value] of Object.entries(wrong)) {
+      const [section, key] = path.split('.')
+      config[section] = { ...config[section], [key]: value }
+    }
+    const { code, out, error } = await debros(['config', 'validate', saved('c.yaml', JSON.stringify(config))])
+    expect([code, out]).toEqual([1, ''])
+    expect(error.match(/(?<=^ {2})[\w.]+/gm), error).toEqual(Object.keys(wrong))
+    expect(error).toMatch(/issuer .* uses \$APP_URL, which is not set/)
+    expect(error).toMatch(/warning: .* uses \$HOOK/)
+  })
+
   test('a bad one - all its problems, in one message', async () => {
     const file = join(temporaryDirectory(), 'c.yaml')
     writeFileSync(file, 'node: {dta_dir: x}\nraft: {heartbeat: 5}\n')

@@ -66,7 +66,7 @@ test('install - the settings are valid', async () => {
   const io = { out: (text: string) => lines.push(text), error: (text: string) => lines.push(text) }
   const file = join(ROOT, 'packaging/configs/node.yaml')
   expect(await runDebros(['config', 'validate', file], { ...io, env: {}, colors: false })).toBe(0)
-  expect(lines).toEqual([`${file}: valid`])
+  expect(lines.filter((line) => !line.includes('this user cannot write'))).toEqual([`${file}: valid`])
 })
 
 test.skipIf(!existsSync('/usr/bin/systemd-analyze'))('install - systemd understands the services', () => {
