@@ -138,6 +138,12 @@ test('doctor - a node that cannot start or join, by its settings', TIMEOUT, asyn
   await once(api, 'listening')
   expect(await settings(member)).toEqual(problem('address', 'a node runs here'))
   api.close()
+  writeFileSync(file, `http: {auth_file: "${directory}/missing"}\n`, { flag: 'a' })
+  expect(await findings('--config', file, '--timeout', '200ms')).toEqual(
+    problem('settings', 'http.auth_file'),
+  )
+  const mistaken = `${addresses[0].split('/p2p/')[0]}/p2p/${nodes[1].peerId}`
+  expect(await findings('--peers', mistaken)).toEqual(problem('silent', 'responds with an error'))
   writeFileSync(file, 'node: {data: x}\n')
   expect(await findings('--config', file)).toEqual(problem('settings', 'unknown key'))
 })

@@ -9,6 +9,7 @@ import {
   hasErrorCode,
   tcpMultiaddr,
 } from '../../base/index.ts'
+import type { NetworkClient } from '../../client/index.ts'
 import {
   ConfigError,
   type ConfiguredSecret,
@@ -21,6 +22,7 @@ import type { Finding } from '../../server/console/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
 import { openClient, reachable } from '../connect/open-client.ts'
+import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts'
 import { createTlsFetch } from '../connect/tls-fetch.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
@@ -76,7 +78,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
     isWrong ? [] : ownAddresses(settings),
   )
   try {
-    await client.connect({ timeoutMs: LISTENER_TIMEOUT_MS })
+    await connect(client)
     const checkups = await client.network().getCheckups()
     return {
       findings: diagnose(checkups),
@@ -87,12 +89,38 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
     if (!(error instanceof DebrosError)) throw error
     const isRunning = error.code === 'NODE_NOT_STARTED'
     if (!isRunning && !/^PEER_/.test(error.code)) throw error
-    if (isWrong) return { findings: [settings] }
-    const why = isRunning ? 'the node runs, but is not a member yet' : `no node answers: ${error.message}`
-    const found = await examineSettings(settings, { isRunning })
-    if (found.length > 0) return { findings: found }
-    const next = isRunning ? 'wait, and see its log' : 'start it: its settings are fine'
-    return { findings: [{ kind: 'silent', problem: why, next }] }
+    const { slow, other } = await probePeers(isRunning ? [] : client.config().bootstrapPeers, error)
+    const silent = (problem: string, next: string): Examined => ({
+      findings: [{ kind: 'silent', problem, next }],
+    })
+    if (slow.length > 0) return silent(`${slow.join(', ')} ${NO_RESPONSE}`, NO_RESPONSE_ADVICE)
+    // The default settings say nothing about a node at an address that the user gave.
+    if (options.config !== undefined || (options.peers ?? given.url) === undefined) {
+      const found = isWrong ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
+      if (found.length > 0) return { findings: found }
+    }
+    if (isRunning) return silent('the node runs, but is not a member yet', 'wait, and see its log')
+    if (other.length > 0) {
+      const next = 'see the log of that server; --peers takes the port for clients (4001 by default)'
+      return silent(`${other.join(', ')} responds with an error: ${error.message}`, next)
+    }
+    const next = asksFile
+      ? 'start it: its settings are fine'
+      : 'check the address, or start the node; if it does not start: debros doctor --config FILE'
+    return silent(`no node answers: ${error.message}`, next)
+  }
+}
+
+/** A node that listens may only be slow, so it gets more time. */
+async function connect(client: NetworkClient): Promise<void> {
+  const { bootstrapPeers, timeoutMs } = client.config()
+  try {
+    await client.connect({ timeoutMs: Math.min(timeoutMs, LISTENER_TIMEOUT_MS) })
+  } catch (error) {
+    const mayBeSlow =
+      timeoutMs > LISTENER_TIMEOUT_MS && error instanceof DebrosError && /^PEER_/.test(error.code)
+    if (!mayBeSlow || (await probePeers(bootstrapPeers, error)).slow.length === 0) throw error
+    await client.connect({ timeoutMs: timeoutMs - LISTENER_TIMEOUT_MS })
   }
 }
 
@@ -125,19 +153,19 @@ const RESPONSE_MS = 2_000
 /** Finds out why a node does not run or join. `isRunning`: it already uses its ports, but is not a member yet. */
 async function examineSettings(
   config: NodeConfig,
-  { isRunning }: { readonly isRunning: boolean },
+  { isRunning, env }: { readonly isRunning: boolean; readonly env: Io['env'] },
 ): Promise<Finding[]> {
-  const ports = isRunning ? [] : await takenPorts(config)
+  const local = isRunning ? [] : [...(await unusableFiles(config, env)), ...(await takenPorts(config))]
   // A bootstrap node generates its secret when it starts.
-  if (config.role === 'bootstrap') return ports
+  if (config.role === 'bootstrap') return local
   const next = 'copy cluster.secret from the data directory of a member'
   let secret: ConfiguredSecret | undefined
   try {
     secret = await readClusterSecret({ ...config, dataDir: config.node.dataDir })
   } catch (error) {
-    return [...ports, { kind: 'secret', problem: errorMessage(error), next }]
+    return [...local, { kind: 'secret', problem: errorMessage(error), next }]
   }
-  if (secret === undefined) return [...ports, { kind: 'secret', problem: 'there is no cluster secret', next }]
+  if (secret === undefined) return [...local, { kind: 'secret', problem: 'there is no cluster secret', next }]
   const { value } = secret
   const { tryMember } = await import('../../cluster/index.ts')
   const tried = config.node.joinAddresses.map(async (address) => {
@@ -151,7 +179,17 @@ async function examineSettings(
   const failures = await Promise.all(tried)
   // One working address is enough.
   const findings = failures.filter((finding) => finding !== undefined)
-  return [...ports, ...(findings.length < failures.length ? [] : findings)]
+  return [...local, ...(findings.length < failures.length ? [] : findings)]
+}
+
+async function unusableFiles(config: NodeConfig, env: Io['env']): Promise<Finding[]> {
+  const { checkFiles } = await import('../node/check-files.ts')
+  const problems = await checkFiles(config, env, () => {})
+  return problems.map((problem) => ({
+    kind: 'settings',
+    problem,
+    next: 'correct it; a node would not start',
+  }))
 }
 
 function explained(address: string, error: unknown): Finding {

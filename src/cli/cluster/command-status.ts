@@ -60,18 +60,24 @@ async function fetchStatus(
     const response = await fetch(base + path, { signal: AbortSignal.timeout(timeoutMs) })
     return { ok: response.ok, status: response.status, text: await response.text() }
   }
+  // The node must give up on a frozen member before this command gives up on the node.
+  const patience = `timeout=${Math.ceil(timeoutMs / 2)}ms`
   try {
     const [status, nodes, readyz] = await Promise.all([
       ask('/status'),
-      ask('/nodes?ver=2&nonvoters'),
-      ask('/readyz'),
+      ask(`/nodes?ver=2&nonvoters&${patience}`),
+      ask(`/readyz?${patience}`),
     ])
     if (status.status === 401) {
       const message = `${base} shows its status only to users with the permission status; name one with --user-file or DEBROS_USER`
       throw new DebrosError('NODE_ACCESS_DENIED', message)
     }
-    // Before a node is open, it responds with 503.
     if (status.status === 404) throw unreachable(base, new Error('the server is not the HTTP API of a node'))
+    // Before a node is open, it responds with 503 and a partial status.
+    if (!status.ok && !(status.status === 503 && status.text.startsWith('{'))) {
+      const why = `responds with an error: HTTP ${status.status} ${text(status.text.slice(0, 200))}`
+      throw unreachable(base, new Error(why.trim()))
+    }
     return {
       url: base,
       ready: readyz.ok,

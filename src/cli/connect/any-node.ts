@@ -1,6 +1,7 @@
 /** Asks the HTTP APIs of several nodes, one after the other, until one responds. */
 import { AttemptFailure, DebrosError, Failover, hasErrorCode } from '../../base/index.ts'
-import { adviseOnApi, describeConnectionError } from './connection-errors.ts'
+import { adviseOnApi, describeConnectionError, isTimeout } from './connection-errors.ts'
+import { NO_RESPONSE, NO_RESPONSE_ADVICE, probe } from './probe.ts'
 
 /** Rejects with `NODE_UNREACHABLE` if none of them responds, and with any other error of `ask` immediately. */
 export function askAnyNode<T>(
@@ -14,7 +15,11 @@ export function askAnyNode<T>(
         return { url, answer: await ask(url) }
       } catch (cause) {
         if (!hasErrorCode(cause, 'NODE_UNREACHABLE')) throw cause
-        throw new AttemptFailure(describeConnectionError(cause), { outcome: 'not-applied', cause })
+        const isSlow = isTimeout(cause) && (await probe(url)) !== 'unreachable'
+        throw new AttemptFailure(isSlow ? NO_RESPONSE : describeConnectionError(cause), {
+          outcome: 'not-applied',
+          cause,
+        })
       }
     },
     giveUp: (_last, _isInDoubt, all) => {
@@ -23,7 +28,8 @@ export function askAnyNode<T>(
         ([why, those]) => `${those.map(({ node }) => node).join(', ')} (${why})`,
       )
       const causes = all.map(({ failure }) => failure.cause)
-      const message = `no node answers at ${places.join(', ')}\n${adviseOnApi(causes)}`
+      const advice = byReason.has(NO_RESPONSE) ? `Probably ${NO_RESPONSE_ADVICE}.` : adviseOnApi(causes)
+      const message = `no node answers at ${places.join(', ')}\n${advice}`
       return new DebrosError('NODE_UNREACHABLE', message, { retryable: true, cause: causes[0] })
     },
   })

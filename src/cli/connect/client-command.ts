@@ -7,6 +7,7 @@ import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
 import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts'
 import { openClient } from './open-client.ts'
+import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
 
 export interface CommandCall<Options> {
   /** Already connected. */
@@ -53,7 +54,7 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
       finish((await act(call, ...(command.processedArgs as unknown as Arguments))) ?? EXIT_OK)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
-      const why = explain(error, client.config())
+      const why = await explain(error, client.config())
       const answered = error.code === 'PEER_UNREACHABLE' ? offline(call, why) : undefined
       if (answered === undefined) io.error(`debros: ${why}`)
       finish(answered ?? (error.outcome === 'unknown' ? EXIT_UNKNOWN : exitCodeOf(error)))
@@ -93,10 +94,10 @@ const SHORT = /^(?:leader not found|no leader)$/
 const OTHER_PROTOCOL = /missing newline|multistream|ended before|unexpected end|negotiat/i
 
 /** Explains a failed call, and suggests what to do next. */
-function explain(
+async function explain(
   error: DebrosError,
   { bootstrapPeers: peers, namespace }: ReturnType<NetworkClient['config']>,
-): string {
+): Promise<string> {
   const { reason } = detailsOf(error)
   if (reason === 'no-such-table' || reason === 'no-such-column') {
     return `${error.message}\nThis is the database of the namespace ${namespace}; use --namespace to select another.`
@@ -111,6 +112,10 @@ function explain(
     if (OTHER_PROTOCOL.test(why)) {
       return `something other than a node listens at ${places}: it does not speak libp2p\n--peers takes the port for clients (4001 by default), not that of the HTTP API (5001).`
     }
+    const { slow, other } = await probePeers(peers, error)
+    if (slow.length > 0)
+      return `${slow.map(shortAddress).join(', ')} ${NO_RESPONSE} (${why})\nProbably ${NO_RESPONSE_ADVICE}.`
+    if (other.length > 0) return `${other.map(shortAddress).join(', ')} responds with an error: ${why}`
     return `no node answers at ${places} (${why})\n"debros dev" starts a cluster on this machine; use --peers for nodes elsewhere.`
   }
   const next = NEXT_STEPS[error.code]

@@ -18,18 +18,29 @@ export function describeConnectionError(error: unknown): string {
   return errorMessage(reason)
 }
 
-/** Advice for when the HTTP API of no node responds. */
+/** Advice for when the HTTP API of no node responds. Only suggests starting a node if nothing listens. */
 export function adviseOnApi(errors: readonly unknown[]): string {
-  return errors.some(speaksNoHttp)
-    ? 'Something else listens there. --api takes the port of the HTTP API (5001 by default), not one between nodes (4001, 7001).'
-    : '"debros dev" starts a cluster on this machine; use --api for nodes elsewhere.'
+  const codes = errors.map(codeOf).filter((code) => !/^(?:ECONNREFUSED|EADDRNOTAVAIL)$/.test(code))
+  if (codes.length === 0)
+    return '"debros dev" starts a cluster on this machine; use --api for nodes elsewhere.'
+  if (codes.some((code) => NO_HTTP.test(code)))
+    return 'Something else listens there. --api takes the port of the HTTP API (5001 by default), not one between nodes (4001, 7001).'
+  if (codes.some((code) => /CERT|SSL|TLS|SIGNATURE|EPROTO/.test(code)))
+    return 'A server listens there, but TLS failed: check the scheme of --api, --ca-cert and --client-cert.'
+  return 'Check --api, the network, and the logs of the node and of any proxy in front of it.'
 }
 
-/** Whether a server ended the connection without an HTTP response, as other protocols do. */
-function speaksNoHttp(error: unknown): boolean {
+/** A server ended the connection without an HTTP response, as other protocols do. */
+const NO_HTTP = /^(?:ECONNRESET|EPIPE|UND_ERR_\w+(?<!TIMEOUT)|HPE_\w+)$/
+
+export function isTimeout(error: unknown): boolean {
   const reason = rootOf(error)
-  const code = reason instanceof Error && 'code' in reason ? String(reason.code) : ''
-  return /^(?:ECONNRESET|EPIPE|UND_ERR_\w+|HPE_\w+)$/.test(code)
+  return reason instanceof Error && reason.name === 'TimeoutError'
+}
+
+function codeOf(error: unknown): string {
+  const reason = rootOf(error)
+  return reason instanceof Error && 'code' in reason ? String(reason.code) : ''
 }
 
 /** `fetch` and our own errors wrap the reason. If all addresses of a name were tried, the first stands for all. */

@@ -97,7 +97,7 @@ describe('status', () => {
     expect(silent).toMatchObject({
       code: 1,
       out: '',
-      error: expect.stringMatching(/^debros: no node answers at .*timeout/),
+      error: expect.stringMatching(/^debros: no node answers at .*accepts connections, but does not respond/),
     })
     other.removeAllListeners('request').on('request', (_, response) => response.end('<html>'))
     const stranger = await debros(['status', '--api', url])

@@ -1,0 +1,56 @@
+/** Finds out why a node did not respond. A timeout alone does not tell a frozen process from a machine that is down. */
+import { connect } from 'node:net'
+import type { DebrosError } from '../../base/index.ts'
+
+/** `unreachable`: nothing accepts connections. `silent`: something does, but sends nothing. */
+type ListenerState = 'unreachable' | 'silent' | 'libp2p' | 'other'
+
+const PROBE_MS = 500
+/** libp2p echoes it. HTTP and TLS servers reject it immediately. */
+const GREETING = '\x13/multistream/1.0.0\n'
+
+export const NO_RESPONSE = 'accepts connections, but does not respond in time'
+export const NO_RESPONSE_ADVICE =
+  'the process is overloaded or frozen: check its log, CPU, memory and disk, or try a longer --timeout'
+
+/** `address`: a URL or a multiaddr. */
+export function probe(address: string): Promise<ListenerState> {
+  const place = placeOf(address)
+  if (place === undefined) return Promise.resolve('unreachable')
+  return new Promise((resolve) => {
+    let isAccepted = false
+    const socket = connect({ ...place, timeout: PROBE_MS }, () => {
+      isAccepted = true
+      socket.write(GREETING)
+    })
+    const end = (state: ListenerState): void => {
+      resolve(isAccepted ? state : 'unreachable')
+      socket.destroy()
+    }
+    socket.on('data', (data) => end(data.includes(GREETING) ? 'libp2p' : 'other'))
+    socket.on('timeout', () => end('silent'))
+    for (const event of ['error', 'close']) socket.on(event, () => end('other'))
+  })
+}
+
+/** The addresses of a client that could not connect, by what is there. */
+export async function probePeers(
+  addresses: readonly string[],
+  { code, cause }: DebrosError,
+): Promise<{ readonly slow: string[]; readonly other: string[] }> {
+  const states = await Promise.all(addresses.map(probe))
+  const those = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
+  // A node that responds now was slow, unless it gave a reason, such as another peer id.
+  const isTimedOut = code === 'PEER_CALL_TIMEOUT' || (code === 'PEER_UNREACHABLE' && cause === undefined)
+  if (!isTimedOut) return { slow: those('silent'), other: those('other', 'libp2p') }
+  return { slow: those('silent', 'libp2p'), other: those('other') }
+}
+
+function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {
+  const [, host, port] = /^\/(?:ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? []
+  if (host !== undefined) return { host, port: Number(port) }
+  const url = URL.parse(address)
+  if (!url?.hostname) return undefined
+  const usual = /^(?:https|wss):/.test(url.protocol) ? 443 : 80
+  return { host: url.hostname.replace(/^\[|\]$/g, ''), port: Number(url.port || usual) }
+}
