@@ -9,6 +9,8 @@ import { paint, type Style } from './io.ts'
 
 export interface Logging {
   readonly logger: Logger
+  /** The signals that reopen the log file, for rotation. They must not stop the process. */
+  readonly signals: readonly string[]
   /** From now on, less important lines are left out. */
   setLevel(level: LoggingSettings['level']): void
   /** Writes out all waiting lines. */
@@ -43,13 +45,8 @@ export function openLogging(
   stream: keyof typeof STREAMS = 'stdout',
 ): Logging {
   const { file, format, level } = settings
-  const destination = pino.destination({
-    dest: file === undefined ? STREAMS[stream] : openFile(file),
-    sync: false,
-    maxLength: WAITING_BYTES_MAX,
-  })
-  // If the disk is full or the reader has left, lines are lost, but the node continues.
-  destination.on('error', () => {})
+  let destination = openDestination(file === undefined ? STREAMS[stream] : openFile(file))
+  let retired: Promise<unknown> = Promise.resolve()
   const threshold = { level }
   const options: pino.LoggerOptions = {
     level: 'debug',
@@ -62,27 +59,54 @@ export function openLogging(
     }),
   }
   const painted = colors && file === undefined
-  const sink: pino.DestinationStream =
-    format === 'json'
-      ? destination
-      : { write: (line) => void destination.write(formatLogLine(line, painted)) }
+  const sink: pino.DestinationStream = {
+    write: (line) => void destination.write(format === 'json' ? line : formatLogLine(line, painted)),
+  }
+  const logger = toLogger(pino(options, sink), threshold)
+  const reopen = (): void => {
+    if (file === undefined) return
+    try {
+      const next = openDestination(openFile(file))
+      retired = Promise.all([retired, closeDestination(destination)])
+      destination = next
+    } catch (error) {
+      logger.error({ error }, 'the log file could not be reopened, so the old one stays in use')
+    }
+  }
+  // On a terminal, SIGHUP means that the terminal has been closed.
+  const signals = file === undefined || process.stdout.isTTY ? [] : ['SIGHUP']
+  for (const signal of signals) process.on(signal, reopen)
   return {
-    logger: toLogger(pino(options, sink), threshold),
+    logger,
+    signals,
     setLevel: (next) => {
       threshold.level = next
     },
     close: async () => {
-      const over = new Promise<void>((resolve) => {
-        for (const event of ['close', 'error']) destination.once(event, () => resolve())
-      })
-      destination.end()
-      // The reader may have left, so do not wait for it.
-      const patience = new AbortController()
-      const { signal } = patience
-      await Promise.race([over, setTimeout(CLOSE_TIMEOUT_MS, undefined, { signal }).catch(() => {})])
-      patience.abort()
+      for (const signal of signals) process.off(signal, reopen)
+      await Promise.all([retired, closeDestination(destination)])
     },
   }
+}
+
+type Destination = ReturnType<typeof pino.destination>
+
+function openDestination(descriptor: number): Destination {
+  const destination = pino.destination({ dest: descriptor, sync: false, maxLength: WAITING_BYTES_MAX })
+  // If the disk is full or the reader has left, lines are lost, but the node continues.
+  return destination.on('error', () => {})
+}
+
+async function closeDestination(destination: Destination): Promise<void> {
+  const over = new Promise<void>((resolve) => {
+    for (const event of ['close', 'error']) destination.once(event, () => resolve())
+  })
+  destination.end()
+  // The reader may have left, so do not wait for it.
+  const patience = new AbortController()
+  const { signal } = patience
+  await Promise.race([over, setTimeout(CLOSE_TIMEOUT_MS, undefined, { signal }).catch(() => {})])
+  patience.abort()
 }
 
 function openFile(file: string): number {
@@ -139,14 +163,14 @@ const COMPONENT_STYLES: Readonly<Record<string, Style>> = {
   HTTP: 'blue',
 }
 
-/** Turns a line of pino into `12:34:56.789 INFO  RAFT became leader term=3`. Both end with a line feed. */
+/** Turns a line of pino into `2026-01-31 12:34:56.789 INFO  RAFT became leader term=3`. Both end with a line feed. */
 export function formatLogLine(line: string, colors: boolean): string {
   const { level, time, component, msg, ...fields } = JSON.parse(line) as Record<string, unknown> // pino's own JSON
   const io = { colors }
   const { label, style } = LEVEL_STYLES[Number(level)] ?? { label: 'OTHER', style: 'white' as const }
   const name = typeof component === 'string' ? component.toUpperCase() : 'NODE'
   const parts = [
-    paint(io, 'gray', timeOfDay(Number(time))),
+    paint(io, 'gray', localTime(Number(time))),
     paint(io, style, label),
     paint(io, COMPONENT_STYLES[name] ?? 'white', name.padEnd(4)),
     printable(String(msg)),
@@ -159,11 +183,12 @@ export function formatLogLine(line: string, colors: boolean): string {
   return `${[parts.join(' '), ...stacks].join('\n')}\n`
 }
 
-function timeOfDay(ms: number): string {
+function localTime(ms: number): string {
   const date = new Date(ms)
   const two = (value: number) => String(value).padStart(2, '0')
   const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':')
-  return `${clock}.${String(date.getMilliseconds()).padStart(3, '0')}`
+  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()].map(two).join('-')
+  return `${day} ${clock}.${String(date.getMilliseconds()).padStart(3, '0')}`
 }
 
 /** Unquoted if that is unambiguous. Errors show their message, code and cause. */

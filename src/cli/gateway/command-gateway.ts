@@ -37,7 +37,7 @@ export function addGatewayCommand({ program, io, build, finish }: CommandContext
     const file = typeof given.config === 'string' ? given.config : undefined
     const { gateway, logging: settings } = readGatewayConfig({ file, flags, env: io.env })
     const logging = openLogging(settings, io.colors)
-    using stop = watchStopSignals(process)
+    using stop = watchStopSignals(process, () => {}, logging.signals)
     try {
       const { runGateway } = await import('./run-gateway.ts')
       const apiKey = io.env.DEBROS_API_KEY?.trim() || undefined

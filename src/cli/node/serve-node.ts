@@ -117,7 +117,7 @@ export async function withNodeProcess<T>(
   ignoredSignals: readonly string[] = [],
 ): Promise<T> {
   const { logger } = logging
-  using stop = watchStopSignals(process, () => {}, ignoredSignals)
+  using stop = watchStopSignals(process, () => {}, [...ignoredSignals, ...logging.signals])
   using _uncaught = watchUncaught(process, async (error) => {
     logger.error({ error }, 'an unexpected error ends the node')
     await logging.close()

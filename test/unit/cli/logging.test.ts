@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { DebrosError } from '../../../src/base/index.ts'
@@ -44,9 +44,9 @@ describe('logging', () => {
     })
     expect(lines).toEqual([
       expect.stringMatching(
-        /^\d\d:\d\d:\d\d\.\d{3} DEBUG RAFT tick\\u001b\[31m\\u009b id="node 1" n=1 list=\[1\]$/,
+        /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} DEBUG RAFT tick\\u001b\[31m\\u009b id="node 1" n=1 list=\[1\]$/,
       ),
-      expect.stringMatching(/^\d\d:\d\d:\d\d\.\d{3} ERROR NODE two lines$/),
+      expect.stringMatching(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} ERROR NODE two lines$/),
     ])
   })
 
@@ -95,6 +95,21 @@ describe('logging', () => {
     expect(painted).not.toBe(plain)
     // biome-ignore lint/suspicious/noControlCharactersInRegex: colours consist of these.
     expect(painted.replace(/\u001b\[\d+m/g, '')).toBe(plain)
-    expect(plain).toMatch(/^\d\d:\d\d:\d\d\.000 WARN {2}HTTP hello a=1\n$/)
+    expect(plain).toMatch(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.000 WARN {2}HTTP hello a=1\n$/)
   })
+})
+
+test('SIGHUP - reopens the file, or keeps the old one if that fails', async () => {
+  const file = join(temporaryDirectory(), 'log')
+  const { logger, close } = openLogging({ file, format: 'console', level: 'info' }, false)
+  logger.info({}, 'first')
+  renameSync(file, `${file}.1`)
+  process.emit('SIGHUP')
+  logger.info({}, 'second')
+  renameSync(file, `${file}.2`)
+  mkdirSync(file)
+  process.emit('SIGHUP')
+  await close()
+  expect(readFileSync(`${file}.1`, 'utf8')).toMatch(/first\n$/)
+  expect(readFileSync(`${file}.2`, 'utf8')).toMatch(/second\n.*could not be reopened/)
 })
