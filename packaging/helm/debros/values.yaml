@@ -33,7 +33,7 @@ persistence:
   # Default: the cluster's default class.
   storageClass: ''
 
-# A quarter of the memory limit becomes the database cache. The memory request defaults to the limit.
+# The memory limit, at least 512Mi, sizes the database cache. The memory request defaults to the limit.
 resources:
   requests:
     cpu: 500m
@@ -70,6 +70,11 @@ backup: {}
 serviceMonitor:
   enabled: false
   interval: 30s
+  labels: {}
+
+# The alerts of files/alerts.yaml. Needs the ServiceMonitor.
+prometheusRule:
+  enabled: false
   labels: {}
 
 # Lets a drain evict one voter at a time. A single voter gets no budget.

@@ -13,7 +13,7 @@ const EVERYTHING = {
   imagePullSecrets: [{ name: 'pull' }],
   replicas: 5,
   bootstrap: false,
-  resources: { limits: { memory: '1Gi', cpu: 0.5 } },
+  resources: { limits: { memory: '512Mi', cpu: 0.5 } },
   leaderPriorities: [2, 1],
   readReplicas: { replicas: 2, nodeSelector: { pool: 'read' } },
   existingSecret: 'mine',
@@ -125,6 +125,74 @@ test('chart - settings reach the nodes unchanged, and Services add none', async 
   expect(pods.map((pod) => pod.enableServiceLinks)).toEqual([false, false, false])
 })
 
+test('chart - inline S3 keys reach the voters through a Secret', async () => {
+  const sub = { ...EVERYTHING.backup.sub, access_key_id: '$MINE', secret_access_key: 'hidden/+"' }
+  const objects = await render({ backup: { ...EVERYTHING.backup, sub } })
+  expect(JSON.stringify(objects)).not.toContain('hidden')
+  const find = (kind, name = 'debros') =>
+    objects.find((one) => one.kind === kind && one.metadata.name === name)
+  const { name, valueFrom } = find('StatefulSet').spec.template.spec.containers[0].env.at(-1)
+  const value = atob(find('Secret', valueFrom.secretKeyRef.name).data[valueFrom.secretKeyRef.key])
+  expect(JSON.parse(find('ConfigMap').data['backup.json'].replace(`$${name}`, value)).sub).toEqual(sub)
+})
+
+test('chart - each alert fires for its own fault, and for no other', async () => {
+  const objects = await render({ serviceMonitor: { enabled: true }, prometheusRule: { enabled: true } })
+  const { spec } = objects.find(({ kind }) => kind === 'PrometheusRule')
+  // A series, its healthy value, its faulty one, and the alerts for that.
+  const faults = [
+    ['up', '1', '0', 'Down', 'NodeDown'],
+    ['debros_raft_leader', '1', '0', 'NoLeader'],
+    ['debros_cluster_members', '3', '4', 'MemberDisconnected'],
+    ['debros_cluster_members_connected', '3', '2', 'MemberDisconnected'],
+    ['debros_disk_available_bytes', '200', '199', 'DiskLow'],
+    ['debros_disk_reserve_bytes', '100', '101', 'DiskLow'],
+    ['debros_integrity_diverged', '0', '1', 'Diverged'],
+    ['debros_backup_failing', '0', '1', 'BackupFailing'],
+    ['debros_backup_overdue_seconds', '0', '1', 'BackupFailing'],
+    ['debros_archive_off_site_failing', '0', '1', 'OffSiteBehind'],
+    ['debros_archive_off_site_behind_seconds', '60', '61', 'OffSiteBehind'],
+    ['debros_archive_behind_seconds', '60', '61', 'ArchiveBehind'],
+    ['debros_certificate_end_timestamp_seconds', '2000000', '1000000', 'CertificateExpiring'],
+    ['debros_raft_commit_index', '20000', '40000', 'ApplyBehind'],
+    ['debros_raft_applied_index', '20000', '0', 'ApplyBehind'],
+    ['debros_http_requests_total status="503"', '0+1', '0+100', 'RequestsFailing'],
+    ['debros_events_total group="http",name="auth_throttled"', '1', '0+1', 'PasswordGuessing'],
+  ]
+  const cluster = (namespace, broken = '') =>
+    faults.map(([series, good, bad]) => {
+      const [name, labels = ''] = series.split(' ')
+      return {
+        series: `${name}{job="debros-headless",namespace="${namespace}",${labels}}`,
+        values: `${series === broken ? bad : good}x15`,
+      }
+    })
+  const scenario = (series, alerts) => ({
+    interval: '1m',
+    // A healthy cluster next door must not hide a fault.
+    input_series: [...series, ...cluster('other')],
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing",namespace="default"})',
+        eval_time: '15m',
+        exp_samples: alerts.map((name) => ({ labels: `{alertname="Debros${name}"}`, value: 1 })),
+      },
+    ],
+  })
+  const tests = [
+    scenario(cluster('default'), []),
+    scenario([], ['Down']),
+    ...faults.map(([series, , , ...alerts]) => scenario(cluster('default', series), alerts)),
+  ]
+  for (const { alert } of spec.groups[0].rules) expect(JSON.stringify(tests)).toContain(alert)
+  const directory = await temporaryDirectory('alerts')
+  onTestFinished(() => removeDirectory(directory))
+  writeFileSync(join(directory, 'rules.yaml'), stringify(spec))
+  writeFileSync(join(directory, 'tests.yaml'), stringify({ rule_files: ['rules.yaml'], tests }))
+  await run('promtool', ['check', 'rules', join(CHART, 'files/alerts.yaml')])
+  await run('promtool', ['test', 'rules', join(directory, 'tests.yaml')])
+})
+
 test("chart - knows the nodes' settings", async () => {
   await run(process.execPath, [join(CHART, '../../../scripts/chart-schema.ts'), '--check'])
 })
@@ -206,6 +274,9 @@ test.each([
   [{ resources: { limits: { cpu: 0.25 } } }, /exceeds/],
   [{ readReplicas: { resources: { limits: { memory: '1GB' } } } }, /not a quantity/],
   [{ extraEnv: [{ name: 'VOTERS', value: '1' }] }, /the chart sets it/],
+  [{ resources: { limits: { memory: '511Mi' } } }, /at least 512Mi/],
+  [{ readReplicas: { resources: { limits: { memory: '128Mi' } } } }, /at least 512Mi/],
+  [{ prometheusRule: { enabled: true } }, /needs serviceMonitor/],
   [{ replicas: 0 }, /replicas/],
   [{ replicas: 2 }, /replicas/],
   [{ replicaCount: 5 }, /replicaCount/],

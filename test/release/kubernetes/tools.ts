@@ -8,6 +8,7 @@ export const EXECUTABLE = fileURLToPath(new URL('../../../dist/binary/debros', i
 
 const INSTALL = `
   micromamba create -y -p ~/k8s -c conda-forge kubernetes-helm kubernetes-server kubernetes-client etcd
+  sudo apt-get install promtool   # on Debian 12, it is part of prometheus
   python3 -m venv ~/k8s/python && ~/k8s/python/bin/pip install kubernetes-validate==1.37.0
   export PATH="$PATH:$HOME/k8s/bin:$HOME/k8s/python/bin"`
 

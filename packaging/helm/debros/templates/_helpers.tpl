@@ -69,3 +69,12 @@ env:
 {{- if not (hasKey $units $unit) }}{{ fail (printf "resources: %v is not a quantity such as 500m or 2Gi" .) }}{{ end }}
 {{- mulf (trimSuffix $unit (toString .)) (get $units $unit) }}
 {{- end }}
+
+{{/* The S3 keys that are given inline, not as variables. They go into a Secret, and backup.json refers to them. */}}
+{{- define "debros.backupKeys" -}}
+{{- range $key, $value := pick ((.Values.backup).sub | default dict) "access_key_id" "secret_access_key" }}
+{{- if and $value (not (regexMatch `\$\{?\w` $value)) }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}

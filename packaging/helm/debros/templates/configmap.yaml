@@ -17,6 +17,10 @@ data:
   read-replica.yaml: |
     {{- toYaml $config | nindent 4 }}
   {{- with .Values.backup }}
+  {{- $backup := deepCopy . }}
+  {{- range $key, $_ := include "debros.backupKeys" $ | fromYaml }}
+    {{- $_ := set $backup.sub $key (printf "$BACKUP_%s" (upper $key)) }}
+  {{- end }}
   backup.json: |
-    {{- set (deepCopy .) "version" 1 | toPrettyJson | nindent 4 }}
+    {{- set $backup "version" 1 | toPrettyJson | nindent 4 }}
   {{- end }}

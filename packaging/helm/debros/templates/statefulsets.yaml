@@ -88,6 +88,13 @@ spec:
                 configMapKeyRef: {name: {{ $name }}, key: bootstrap}
             - name: LEADER_PRIORITIES
               value: {{ join " " .Values.leaderPriorities | quote }}
+            {{- if $votes }}
+            {{- range $key, $_ := include "debros.backupKeys" . | fromYaml }}
+            - name: BACKUP_{{ upper $key }}
+              valueFrom:
+                secretKeyRef: {name: {{ $name }}-backup-keys, key: {{ $key }}}
+            {{- end }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

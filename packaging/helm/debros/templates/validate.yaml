@@ -20,6 +20,9 @@
 {{- end }}
 {{- range $resources := compact (list .Values.resources .Values.readReplicas.resources) }}
   {{- range $key, $limit := $resources.limits }}
+    {{- if and $limit (eq $key "memory") (lt (include "debros.quantity" $limit | float64) 0x1p29) }}
+      {{- fail (printf "resources.limits.memory is %v, but a node needs at least 512Mi" $limit) }}
+    {{- end }}
     {{- $request := get ($resources.requests | default dict) $key | default 0 }}
     {{- if and $limit (gt (include "debros.quantity" $request | float64) (include "debros.quantity" $limit | float64)) }}
       {{- fail (printf "resources.requests.%s (%v) exceeds its limit (%v); set both" $key $request $limit) }}
