@@ -7,10 +7,12 @@ import { CsvError, type Info, parse } from 'csv-parse'
 import { DebrosError } from '../../base/index.ts'
 import {
   CSV_OPTIONS,
+  type CsvCell,
   type CsvImport,
   type CsvRow,
   type CsvSeparator,
   csvFailure,
+  csvRow,
   encodingOf,
   type ImportTarget,
   importStatements,
@@ -26,13 +28,13 @@ import { readRows, sendTransaction } from './statements.ts'
 
 export const IMPORT: DotCommand = {
   name: '.import',
-  usage: '[--csv] [--skip N] FILE TABLE',
+  usage: '[--skip N] [--null X] FILE TABLE',
   summary: 'Import a CSV file into a table, which is created if it does not exist',
   completes: 'files',
   run: (session, args) => importCsv(session, optionsOf(args)),
 }
 
-interface ImportOptions extends CsvFormat {
+interface ImportOptions extends CsvFormat, Pick<ImportTarget, 'nullText' | 'isExport'> {
   readonly path: string
   readonly table: string
   readonly skip: number | undefined
@@ -46,8 +48,9 @@ function optionsOf({ words }: CommandArguments): ImportOptions {
     const [, option] = /^--?([a-z]+)$/.exec(words[i] as string) ?? []
     if (option === undefined) names.push(words[i] as string)
     else if (VALUED.has(option)) given.set(option, words[++i] ?? '')
+    else if (option === 'exported') given.set(option, '')
     else if (option !== 'csv' && option !== 'v') {
-      const known = ['csv', ...VALUED].map((name) => `--${name}`).join(', ')
+      const known = ['csv', ...VALUED, 'exported'].map((name) => `--${name}`).join(', ')
       throw wrongUse(`unknown option ${words[i]}; there are ${known}`)
     }
   }
@@ -61,19 +64,20 @@ function optionsOf({ words }: CommandArguments): ImportOptions {
   }
   const skip = given.get('skip')
   if (skip !== undefined && !/^\d{1,9}$/.test(skip)) throw wrongUse('--skip needs a number of rows')
-  const separator = given.get('colsep')?.replace('\\t', '\t')
+  const isExport = given.has('exported')
+  const separator = given.get('colsep')?.replace('\\t', '\t') ?? (isExport ? ',' : undefined)
   if (separator === '') throw wrongUse('--colsep needs the character between two values')
-  const format = { separator, encoding: given.get('encoding') }
+  const format = { separator, encoding: given.get('encoding'), nullText: given.get('null'), isExport }
   return { ...format, path: expandHome(path), table, skip: skip === undefined ? undefined : Number(skip) }
 }
 
-const VALUED: ReadonlySet<string> = new Set(['skip', 'colsep', 'encoding', 'schema'])
+const VALUED: ReadonlySet<string> = new Set(['skip', 'colsep', 'encoding', 'schema', 'null'])
 
 async function importCsv(session: ShellSession, options: ImportOptions): Promise<void> {
-  const { path, table, skip } = options
-  const file = await openCsv(path, options)
+  const { path, table } = options
   const target = await columnsOf(session, table)
-  const open = (): Promise<CsvImport> => readImport(file.rows(), { ...target, skip })
+  const file = await openCsv(path, options, target.columns)
+  const open = (): Promise<CsvImport> => readImport(file.rows(), { ...target, ...options })
   const first = await open()
   const statements: PlacedStatement[] = []
   const size = new TransactionSize()
@@ -136,10 +140,11 @@ async function columnsOf(session: ShellSession, table: string): Promise<ImportTa
   const name = quoteString(table)
   const rows = await readRows(
     session,
-    `SELECT name, type FROM pragma_table_xinfo(${name}) WHERE hidden = 0 ORDER BY cid`,
+    `SELECT name, type, "notnull" FROM pragma_table_xinfo(${name}) WHERE hidden = 0 ORDER BY cid`,
   )
   const [columns, types] = [0, 1].map((i) => rows.map((row) => String(row[i])))
-  return { columns: rows.length === 0 ? undefined : columns, types }
+  const required = rows.map((row) => String(row[2]) === '1')
+  return { columns: rows.length === 0 ? undefined : columns, types, required }
 }
 
 function describe(
@@ -170,14 +175,18 @@ interface CsvFile {
 const SAMPLE_CHARS = 64 * 1024
 
 /** Reads a CSV file as spreadsheets and other programs save it. */
-export async function openCsv(path: string, { separator, encoding }: CsvFormat): Promise<CsvFile> {
+export async function openCsv(
+  path: string,
+  { separator, encoding }: CsvFormat,
+  columns?: readonly string[],
+): Promise<CsvFile> {
   const texts = (): AsyncGenerator<string> => textsOf(path, encoding)
   let sample = ''
   for await (const text of texts()) {
     sample += text
     if (sample.length >= SAMPLE_CHARS) break
   }
-  const found = separatorOf(sample)
+  const found = separatorOf(sample, columns)
   const format = { ...found, separator: separator ?? found.separator }
   return { separator: format.separator, rows: () => rowsOf(texts(), format) }
 }
@@ -194,8 +203,8 @@ async function* rowsOf(
   const records = pipeline(Readable.from(texts), parser, () => {}) // the reader gets the error
   let line = 1
   try {
-    for await (const { info, record } of records as AsyncIterable<{ info: Info; record: string[] }>) {
-      if (line > 1 || !isNamed) yield { line, fields: record }
+    for await (const { info, record } of records as AsyncIterable<{ info: Info; record: CsvCell[] }>) {
+      if (line > 1 || !isNamed) yield csvRow(line, record)
       line = info.lines + 1
     }
   } catch (error) {

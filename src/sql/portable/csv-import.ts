@@ -19,10 +19,19 @@ export const CSV_OPTIONS = {
   relax_quotes: true,
   max_record_size: ROW_CHARS_MAX,
   record_delimiter: ['\r\n', '\n', '\r'],
+  cast: (text: string, { quoting }: { readonly quoting: boolean }): CsvCell => (quoting ? { text } : text),
 } as const
 
+/** An object if it was quoted: `""` and `"NULL"` are always strings. */
+export type CsvCell = string | { readonly text: string }
+
+export function csvRow(line: number, cells: readonly CsvCell[]): CsvRow {
+  const fields = cells.map((cell) => (typeof cell === 'string' ? cell : cell.text))
+  return { line, fields, quoted: cells.map((cell) => typeof cell !== 'string') }
+}
+
 /** Excel writes the separator into a line of its own. */
-const SEPARATOR_LINE = /^sep=(.)\r?\n/i
+const SEPARATOR_LINE = /^sep=(.)[\r\n]/i
 
 export interface CsvSeparator {
   readonly separator: string
@@ -30,10 +39,17 @@ export interface CsvSeparator {
   readonly isNamed: boolean
 }
 
-/** `sample`: the beginning of the file. */
-export function separatorOf(sample: string): CsvSeparator {
+/** `sample`: the beginning of the file. `columns`: those of the table, if it exists. */
+export function separatorOf(sample: string, columns?: readonly string[]): CsvSeparator {
   const [, named] = SEPARATOR_LINE.exec(sample) ?? []
-  return { separator: named ?? guessed(sample), isNamed: named !== undefined }
+  if (named !== undefined) return { separator: named, isNamed: true }
+  const lines = sample
+    .replaceAll(/"(?:[^"]|"")*"/g, (quoted) => quoted.slice(1, -1).replaceAll(/[,;\t|\r\n]/g, '_'))
+    .split(/\r\n|\n|\r/)
+    .filter((line) => line.trim() !== '')
+    .slice(0, SAMPLE_LINES)
+  const guess = guessed(lines)
+  return { separator: columns === undefined ? guess : fitted(guess, lines, columns), isNamed: false }
 }
 
 const SEPARATORS = [',', ';', '\t', '|'] as const
@@ -42,12 +58,7 @@ const SAMPLE_LINES = 20
 /**
  * A comma, or what spreadsheets use where the comma is for decimals. The separator occurs equally often in most lines.
  */
-function guessed(sample: string): string {
-  const lines = sample
-    .replaceAll(/"(?:[^"]|"")*"/g, '')
-    .split(/\r\n|\n|\r/)
-    .filter((line) => line.trim() !== '')
-    .slice(0, SAMPLE_LINES)
+function guessed(lines: readonly string[]): string {
   let best = { separator: ',', lines: 0, columns: 0 }
   for (const separator of SEPARATORS) {
     const counts = lines.map((line) => line.split(separator).length).filter((columns) => columns > 1)
@@ -61,6 +72,22 @@ function guessed(sample: string): string {
     }
   }
   return best.separator
+}
+
+/** Corrects a guess by the names of the table's columns, or else by their number. */
+function fitted(guess: string, lines: readonly string[], columns: readonly string[]): string {
+  const [top = ''] = lines
+  if (indexIn(columns, top) !== -1) return ','
+  const byName = [guess, ...SEPARATORS].find((one) =>
+    top.split(one).some((name) => indexIn(columns, name) !== -1),
+  )
+  if (byName !== undefined) return byName
+  const fits = (one: string): boolean =>
+    lines.every((line) => withoutEnd(line.split(one)).length <= columns.length)
+  const fills = (one: string): boolean => lines.every((line) => line.split(one).length >= columns.length)
+  if (fits(guess)) return guess
+  // Any separator that does not occur would fit a single column.
+  return (columns.length === 1 ? [','] : SEPARATORS).find((one) => fits(one) && fills(one)) ?? guess
 }
 
 /** The encoding of a file, by its first bytes. Notepad and PowerShell write UTF-16, not always with a mark. */
@@ -82,6 +109,7 @@ export interface CsvRow {
   /** Where it begins, counted from 1. */
   readonly line: number
   readonly fields: readonly string[]
+  readonly quoted: readonly boolean[]
 }
 
 export interface ImportTarget {
@@ -89,6 +117,12 @@ export interface ImportTarget {
   readonly columns: readonly string[] | undefined
   /** Their declared types, in the same order. @default none */
   readonly types?: readonly string[] | undefined
+  /** Whether they are NOT NULL, in the same order. @default none is */
+  readonly required?: readonly boolean[] | undefined
+  /** The unquoted cell that means NULL in every column. @default none */
+  readonly nullText?: string | undefined
+  /** Whether the shell's `.mode csv` wrote the file. @default false */
+  readonly isExport?: boolean | undefined
   /** Rows at the beginning that are neither names nor values. @default found out */
   readonly skip?: number | undefined
 }
@@ -103,9 +137,11 @@ export interface CsvImport {
   readonly notes: readonly string[]
 }
 
+type ImportedValue = string | null | { readonly hex: string }
+
 interface ImportedRow {
   readonly line: number
-  readonly values: readonly (string | null)[]
+  readonly values: readonly ImportedValue[]
 }
 
 /** How many rows before the names of an existing table's columns can be titles. */
@@ -120,12 +156,10 @@ const NUMBER = /^[ \t-\r]*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?[ \t-\r]*$/i
 type NumberedRow = CsvRow & { readonly before: number }
 
 /** Rejects with `CSV_INVALID`, also while the rows are read. */
-export async function readImport(
-  source: AsyncIterable<CsvRow>,
-  { columns: existing, types = [], skip }: ImportTarget,
-): Promise<CsvImport> {
+export async function readImport(source: AsyncIterable<CsvRow>, target: ImportTarget): Promise<CsvImport> {
+  const { columns: existing, skip } = target
   const notes: string[] = []
-  const rows = withoutEmpty(source, skip ?? 0, notes)
+  const rows = withoutEmpty(source, target, notes)
   const first: NumberedRow[] = []
   while (first.length <= TITLE_ROWS_MAX) {
     const { done, value } = await rows.next()
@@ -143,7 +177,7 @@ export async function readImport(
       )
     }
     const columns = columnsOf(top)
-    return { isNew: true, columns, notes, rows: valuesOf(columns, [], first.slice(1), rows, notes) }
+    return { isNew: true, columns, notes, rows: valuesOf(columns, target, first.slice(1), rows, notes) }
   }
   const at = skip === 0 ? -1 : first.findIndex((row) => areNames(row, existing))
   const names = first[at]
@@ -167,20 +201,20 @@ export async function readImport(
       )
   }
   const columns = names === undefined ? existing : columnsOf(names)
-  const typed = columns.map((name) => types[indexIn(existing, name)] ?? '')
-  return { isNew: false, columns, notes, rows: valuesOf(columns, typed, first.slice(at + 1), rows, notes) }
+  return { isNew: false, columns, notes, rows: valuesOf(columns, target, first.slice(at + 1), rows, notes) }
 }
 
 async function* withoutEmpty(
   source: AsyncIterable<CsvRow>,
-  skip: number,
+  { skip = 0, isExport }: ImportTarget,
   notes: string[],
 ): AsyncGenerator<NumberedRow, undefined> {
   let before = -1
   let empty = 0
   for await (const row of source) {
     if (++before < skip) continue
-    if (filled(row) > 0) yield { ...row, before }
+    const isExported = isExport && (row.quoted[0] || row.fields[0] !== '')
+    if (isExported || filled(row) > 0) yield { ...row, before }
     else empty++
   }
   if (empty > 0) notes.push(`${empty} empty ${empty === 1 ? 'row was' : 'rows were'} not imported`)
@@ -188,13 +222,18 @@ async function* withoutEmpty(
 
 async function* valuesOf(
   columns: readonly string[],
-  types: readonly string[],
+  target: ImportTarget,
   first: readonly CsvRow[],
   rest: AsyncIterable<CsvRow>,
   notes: string[],
 ): AsyncGenerator<ImportedRow> {
   const { length } = columns
-  const numeric = [...types.entries()].filter(([, type]) => NUMERIC_TYPE.test(type))
+  const { isExport, nullText = isExport ? 'NULL' : undefined } = target
+  const declared = columns.map((name) => {
+    const at = indexIn(target.columns ?? [], name)
+    const type = target.types?.[at] ?? ''
+    return { name, type, isNumeric: NUMERIC_TYPE.test(type), isNullable: !target.required?.[at] }
+  })
   /** For each kind of suspicious row: their count, and the first example. */
   const doubts = new Map<string, { count: number; readonly line: number; readonly example: string }>()
   const doubt = (what: string, line: number, value = ''): void => {
@@ -202,7 +241,7 @@ async function* valuesOf(
     known.count++
     doubts.set(what, known)
   }
-  const valuesIn = ({ line, fields }: CsvRow): ImportedRow => {
+  const valuesIn = ({ line, fields, quoted }: CsvRow): ImportedRow => {
     if (fields.slice(length).some((value) => value !== '')) {
       throw invalid(
         `line ${line} has ${fields.length} values for ${length} ${length === 1 ? 'column' : 'columns'}`,
@@ -213,15 +252,25 @@ async function* valuesOf(
       doubt('the names of the columns, which were imported as values', line)
     if (fields.length > 1 && fields.slice(1).every((value) => value.startsWith(' ')))
       doubt('a space after each separator, which stays part of a text', line)
-    for (const [i, type] of numeric) {
-      const value = fields[i] ?? '0'
-      const column = `the ${type} column ${columns[i]}`
-      if (value === '') doubt(`no value for ${column}: it was stored as empty text, not as NULL`, line)
-      else if (!NUMBER.test(value))
-        doubt(`a value that is not a number in ${column}: it was stored as text`, line, value)
-      else if (/INT/i.test(type) && Number(value) % 1 !== 0) doubt(`a fraction in ${column}`, line, value)
-    }
-    return { line, values: Array.from({ length }, (_, i) => fields[i] ?? null) }
+    const values = declared.map(({ name, type, isNumeric, isNullable }, i) => {
+      const text = fields[i]
+      if (text === undefined) return null
+      if (!quoted[i]) {
+        if (text === nullText && (isNullable || text !== '')) return null
+        if (isNumeric && isNullable && (text === '' || text === 'NULL')) return null
+        if (text === 'NULL' && nullText === undefined)
+          doubt('the word NULL, which was stored as text: see --null and --exported', line)
+      }
+      const value = isExport ? fromExport(text, type) : text
+      if (!isNumeric || value !== text) return value
+      const column = `the ${type} column ${name}`
+      if (text === '') doubt(`no value for ${column}: it was stored as empty text, not as NULL`, line)
+      else if (!NUMBER.test(text))
+        doubt(`a value that is not a number in ${column}: it was stored as text`, line, text)
+      else if (/INT/i.test(type) && Number(text) % 1 !== 0) doubt(`a fraction in ${column}`, line, text)
+      return text
+    })
+    return { line, values }
   }
   for (const row of first) yield valuesIn(row)
   for await (const row of rest) yield valuesIn(row)
@@ -229,6 +278,19 @@ async function* valuesOf(
     notes.push(
       `${count === 1 ? `line ${line} has` : `${count} rows (the first in line ${line}) have`} ${what}${example}`,
     )
+}
+
+/** Reverses how the shell writes booleans, infinite numbers and blobs (as base64, or with `.blobarray`). */
+function fromExport(text: string, type: string): ImportedValue {
+  if (/^boolean$/i.test(type) && /^(?:true|false)$/.test(text)) return text === 'true' ? '1' : '0'
+  if (/^-?Infinity$/.test(text) && NUMERIC_TYPE.test(type)) return text.replace('Infinity', '9e999')
+  if (!/BLOB/i.test(type)) return text
+  let bytes: number[] | undefined
+  if (/^\[[\d,]*\]$/.test(text)) bytes = (text.match(/\d+/g) ?? []).map(Number)
+  else if (text.length % 4 === 0 && /^[a-z\d+/]*={0,2}$/i.test(text))
+    bytes = Array.from(atob(text), (byte) => byte.charCodeAt(0))
+  if (bytes === undefined || bytes.some((byte) => byte > 255)) return text
+  return { hex: bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('') }
 }
 
 function indexIn(columns: readonly string[], name: string): number {
@@ -291,11 +353,13 @@ export async function* importStatements(
   }
   const insert = `INSERT INTO ${quoteIdentifier(table)}(${columns.map(quoteIdentifier).join(', ')})`
   for await (const { line, values } of rows) {
-    if (values.some((value) => value?.includes('\0'))) throw invalid(`line ${line} has a NUL character`)
+    if (values.some((value) => typeof value === 'string' && value.includes('\0')))
+      throw invalid(`line ${line} has a NUL character`)
     yield { sql: `${insert} VALUES(${values.map(literal).join(',')})`, line }
   }
 }
 
-function literal(value: string | null): string {
-  return value === null ? 'NULL' : quoteString(value)
+function literal(value: ImportedValue): string {
+  if (value === null) return 'NULL'
+  return typeof value === 'string' ? quoteString(value) : `x'${value.hex}'`
 }

@@ -6,10 +6,13 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import {
   CSV_OPTIONS,
+  type CsvCell,
   type CsvRow,
   csvFailure,
+  csvRow,
   encodingOf,
   type ImportStatement,
+  type ImportTarget,
   importStatements,
   readImport,
   separatorOf,
@@ -20,6 +23,13 @@ import type { Table } from './table-sql.ts'
 
 /** The page holds the file in memory, several times. */
 const FILE_BYTES_MAX = 100_000_000
+
+const NULLS: Readonly<Record<string, Partial<ImportTarget>>> = {
+  'Empty numbers': {},
+  'All empty cells': { nullText: '' },
+  'The word NULL': { nullText: 'NULL' },
+  'As exported by the shell': { isExport: true },
+}
 
 interface ImportInit {
   readonly tables: readonly Table[]
@@ -45,6 +55,7 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
   const [file, setFile] = useState<File>()
   const [name, setName] = useState('')
   const [skip, setSkip] = useState('')
+  const [nulls, setNulls] = useState('Empty numbers')
   const [problem, setProblem] = useState<string>()
   const [isBusy, act] = useAction()
   const existing = tables.find((one) => one.name.toLowerCase() === name.trim().toLowerCase())
@@ -55,8 +66,15 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
     try {
       const stored = existing?.columns.filter(({ isGenerated }) => !isGenerated)
       const [columns, types] = [stored?.map((column) => column.name), stored?.map(({ type }) => type)]
-      const rows = asStream(rowsIn(await textIn(file)))
-      const all = await readImport(rows, { columns, types, skip: skip === '' ? undefined : Number(skip) })
+      const required = stored?.map(({ isRequired }) => isRequired)
+      const rows = asStream(rowsIn(await textIn(file), columns))
+      const all = await readImport(rows, {
+        columns,
+        types,
+        required,
+        ...NULLS[nulls],
+        skip: skip === '' ? undefined : Number(skip),
+      })
       const statements: ImportStatement[] = []
       for await (const statement of importStatements(name.trim(), all)) statements.push(statement)
       const text = new Blob(statements.map(({ sql }) => `${sql};\n`))
@@ -97,6 +115,13 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
         <Field label="Rows to skip" hint="Title rows above the header row.">
           <Input type="number" min="0" value={skip} change={setSkip} />
         </Field>
+        <Field label="NULL values" hint="Quoted cells are never NULL.">
+          <select value={nulls} onChange={({ currentTarget }) => setNulls(currentTarget.value)}>
+            {Object.keys(NULLS).map((label) => (
+              <option key={label}>{label}</option>
+            ))}
+          </select>
+        </Field>
         <Problem text={problem} />
         <div class="tools">
           <button type="submit" class="main" disabled={isBusy}>
@@ -125,12 +150,12 @@ async function textIn(file: File): Promise<string> {
   }
 }
 
-function rowsIn(text: string): CsvRow[] {
-  const { separator, isNamed } = separatorOf(text.slice(0, 65_536))
+function rowsIn(text: string, columns: readonly string[] | undefined): CsvRow[] {
+  const { separator, isNamed } = separatorOf(text.slice(0, 65_536), columns)
   const rows: CsvRow[] = []
   let line = 1
   for (const { info, record } of recordsIn(text, separator)) {
-    if (line > 1 || !isNamed) rows.push({ line, fields: record })
+    if (line > 1 || !isNamed) rows.push(csvRow(line, record))
     line = info.lines + 1
   }
   return rows
@@ -138,7 +163,7 @@ function rowsIn(text: string): CsvRow[] {
 
 interface CsvRecord {
   readonly info: Info
-  readonly record: string[]
+  readonly record: CsvCell[]
 }
 
 function recordsIn(text: string, delimiter: string): readonly CsvRecord[] {

@@ -15,10 +15,10 @@ function saved(content: string | Uint8Array): string {
 
 async function imported(
   content: string | Uint8Array,
-  { columns, types, skip, ...format }: Partial<ImportTarget> & CsvFormat = {},
+  { columns, ...format }: Partial<ImportTarget> & CsvFormat = {},
 ) {
-  const file = await openCsv(saved(content), format)
-  const all = await readImport(file.rows(), { columns, types, skip })
+  const file = await openCsv(saved(content), format, columns)
+  const all = await readImport(file.rows(), { columns, ...format })
   const rows: (readonly (string | null)[])[] = []
   const lines: number[] = []
   for await (const { line, values } of all.rows) {
@@ -132,7 +132,7 @@ test('a space after each separator - is kept, with a note', async () => {
 
 test('values that a numeric column cannot convert - get a note', async () => {
   const target = { columns: ['day', 'count', 'price'], types: ['DATE', 'INTEGER', 'REAL'] }
-  const rows = ['price;count;day', '12,50;1.234;2026-12-24', ' 1e3 ;2.0;', '€3;;', '-.5;+7;']
+  const rows = ['price;count;day', '12,50;1.234;2026-12-24', ' 1e3 ;2.0;', '€3;"";', '-.5;+7;']
   expect((await imported(rows.join('\n'), target)).notes.slice(1)).toEqual([
     '2 rows (the first in line 2) have a value that is not a number in the REAL column price: it was stored as text ("12,50")',
     'line 2 has a fraction in the INTEGER column count ("1.234")',
@@ -216,4 +216,58 @@ test.each([
 ])('.import %s - says what is wrong', async (line, message) => {
   const { port } = await fakeServer(() => [])
   expect((await shell(port, [`.import ${line}`])).stderr).toMatch(message)
+})
+
+test.each([
+  [undefined, ['', null, ''], ['NULL', null, '1']],
+  ['', [null, null, ''], ['NULL', null, '1']],
+  ['NULL', ['', null, ''], [null, null, '1']],
+])('--null %j - applies to unquoted cells', async (nullText, empty, word) => {
+  const target = {
+    columns: ['must', 'id', 'name', 'seats'],
+    types: ['INT', 'INT', 'TEXT', 'INT'],
+    required: [true],
+  }
+  const { rows } = await imported('id,name,seats,must\n1,,,\n2,NULL,NULL,1\n3,"NULL","",1\n', {
+    ...target,
+    nullText,
+  })
+  expect(rows.map((row) => row.slice(1))).toEqual([empty, word, ['NULL', '', '1']])
+})
+
+test('--exported - reverses what the shell writes', async () => {
+  const values = [
+    ['t', 'TEXT', 0],
+    ['r', 'REAL', 0],
+    ['b', 'BLOB', 0],
+    ['f', 'BOOLEAN', 0],
+  ]
+  const { port, asked } = await fakeServer(
+    ({ url }) =>
+      url.startsWith('/db/query')
+        ? [{ columns: ['name', 'type', 'notnull'], types: [], values }]
+        : [{}, {}, {}],
+    DEBROS_STATUS,
+  )
+  const path = saved('t,r,b,f\nNULL,-Infinity,AP8=,true\n"NULL",NULL,"[0,255]",NULL\n"","","",""\n')
+  await shell(port, [`.import --exported ${path} t`])
+  expect(JSON.parse(asked.at(-1).body).map((sql) => sql.split('VALUES')[1])).toEqual([
+    "(NULL,'-9e999',x'00ff','1')",
+    "('NULL',NULL,x'00ff',NULL)",
+    "('','',x'','')",
+  ])
+})
+
+test.each([
+  ['Anna,a|b|c', ['name', 'tags'], ['Anna', 'a|b|c']],
+  ['Anna;a,b,c', ['name', 'tags'], ['Anna', 'a,b,c']],
+  ['Anna;1,5;;', ['name', 'price'], ['Anna', '1,5']],
+  ['tags\na|b', ['name', 'tags'], ['a|b']],
+  ['a|b|c', ['tags'], ['a|b|c']],
+])('the separator of %j - fits the table', async (text, columns, row) => {
+  expect((await imported(text, { columns })).rows).toEqual([row])
+})
+
+test.each(['a,b', 'name;city\nAnna;Lyon'])('%j - does not fit one column', async (text) => {
+  await expect(imported(text, { columns: ['name'] })).rejects.toThrow('2 values for 1 column')
 })
