@@ -25,6 +25,11 @@ export function decodeText(bytes: Uint8Array, charset?: string): string {
   }
 }
 
+/** For keys, passwords and PEM files, in UTF-8 or UTF-16. Never throws: a PEM file's comments may have any encoding. */
+export function decodeKeyFile(bytes: Uint8Array): string {
+  return new TextDecoder(utf16Of(bytes)).decode(bytes)
+}
+
 function utf16Of([first, second]: Uint8Array, charset = ''): string | undefined {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   if (first === 0xfe && second === 0xff) return 'utf-16be'

@@ -23,7 +23,7 @@ export {
   toCallError,
 } from './calls.ts'
 export { Counters } from './counters.ts'
-export { decodeText } from './decode-text.ts'
+export { decodeKeyFile, decodeText } from './decode-text.ts'
 export { formatDuration, parseDuration, TIMER_MS_MAX } from './duration.ts'
 export { embeddedFile, isSingleExecutable } from './embedded-file.ts'
 export {

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
-import { DebrosError, errorMessage, formatDuration, parseDuration } from '../base/index.ts'
+import { DebrosError, decodeKeyFile, errorMessage, formatDuration, parseDuration } from '../base/index.ts'
 import type { ClientCredentials } from '../client/index.ts'
 
 export function timeoutMs(value: string): number {
@@ -40,6 +40,11 @@ export function readGivenFile(file: string): Buffer {
   } catch (cause) {
     throw new DebrosError('CONFIG_INVALID', `cannot read ${file}: ${errorMessage(cause)}`, { cause })
   }
+}
+
+/** Reads a key, a password or a certificate. Error `CONFIG_INVALID` if the file cannot be read. */
+export function readGivenText(file: string): string {
+  return decodeKeyFile(readGivenFile(file))
 }
 
 /** Nodes reject far smaller values. This prevents an endless input from filling the memory. */

@@ -6,6 +6,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
+import { decodeKeyFile } from '../decode-text.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 
@@ -178,7 +179,7 @@ async function readMaterial({ certFile, keyFile, caFile }: CertificatePaths): Pr
 
 async function read(file: string, what: string): Promise<Buffer> {
   try {
-    return await readFile(file)
+    return Buffer.from(decodeKeyFile(await readFile(file)))
   } catch (cause) {
     throw new Error(`the ${what} cannot be read: ${errorMessage(cause)}`, { cause })
   }

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
-import { readGivenFile, toCredentials } from '../option-values.ts'
+import { readGivenText, toCredentials } from '../option-values.ts'
 import { createTlsFetch } from './tls-fetch.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts on this machine. A single node has the first. */
@@ -83,17 +83,16 @@ export function connectionInit(
   if ((clientCert === undefined) !== (clientKey === undefined)) {
     throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
   }
-  const text =
-    user ?? (userFile === undefined ? env.DEBROS_USER : readGivenFile(userFile).toString('utf8').trim())
+  const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
   const tls = caCert !== undefined || clientCert !== undefined || insecure
   return {
     ...(text !== undefined && text !== '' && { credentials: toCredentials(text) }),
     ...(tls && {
       fetch: createTlsFetch({
         insecure,
-        ...(caCert !== undefined && { ca: readGivenFile(caCert) }),
-        ...(clientCert !== undefined && { cert: readGivenFile(clientCert) }),
-        ...(clientKey !== undefined && { key: readGivenFile(clientKey) }),
+        ...(caCert !== undefined && { ca: readGivenText(caCert) }),
+        ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
+        ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
       }),
     }),
   }

@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DEFAULT_NAMESPACE, DebrosError, errorMessage, tcpMultiaddr } from '../../base/index.ts'
 import type { ClientConfig } from '../../client/index.ts'
 import type { Io } from '../io.ts'
-import { durationOption, readGivenFile, toCredentials } from '../option-values.ts'
+import { durationOption, readGivenText, toCredentials } from '../option-values.ts'
 
 const TIMEOUT_MS = 30_000
 const GROUP = 'Connection:'
@@ -111,7 +111,7 @@ function given(
   io: Pick<Io, 'error'>,
 ): string | undefined {
   if (text !== undefined || file === undefined) return text
-  const content = readGivenFile(file).toString('utf8').trim()
+  const content = readGivenText(file).trim()
   if (content === '') throw new DebrosError('CONFIG_INVALID', `${file} is empty`)
   const status = statSync(file)
   if (status.isFile() && (status.mode & 0o077) !== 0)

@@ -5,10 +5,10 @@ import type { Fetch } from '../../client/index.ts'
 
 export interface TlsFetchInit {
   /** Trusted instead of Node's default roots. */
-  readonly ca?: Buffer
+  readonly ca?: Buffer | string
   /** Sent to nodes that require a client certificate. */
-  readonly cert?: Buffer
-  readonly key?: Buffer
+  readonly cert?: Buffer | string
+  readonly key?: Buffer | string
   /** The name that the certificate must be for. @default the host */
   readonly servername?: string
   /** Accept any certificate from the node. */

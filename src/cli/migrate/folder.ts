@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, decodeText, errorMessage } from '../../base/index.ts'
 
 export interface MigrationFile {
   /** That of the file without `.sql`, or of its folder. */
@@ -48,7 +48,7 @@ export function readMigrations(folder: string, warn: (message: string) => void):
 }
 
 function listedIn(journal: string, folder: string): MigrationFile[] {
-  const { data } = JOURNAL.safeParse(reading(journal, () => JSON.parse(decode(readFileSync(journal)))))
+  const { data } = JOURNAL.safeParse(reading(journal, () => JSON.parse(decodeText(readFileSync(journal)))))
   if (data === undefined) throw invalidMigration(`${journal} is not a journal of drizzle-kit`)
   return data.entries.map(({ tag, when }) => readFile(tag, join(folder, `${tag}.sql`), when))
 }
@@ -63,15 +63,10 @@ function fileAt(folder: string, entry: string): MigrationFile | [] {
 
 function readFile(name: string, path: string, when?: number): MigrationFile {
   const bytes = reading(path, () => readFileSync(path))
-  const text = reading(path, () => decode(bytes))
+  const text = reading(path, () => decodeText(bytes))
   const ending = (end: string): string => hash('sha256', text.replaceAll(/\r?\n/g, end))
   const checksums = [ending('\n'), ending('\r\n'), hash('sha256', bytes)] as const
   return { name, path, text, checksums, when, isDbmate: /^--\s*migrate:up(?!\S)/m.test(text) }
-}
-
-/** Drops a byte order mark. Windows PowerShell redirects output as UTF-16. */
-function decode(bytes: Buffer): string {
-  return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8', { fatal: true }).decode(bytes)
 }
 
 function reading<T>(path: string, read: () => T): T {

@@ -1,5 +1,11 @@
 /** Turns a migration file into the statements of one transaction. */
-import { piecesOf, StatementCollector, transactionStepOf, wordsOf } from '../../sql/portable/index.ts'
+import {
+  piecesOf,
+  StatementCollector,
+  transactionStepOf,
+  withLineFeeds,
+  wordsOf,
+} from '../../sql/portable/index.ts'
 import { invalidMigration, type MigrationFile } from './folder.ts'
 
 export interface Migration extends MigrationFile {
@@ -47,14 +53,16 @@ export function parseMigration(file: MigrationFile, warn: (message: string) => v
 /** Keeps the line numbers. */
 function upSections({ text, path }: MigrationFile): string {
   let isUp: boolean | undefined
-  const lines = text.split('\n').map((line, at) => {
-    const [, direction] = SECTION.exec(line) ?? []
-    if (direction === undefined) return isUp === false ? '' : line
-    // It may be an ordinary comment, so neither running nor skipping the rest is safe.
-    if (isUp === undefined && /down/i.test(direction))
-      throw invalidMigration(`${path}:${at + 1}: reword this comment, or mark the up section before it`)
-    isUp = direction.toLowerCase() === 'up'
-    return ';'
-  })
+  const lines = withLineFeeds(text)
+    .split('\n')
+    .map((line, at) => {
+      const [, direction] = SECTION.exec(line) ?? []
+      if (direction === undefined) return isUp === false ? '' : line
+      // It may be an ordinary comment, so neither running nor skipping the rest is safe.
+      if (isUp === undefined && /down/i.test(direction))
+        throw invalidMigration(`${path}:${at + 1}: reword this comment, or mark the up section before it`)
+      isUp = direction.toLowerCase() === 'up'
+      return ';'
+    })
   return lines.join('\n')
 }

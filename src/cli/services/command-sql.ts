@@ -3,7 +3,13 @@ import { Readable } from 'node:stream'
 import { Option } from 'commander'
 import { DebrosError, detailsOf } from '../../base/index.ts'
 import type { Feed, LiveChange, NetworkQueryOptions, NetworkRow, NetworkRows } from '../../client/index.ts'
-import { countsRows, StatementCollector, tokensOf, transactionStepOf } from '../../sql/portable/index.ts'
+import {
+  countsRows,
+  StatementCollector,
+  tokensOf,
+  transactionStepOf,
+  withLineFeeds,
+} from '../../sql/portable/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { withRequestId } from '../connect/client-options.ts'
@@ -253,8 +259,8 @@ async function readSql(sql: string, parameters: readonly string[], input: Readab
   const bytes = Buffer.from(await readValue(sql, undefined, input))
   const lines: string[] = []
   for await (const line of readLines(Readable.from([bytes]))) lines.push(line)
-  const text = lines.join('\n')
-  const statements = statementsIn(lines)
+  const text = withLineFeeds(lines.join('\n'))
+  const statements = statementsIn(text.split('\n'))
   if (statements.length === 0) throw new DebrosError('CONFIG_INVALID', 'there is no SQL statement to run')
   const places = parameters.length === 0 ? 0 : placeholdersAtMost(text)
   if (parameters.length > places) {

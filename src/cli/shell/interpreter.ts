@@ -6,6 +6,7 @@ import {
   STATEMENT_CHARS_MAX,
   StatementCollector,
   tokensOf,
+  withLineFeeds,
 } from '../../sql/portable/index.ts'
 import { isCommand, runCommand } from './commands.ts'
 import { wrongUse } from './dot-command.ts'
@@ -59,7 +60,15 @@ export class Interpreter {
    * everything that was typed, and after an error, the rest of the line is dropped, because it probably
    * relies on the failed part. Errors are reported, not thrown.
    */
-  async line(line: string): Promise<void> {
+  async line(text: string): Promise<void> {
+    // A file with CR line ends arrives as one line. Within an open quote, CR is data.
+    for (const line of this.#collector.enclosed ? [text] : withLineFeeds(text).split('\n')) {
+      await this.#line(line)
+      if (this.#session.ended) return
+    }
+  }
+
+  async #line(line: string): Promise<void> {
     const collector = this.#collector
     if (this.#skipUntil !== undefined) {
       collector.skip()

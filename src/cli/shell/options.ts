@@ -4,7 +4,14 @@
  */
 import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { DebrosError, formatDuration, formatHostPort, hostKind, parseHostPort } from '../../base/index.ts'
+import {
+  DebrosError,
+  decodeKeyFile,
+  formatDuration,
+  formatHostPort,
+  hostKind,
+  parseHostPort,
+} from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { type ApiOptions, apiOption, LOCAL_API_URLS, LOCAL_APIS } from '../connect/api-options.ts'
 import { timeoutMs } from '../option-values.ts'
@@ -119,7 +126,7 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
 /** Error of the file system if a certificate or key cannot be read. */
 export function createEndpoint(options: ShellOptions): Endpoint {
   const { host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
-  const read = (path: string | undefined): string | undefined => path && readFileSync(path, 'utf8')
+  const read = (path: string | undefined): string | undefined => path && decodeKeyFile(readFileSync(path))
   const [ca, cert, key] = [read(options.caCert), read(options.clientCert), read(options.clientKey)]
   return new Endpoint({
     scheme,
@@ -147,7 +154,8 @@ function userOf(
   { user, userFile }: Pick<ShellOptions, 'user' | 'userFile'>,
   env: Environment,
 ): string | undefined {
-  const given = user ?? (userFile === undefined ? env.DEBROS_USER : readFileSync(userFile, 'utf8').trim())
+  const given =
+    user ?? (userFile === undefined ? env.DEBROS_USER : decodeKeyFile(readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { finished } from 'node:stream/promises'
-import { CONNECTING, hasErrorCode } from '../../base/index.ts'
+import { CONNECTING, decodeKeyFile, hasErrorCode } from '../../base/index.ts'
 import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
 import type { ChangeCaptureConfig, ChangeCaptureTls } from './change-capture-config.ts'
 
@@ -110,9 +110,9 @@ export async function tlsOptions(tls: ChangeCaptureTls): Promise<object> {
   const { caFile, certFile, keyFile, serverName, insecureSkipVerify = false } = tls
   return {
     rejectUnauthorized: !insecureSkipVerify,
-    ...(caFile !== undefined && { ca: await readFile(caFile) }),
-    ...(certFile !== undefined && { cert: await readFile(certFile) }),
-    ...(keyFile !== undefined && { key: await readFile(keyFile) }),
+    ...(caFile !== undefined && { ca: decodeKeyFile(await readFile(caFile)) }),
+    ...(certFile !== undefined && { cert: decodeKeyFile(await readFile(certFile)) }),
+    ...(keyFile !== undefined && { key: decodeKeyFile(await readFile(keyFile)) }),
     servername: serverName,
   }
 }

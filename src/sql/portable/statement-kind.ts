@@ -22,6 +22,17 @@ export function* piecesOf(sql: string): Generator<string, void, undefined> {
   }
 }
 
+/** Turns CR line ends into LF, except in quoted text. SQLite ends a `--` comment only at LF, so it would hide the rest. */
+export function withLineFeeds(sql: string): string {
+  const converted = sql.replaceAll(/\r(?!\n|$)/g, '\n')
+  if (converted === sql) return sql
+  let at = 0
+  return Array.from(piecesOf(converted), (piece) => {
+    at += piece.length
+    return QUOTED.test(piece) ? sql.slice(at - piece.length, at) : piece
+  }).join('')
+}
+
 /** All tokens except spaces and comments: words in upper case, and quoted text as a whole. */
 export function* tokensOf(sql: string): Generator<string, void, undefined> {
   for (const piece of piecesOf(sql)) {
