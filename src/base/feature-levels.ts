@@ -119,6 +119,9 @@ export const BATCH_LEVEL = 5
 /** The feature level from which statements fail as in plain SQLite, and their errors are remembered with details. */
 export const FAILURES_LEVEL = 6
 
+/** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
+export const CLUSTER_LIMITS_LEVEL = 6
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel
@@ -149,9 +152,6 @@ export function checkRevised(found: RevisedLevel): number {
       '("debros backup --all") and restore that into a new cluster',
   )
 }
-
-/** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
-export const CLUSTER_LIMITS_LEVEL = 6
 
 /** For operators: the level in force, and whether an upgrade awaits `finalize`. */
 export function describeFeatureLevel(inForce: number, supported: number = NEWEST_LEVEL): string {

@@ -1,8 +1,8 @@
 /** Lists and deletes namespaces, and changes their limits (see NamespaceService). */
 import { type Authorizer, checkPermission, isBound, type Principal, permits } from '../api/access/index.ts'
 import {
+  ANY_NAMESPACE,
   type CallOptions,
-  DEFAULT_LIMITS,
   type Erased,
   LIMIT_NAMES,
   LIMITS,
@@ -85,7 +85,7 @@ export class Namespaces {
       const claimed = [...names].filter((one) => identity.logins.claimIn(one) !== undefined)
       return this.#describe(name, claimed, stored, await this.#components.usage(claimed))
     }
-    if (name === DEFAULT_LIMITS)
+    if (name === ANY_NAMESPACE)
       return this.#describe(name, [...names], stored, await this.#components.usage([...names]))
     if (names.has(name)) return this.#describe(name, [name], stored, await this.#components.usage([name]))
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
@@ -98,7 +98,7 @@ export class Namespaces {
     const names = checkChanges(namespace, changes)
     await this.#catchUp(options)
     await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
-    if (namespace === DEFAULT_LIMITS)
+    if (namespace === ANY_NAMESPACE)
       await featureLevel.require(CLUSTER_LIMITS_LEVEL, limitsOf(options), 'default limits')
     const current = identity.tenants.limitsOf(namespace)
     if (names.length === 0) return current
@@ -159,7 +159,7 @@ export class Namespaces {
 
   /** Returns the principal of the call. Throws `NAMESPACE_INVALID` and `NOT_AUTHORIZED`. */
   #authorize(name: string, options: CallOptions): Principal {
-    if (name !== WALLETS_SHARE && name !== DEFAULT_LIMITS)
+    if (name !== WALLETS_SHARE && name !== ANY_NAMESPACE)
       return this.#components.identity.requireAdmin(checkNamespace(name), options)
     const principal = principalIn(options)
     if (this.#isOperator(principal)) return principal

@@ -288,3 +288,21 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
   await restarted.namespaces.limit('app', { ...limited[0]?.limits, callerReadTimeMs: null })
   expect(await commands()).toHaveLength(1)
 })
+
+test('default limits - stop an endless write in any namespace, and never raise those of wallets', async () => {
+  await using own = await createNode({ dataDir: new MemoryDataDir() })
+  await own.namespaces.limit('*', { writeTimeMs: 150, storedBytes: 2 ** 20 })
+  const endless = 'CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n'
+  await expect(own.database.transaction([endless], { namespace: 'new' })).rejects.toThrow('writeTimeMs')
+  expect(await own.namespaces.limit('own', { writeTimeMs: null })).not.toHaveProperty('writeTimeMs')
+  const wallet = await claim('claimed', own)
+  expect((await own.namespaces.show('claimed')).limits).toMatchObject({
+    writeTimeMs: 100,
+    storedBytes: 2 ** 20,
+  })
+  await expect(own.namespaces.limit('*', { callerWriteTimeMs: 1 }, wallet)).rejects.toMatchObject(DENIED)
+
+  await using restored = await createNode({ dataDir: new MemoryDataDir() })
+  await restored.cluster.restore((await own.cluster.backup()).chunks)
+  expect((await restored.namespaces.show('*')).limits).toMatchObject({ writeTimeMs: 150 })
+})

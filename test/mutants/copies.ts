@@ -61,8 +61,8 @@ export const COPIES: readonly Bug[] = [
         edits: [
           edit(
             `${HOST}/replica-state.ts`,
-            'this.#staged && writeLocally',
-            'this.#staged && Date.now() < 0 && writeLocally',
+            '[this.#view.current, this.#staged?.database]',
+            '[this.#view.current]',
           ),
         ],
         caughtBy: [

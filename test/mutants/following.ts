@@ -50,8 +50,8 @@ export const FOLLOWING: readonly Bug[] = [
         edits: [
           edit(
             'src/feeds/rows/visible-changes.ts',
-            '!isDefinition(change) && !this.#isMember(change)',
-            '!isDefinition(change)',
+            'isDefinition(change) || this.#isMember(change)',
+            'isDefinition(change)',
           ),
         ],
         caughtBy: [
@@ -392,11 +392,7 @@ export const FOLLOWING: readonly Bug[] = [
       {
         what: 'a key reveals the names of topics that it is not for',
         edits: [
-          edit(
-            PUBSUB,
-            "topics.filter((topic) => this.#decide(principal, 'subscribe', { namespace, topic }).allowed)",
-            'topics',
-          ),
+          edit(PUBSUB, 'topics.filter((topic) => admitted?.has(topic) || byRight(topic).allowed)', 'topics'),
         ],
         caughtBy: [unit(PUBSUB_TESTS, 'topics - a key does not reveal those that it is not for')],
       },

@@ -40,7 +40,7 @@ export const RESTRICTED_CALLERS_LEVEL: readonly Mutant[] = [
   },
   {
     what: 'followers do not notice which tables a new rule reads',
-    edits: [edit('src/feeds/queries/live-query.ts', 'change.table.toLowerCase() === RULES_TABLE', 'false')],
+    edits: [edit('src/feeds/rows/visible-changes.ts', 'change.table.toLowerCase() === RULES_TABLE', 'false')],
     caughtBy: [
       unit(
         'cluster/row-callers',

@@ -9,7 +9,7 @@ import type { CallOptions } from '../options.ts'
 export const WALLETS_SHARE = '_wallets'
 
 /** In place of a namespace: the limits of those that have none of their own. */
-export const DEFAULT_LIMITS = '*'
+export const ANY_NAMESPACE = '*'
 
 /**
  * An absent limit is unlimited. Those that start with `caller` apply to each restricted caller, in addition to those of

@@ -1,7 +1,7 @@
 /** Tells services whose fair share a request uses and which limits apply to it, and enforces request rates. */
 import { Allowance, ownerName, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import {
-  DEFAULT_LIMITS,
+  ANY_NAMESPACE,
   formatLimit,
   LIMIT_NAMES,
   LIMITS,
@@ -168,7 +168,7 @@ export class Tenants {
     if (namespace === WALLETS_SHARE) return WALLETS_DEFAULTS
     const builtIn = callerDefaults(this.#readTimeMs)
     if (namespace === SYSTEM_NAMESPACE) return builtIn
-    const chosen = this.stored.of(DEFAULT_LIMITS, builtIn)
+    const chosen = this.stored.of(ANY_NAMESPACE, builtIn)
     if (this.#logins.claimIn(namespace) === undefined) return chosen
     // Anybody can claim a namespace, so generous defaults must not raise its limits.
     const claimed = claimedDefaults(this.#readTimeMs)

@@ -8,7 +8,14 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
-import { type Counters, DebrosError, errorMessage, formatDuration, type Logger } from '../../base/index.ts'
+import {
+  type Counters,
+  DebrosError,
+  decodeKeyFile,
+  errorMessage,
+  formatDuration,
+  type Logger,
+} from '../../base/index.ts'
 import { isBackup, openLayers } from '../format/index.ts'
 import { objectNameOf } from '../stores/config.ts'
 import { DirectoryStore } from '../stores/directory.ts'
@@ -64,7 +71,7 @@ export async function restoreOnce(
     const limit = AbortSignal.any([signal, AbortSignal.timeout(config.timeoutMs)])
     await withBackupFile(components, config, limit, async (path, from) => {
       const count = (bytes: number): void => counters.add(GROUP, 'num_bytes', bytes)
-      const key = config.keyFile === undefined ? undefined : await readFile(config.keyFile, 'utf8')
+      const key = config.keyFile === undefined ? undefined : decodeKeyFile(await readFile(config.keyFile))
       const { start, chunks } = await openLayers(createReadStream(path), key)
       const isFull = isBackup(start)
       if (!isFull) await chunks[Symbol.asyncIterator]().return?.()

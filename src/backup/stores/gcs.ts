@@ -6,7 +6,7 @@ import { addAbortSignal } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { type File, IdempotencyStrategy, RETRYABLE_ERR_FN_DEFAULT, Storage } from '@google-cloud/storage'
 import { JWT } from 'google-auth-library'
-import { errorMessage } from '../../base/index.ts'
+import { decodeKeyFile, errorMessage } from '../../base/index.ts'
 import { abortable } from '../../base/system/index.ts'
 import { endpointOf, type GcsConfig } from './config.ts'
 import {
@@ -148,7 +148,7 @@ async function googleClient(credentialsPath: string, { http, https }: Agents): P
 }
 
 async function readAccount(path: string): Promise<{ email: string; key: string; tokenUrl: string }> {
-  const text = await readFile(path, 'utf8').catch((error) => {
+  const text = await readFile(path).then(decodeKeyFile, (error) => {
     throw new Error(`the key of the service account cannot be read: ${errorMessage(error)}`)
   })
   const { client_email: email, private_key: key, token_uri: tokenUrl = TOKEN_URL } = objectOf(text)

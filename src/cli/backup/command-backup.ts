@@ -15,7 +15,7 @@ import { readBuildInfo } from '../build-info.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { readGivenFile } from '../option-values.ts'
+import { readGivenText } from '../option-values.ts'
 import { dumpCheck, saveWhole, sqliteCheck } from '../shell/download.ts'
 import { formatBytes, TransferProgress } from '../shell/progress.ts'
 import { describeLeftOut, succeeded } from '../shell/responses.ts'
@@ -111,7 +111,7 @@ export function keyFileOption(): Option {
 }
 
 export function readKey(file: string | undefined): string | undefined {
-  return file === undefined ? undefined : readGivenFile(file).toString('utf8')
+  return file === undefined ? undefined : readGivenText(file)
 }
 
 /** Checks it as a load would. Returns its size. */

@@ -3,8 +3,7 @@
  * had on the device. SQLite's columns have no identity, so swapped names look like a rebuild in another order, and both
  * are conflicts. Replicas run this when they apply an entry: its results must not change within a feature level.
  */
-import { foldCase, type SqlWord, wordsOf } from '../portable/index.ts'
-import type { SqlStatement } from '../types.ts'
+import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/index.ts'
 
 /** A table's name, followed by its columns. */
 export type ColumnLayout = readonly string[]
