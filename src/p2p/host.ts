@@ -32,6 +32,7 @@ import { HOST_DEFAULTS, TCP_OPTIONS } from './defaults.ts'
 import { openFilesMax, pacingHandshakes } from './handshakes.ts'
 import type { PeerIdentity } from './identity.ts'
 import { muxer, watchBulkData } from './muxer.ts'
+import { evictDepartedPeers, withCopiedRecords } from './peer-records.ts'
 import { ListenRecorder, tcpTransport } from './tcp.ts'
 
 import type { PeerAddress } from './types.ts'
@@ -279,6 +280,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       services: { ...this.#init.services, ...OWN_SERVICES } as ServiceFactoryMap<Services>,
     })
     libp2p.addEventListener('connection:open', (event) => this.#connectionOpened(event.detail))
+    evictDepartedPeers(libp2p)
     return libp2p
   }
 
@@ -487,6 +489,7 @@ const OWN_SERVICES = Object.freeze({
   identify: identify({ runOnConnectionOpen: false }),
   ping: ping(),
   withoutPruner,
+  withCopiedRecords,
 })
 
 /**

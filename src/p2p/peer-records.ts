@@ -1,0 +1,32 @@
+/**
+ * Bounds libp2p's peer store. It records every peer that opens a stream, and only expires a record when that is read
+ * again. Each client has a new peer id, so its record would stay forever.
+ */
+import type { Libp2p, PeerId } from '@libp2p/interface'
+
+/** Deletes the records of peers that have left and cannot be dialed. */
+export function evictDepartedPeers(libp2p: Libp2p): void {
+  const hasLeft = (peerId: PeerId): boolean => libp2p.getConnections(peerId).length === 0
+  const evict = async (peerId: PeerId): Promise<void> => {
+    const { addresses } = await libp2p.peerStore.get(peerId)
+    if (addresses.length === 0 && hasLeft(peerId)) await libp2p.peerStore.delete(peerId)
+  }
+  const check = (peerId: PeerId): void => {
+    // libp2p's own listeners read the record first. A peer without streams has none, which is an error.
+    if (hasLeft(peerId)) setImmediate(() => evict(peerId).catch(() => {}))
+  }
+  libp2p.addEventListener('peer:disconnect', ({ detail }) => check(detail))
+  // A stream's protocol may be recorded after its connection has closed.
+  libp2p.addEventListener('peer:update', ({ detail }) => check(detail.peer.id))
+}
+
+interface Datastore {
+  put(key: never, value: Uint8Array): unknown
+}
+
+/** A libp2p service. Records are slices of Node's buffer pool, so without a copy each would retain 64 KiB. */
+export function withCopiedRecords({ datastore }: { readonly datastore: Datastore }): object {
+  const put = datastore.put.bind(datastore)
+  datastore.put = (key, value) => put(key, new Uint8Array(value))
+  return {}
+}
