@@ -4,12 +4,11 @@ import { runInNewContext } from 'node:vm'
 
 /** How much the heap may grow, in percent of what the last full collection left. */
 const GROWTH_PERCENT = { min: 30, max: 200 }
-/** A large heap grows by about this much. Otherwise garbage takes more than a gigabyte while large files are loaded. */
-const GROWTH_BYTES = 300e6
 const ADJUST_MS = 1_000
 
 /**
- * Lets a small heap grow to three times its size before the next full collection.
+ * Lets a small heap grow to three times its size before the next full collection. A large heap grows by about
+ * `heapGrowthBytes`. Otherwise garbage takes more than a gigabyte while large files are loaded.
  *
  * By default V8 derives that factor from how fast the program allocates. It ignores buffers there but counts
  * them towards the limit, and most of a node's data is in buffers. During bulk writes, it collected a heap of
@@ -19,11 +18,11 @@ const ADJUST_MS = 1_000
  * Buffers also count as part of the heap here. Counted separately, every 64 MB of new ones would trigger a
  * full collection: several a second, and useless, since buffers are not what is marked.
  */
-export function growHeapBeforeCollecting(): void {
+export function growHeapBeforeCollecting(heapGrowthBytes: number): void {
   let percent = 0
   const adjust = (): void => {
     const { used_heap_size, external_memory } = getHeapStatistics()
-    const wanted = Math.round((100 * GROWTH_BYTES) / (used_heap_size + external_memory))
+    const wanted = Math.round((100 * heapGrowthBytes) / (used_heap_size + external_memory))
     const next = Math.min(GROWTH_PERCENT.max, Math.max(GROWTH_PERCENT.min, wanted))
     if (next !== percent) setFlagsFromString(`--heap-growing-percent=${next}`)
     percent = next
@@ -33,6 +32,14 @@ export function growHeapBeforeCollecting(): void {
   // Older versions of Node do not know this flag and print an error.
   if (Number.parseInt(process.versions.node, 10) >= 24)
     setFlagsFromString('--external-memory-accounted-in-global-limit')
+}
+
+/** What bin/debros asks for. */
+const SEMI_SPACE_MB = 16
+
+/** On a small machine, shrinks the young generations of threads that start later. The flag overrides their own limits. */
+export function limitYoungGenerations(semiSpaceMb: number): void {
+  if (semiSpaceMb < SEMI_SPACE_MB) setFlagsFromString(`--max-semi-space-size=${semiSpaceMb}`)
 }
 
 /** V8's measure is roughly the bytes of machine code that a function has run through. Its default is 13 million. */

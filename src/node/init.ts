@@ -12,7 +12,7 @@ import {
   type TimingOption,
   withDefaults,
 } from '../base/index.ts'
-import type { OpenIoWorker } from '../base/system/index.ts'
+import { type OpenIoWorker, planMemory } from '../base/system/index.ts'
 import type { MemoryDataDir } from '../cluster/index.ts'
 import type { ChangeCaptureConfig } from '../feeds/index.ts'
 import {
@@ -155,7 +155,7 @@ export function resolveNodeInit(init: NodeInit & TimingOption): ResolvedNodeInit
     bootstrapPeers: given.bootstrapPeers.map(peerAddressOf),
     loginProviders: resolveProviders(given.loginProviders),
     counters: init.counters ?? new Counters(),
-    raft: resolveRaftSettings(withDefaults<Partial<RaftSettings>>(RAFT, init.raft)),
+    raft: resolveRaftSettings(withDefaults<Partial<RaftSettings>>(RAFT, init.raft), planMemory().logScale),
     reads: withDefaults(SETTINGS.reads, reads),
     timing: withDefaults(TIMING, init.timing),
     writeQueue: withDefaults(SETTINGS.writeQueue, writeQueue),

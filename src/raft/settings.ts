@@ -129,9 +129,12 @@ const MAY_BE_ZERO: ReadonlySet<string> = new Set<keyof RaftSettings>([
   'promoteLagMs',
 ])
 
-/** Fills in defaults and checks relations; throws `RAFT_SETTINGS_INVALID`. */
-export function resolveRaftSettings(settings: Partial<RaftSettings>): RaftSettings {
-  const resolved = withDefaults(DEFAULT_RAFT_SETTINGS, settings)
+/** Fills in defaults and checks relations; throws `RAFT_SETTINGS_INVALID`. `logScale` shrinks the default log in memory. */
+export function resolveRaftSettings(settings: Partial<RaftSettings>, logScale = 1): RaftSettings {
+  const defaults = { ...DEFAULT_RAFT_SETTINGS }
+  for (const name of ['snapshotBytesMax', 'trailingBytes', 'catchUpBytes'] as const)
+    defaults[name] *= logScale
+  const resolved = withDefaults(defaults, settings)
   for (const [name, value] of Object.entries(resolved)) {
     const minimum = MAY_BE_ZERO.has(name) ? 0 : 1
     if (!Number.isSafeInteger(value) || value < minimum) {

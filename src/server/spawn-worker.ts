@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
-import { createIoWorkerPool, type OpenIoWorker } from '../base/system/index.ts'
+import { createIoWorkerPool, type OpenIoWorker, planMemory } from '../base/system/index.ts'
 
-/** Requests are short-lived. V8 gives threads four times as much on large machines, and would hardly ever return it. */
-const YOUNG_MB = 48
+/** Requests are short-lived. V8 gives threads more on large machines, and would hardly ever return it. */
+const YOUNG_MB = 3 * planMemory().semiSpaceMb
 
 /**
  * The I/O workers of one node, which start when they are needed. Their program is read now, because that may be much

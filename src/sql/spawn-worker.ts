@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
+import { planMemory } from '../base/system/index.ts'
 import { BUILD_NAMES, type BuildName, buildFor, NEWEST_BUILD, sqliteCode } from './shipped-sqlite.ts'
 import type { WorkerData, WorkerInit } from './threads/protocol.ts'
 
@@ -10,8 +11,8 @@ import type { WorkerData, WorkerInit } from './threads/protocol.ts'
  * check, so the native stack has to overflow first.
  */
 const STACK_MB = 4
-/** As much as the main thread has (bin/debros). V8 gives threads more on large machines, and would hardly ever return it. */
-const YOUNG_MB = 48
+/** V8 gives threads more on large machines, and would hardly ever return it. */
+const YOUNG_MB = 3 * planMemory().semiSpaceMb
 
 const NAMES = {
   engine: 'sql',

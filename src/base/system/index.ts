@@ -6,6 +6,7 @@ export {
   type TlsMaterial,
 } from './certificate-files.ts'
 export { diskSpaceOf } from './disk-space.ts'
+export { planMemory } from './memory.ts'
 export { randomLatin1, randomUint32 } from './random.ts'
 export { abortable, BackgroundJob, pause, repeat } from './repeat.ts'
 export {

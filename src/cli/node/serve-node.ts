@@ -1,6 +1,7 @@
 /** Runs one node with its HTTP API until it gets a signal to stop, or stops by itself. */
 import type { DebrosNode } from '../../api/index.ts'
 import { Counters, type Logger, toError } from '../../base/index.ts'
+import { planMemory } from '../../base/system/index.ts'
 import type { LoggingSettings } from '../../node/config/index.ts'
 import type { CreateServer, NodeInit } from '../../node/index.ts'
 import { type ConsoleInit, createConsole } from '../../server/console/index.ts'
@@ -11,7 +12,12 @@ import { httpWorkers } from '../../server/workers/index.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import type { Logging } from '../logging.ts'
 import { untilAborted, watchStopSignals, watchUncaught } from '../stop-signals.ts'
-import { growHeapBeforeCollecting, optimizeSqliteLater, releaseStartupMemory } from '../v8-tuning.ts'
+import {
+  growHeapBeforeCollecting,
+  limitYoungGenerations,
+  optimizeSqliteLater,
+  releaseStartupMemory,
+} from '../v8-tuning.ts'
 
 export interface ServeNodeComponents {
   readonly createNode: (init: NodeInit, options: { signal: AbortSignal }) => Promise<DebrosNode>
@@ -126,7 +132,9 @@ export async function withNodeProcess<T>(
     // Imported here, so that an invalid command line is rejected without waiting for libp2p and the engine.
     const { createNode } = await import('../../node/index.ts')
     releaseStartupMemory()
-    growHeapBeforeCollecting()
+    const { heapGrowthBytes, semiSpaceMb } = planMemory()
+    growHeapBeforeCollecting(heapGrowthBytes)
+    limitYoungGenerations(semiSpaceMb)
     optimizeSqliteLater()
     return await run({ createNode, logger, signal: stop.signal })
   } catch (error) {

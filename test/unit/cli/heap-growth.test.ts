@@ -8,7 +8,7 @@ const MODULE = new URL('../../../src/cli/v8-tuning.ts', import.meta.url).href
 test('heap growth - what the program allocates besides buffers does not matter', async () => {
   const program = `
     const { growHeapBeforeCollecting } = await import(${JSON.stringify(MODULE)})
-    growHeapBeforeCollecting()
+    growHeapBeforeCollecting(300e6)
     const kept = Array.from({ length: 500_000 }, (_, i) => ({ i }))
     for (let i = 0; i < 4; i++) {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
@@ -25,7 +25,7 @@ test('heap growth - what the program allocates besides buffers does not matter',
 test('heap growth - is less while there are many buffers', async () => {
   const program = `
     const { growHeapBeforeCollecting } = await import(${JSON.stringify(MODULE)})
-    growHeapBeforeCollecting()
+    growHeapBeforeCollecting(300e6)
     const kept = new Uint8Array(590e6)
     await new Promise((resolve) => setTimeout(resolve, 1_100))
     gc()
@@ -38,7 +38,7 @@ test('heap growth - is less while there are many buffers', async () => {
 test('heap growth - short-lived buffers do not trigger full collections', async () => {
   const program = `
     const { growHeapBeforeCollecting } = await import(${JSON.stringify(MODULE)})
-    growHeapBeforeCollecting()
+    growHeapBeforeCollecting(300e6)
     const kept = Array.from({ length: 2_000_000 }, (_, i) => ({ i }))
     gc()
     console.log('filled')
@@ -52,4 +52,14 @@ test('heap growth - short-lived buffers do not trigger full collections', async 
   const [, meanwhile] = /filled([\s\S]*)passed/.exec(stdout) ?? []
   expect(meanwhile).toBeDefined()
   expect(meanwhile).not.toContain('Mark-Compact')
+})
+
+test('young generations - of threads are limited despite the flag of bin/debros', async () => {
+  const thread = "console.log(require('node:v8').getHeapStatistics().heap_size_limit / 2 ** 20)"
+  const program = `
+    require(require('node:url').fileURLToPath(${JSON.stringify(MODULE)})).limitYoungGenerations(2)
+    new (require('node:worker_threads').Worker)(${JSON.stringify(thread)}, { eval: true })`
+  const flags = ['--no-warnings', '--max-semi-space-size=16', '--max-old-space-size=100']
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program])
+  expect(stdout).toContain('106')
 })

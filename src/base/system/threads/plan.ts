@@ -1,5 +1,6 @@
 /** Decides how many I/O workers a node may have, and for which load. */
 import { availableParallelism } from 'node:os'
+import { planMemory } from '../memory.ts'
 
 /** Writes keep the main thread, the SQL thread and the log's busy. With fewer cores, I/O workers compete with them. */
 const PROCESSORS_TO_SPARE = 4
@@ -19,10 +20,12 @@ export interface IoWorkerPlan {
 export function planIoWorkers(
   given: number | undefined,
   processors = availableParallelism(),
+  { ioWorkersMax } = planMemory(),
 ): IoWorkerPlan | undefined {
   if (given !== undefined) return given < 2 ? undefined : { count: given, when: 'always' }
+  if (ioWorkersMax < 2) return undefined
   const when = processors >= PROCESSORS_TO_SPARE ? 'for any load' : 'for reads'
-  return { count: Math.min(Math.max(2, processors), DEFAULT_COUNT_MAX), when }
+  return { count: Math.min(Math.max(2, processors), DEFAULT_COUNT_MAX, ioWorkersMax), when }
 }
 
 /** The same for a port whose connections cannot move when the load changes. It only gets threads with processors to spare. */

@@ -1,4 +1,5 @@
 /** Settings of the databases. */
+import { planMemory } from '../../../base/system/index.ts'
 import * as s from '../schemas.ts'
 import type { SettingDefinition } from './setting.ts'
 
@@ -73,10 +74,10 @@ export const DATABASE_SETTINGS = {
   'database.readers': {
     schema: s.integer(1, 16),
     kind: 'integer',
-    fallback: 4,
+    fallback: planMemory().readersMax,
     fills: 'node.reads.readersMax',
     group: 'Database',
-    help: 'Maximum threads for slow reads per namespace, about 27 MB each. If all are busy, one more serves short reads',
+    help: 'Maximum threads for slow reads per namespace, about 27 MB each. If all are busy, one more serves short reads. With less than 1 GB of RAM, the default is 2',
     value: 'threads',
     flag: 'readers',
     env: ['DEBROS_READERS'],

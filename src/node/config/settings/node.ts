@@ -47,7 +47,7 @@ export const NODE_SETTINGS = {
     fallback: '0',
     fills: 'node.cacheBytes',
     group: 'Node',
-    help: 'Database memory, including page tables (about 1% of database size); the rest stays on disk. 0 means a quarter of RAM',
+    help: 'Database memory, including page tables (about 1% of database size); the rest stays on disk. 0 means a quarter of RAM, or less below 2 GB',
     value: 'size',
     flag: 'cache',
     env: ['DEBROS_CACHE'],

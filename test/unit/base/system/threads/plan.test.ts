@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { planIoWorkers, threadsForConnections } from '../../../../../src/base/system/index.ts'
+import { planIoWorkers, planMemory, threadsForConnections } from '../../../../../src/base/system/index.ts'
 
 test.each([
   [0, 16, undefined],
@@ -9,12 +9,14 @@ test.each([
   [undefined, 3, { count: 3, when: 'for reads' }],
   [undefined, 16, { count: 8, when: 'for any load' }],
 ])('front threads - the setting %s on %i processors', (given, processors, plan) => {
-  expect(planIoWorkers(given, processors)).toEqual(plan)
+  expect(planIoWorkers(given, processors, planMemory(8e9))).toEqual(plan)
 })
 
 test('front threads - a few lasting connections get none, and many get one for each processor', () => {
   const threads = (processors, given) =>
-    [0, 31, 32, 100, 10_000].map((count) => threadsForConnections(planIoWorkers(given, processors), count))
+    [0, 31, 32, 100, 10_000].map((count) =>
+      threadsForConnections(planIoWorkers(given, processors, planMemory(8e9)), count),
+    )
   expect(threads(8)).toEqual([0, 0, 1, 3, 8])
   expect(threads(2)).toEqual([0, 0, 0, 0, 0])
   expect(threads(2, 2)).toEqual([2, 2, 2, 2, 2])
