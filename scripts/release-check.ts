@@ -33,11 +33,17 @@ const STEPS: Readonly<Record<string, Step>> = {
   build: { what: 'the library is built', check: command('npm run --silent build') },
   release: {
     what: 'executable, Debian package, compose file, library and tutorial do what the manual says',
-    check: command('npx vitest run test/release --exclude test/release/kubernetes/** --maxWorkers=1'),
+    check: command(
+      'npx vitest run test/release --exclude test/release/{kubernetes,memory}/** --maxWorkers=1',
+    ),
   },
   kubernetes: {
     what: 'the Helm chart is valid, and its cluster survives restarts, lost volumes and scaling',
     check: command('npx vitest run test/release/kubernetes --maxWorkers=1'),
+  },
+  memory: {
+    what: 'a node works within 512 MB, and does not grow in 30 minutes of clients that come and go',
+    check: command('npx vitest run test/release/memory --maxWorkers=1'),
   },
   upgrades: {
     what: 'a running cluster is upgraded, and goes back',

@@ -8,6 +8,13 @@ export function residentMb(pid: number): number {
   return (Number(kib) * 1024) / 1e6
 }
 
+/** The most resident memory that it has had, in MB. */
+export function peakResidentMb(pid: number): number {
+  const kib = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
+  if (kib === undefined) throw new Error(`/proc/${pid}/status does not tell VmHWM`)
+  return (Number(kib) * 1024) / 1e6
+}
+
 /** How long its main thread was ready to run but had no processor, in ms. */
 export function waitedForProcessorMs(pid: number): number {
   const [, waitedNs] = readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')
