@@ -30,6 +30,7 @@ beforeAll(async () => {
   site = await startSite({
     '/': { type: 'text/html', text: '<!doctype html><script type="module" src="/tabs-page.js"></script>' },
     '/elsewhere': { type: 'text/html', text: '<!doctype html><title>Elsewhere</title>' },
+    '/clear': { type: 'text/html', text: '', headers: { 'clear-site-data': '"storage"' } },
     '/worker.js': script(await buildReplicaWorker()),
     ...Object.fromEntries([...chunks].map(([name, { code }]) => [`/${name}`, script(code)])),
   })
@@ -65,8 +66,12 @@ async function open(owner: string): Promise<RemoteTab> {
   const tab = await browser.open(site.origin)
   onTestFinished(async () => void (await tab.close().catch(() => {}))) // the test may have closed it
   await expect.poll(() => tab.run('typeof app')).toBe('object')
-  await tab.run(`app.open('${owner}', '/ip4/127.0.0.1/tcp/${network.ports[0]}/ws')`)
+  await openIn(tab, owner)
   return tab
+}
+
+async function openIn(tab: RemoteTab, owner: string): Promise<void> {
+  await tab.run(`app.open('${owner}', '/ip4/127.0.0.1/tcp/${network.ports[0]}/ws')`)
 }
 
 /** The first has the files and the connection. */
@@ -125,12 +130,42 @@ describe('Chromium', () => {
   test('site data is cleared under open tabs - no write is acknowledged, all tabs are told, and nothing comes back', async () => {
     const [first, second] = await twoTabs()
     await first.send('Storage.clearDataForOrigin', { origin: site.origin, storageTypes: 'all' })
-    expect(await second.run("app.store('lost')")).toMatch(/REPLICA_(STORAGE_FAILED|REMOVED)/)
+    expect(await second.run("app.store('lost')")).toBe('REPLICA_REMOVED')
     for (const tab of [first, second])
       await expect.poll(() => tab.run('app.status()')).toMatchObject({ problem: { code: 'REPLICA_REMOVED' } })
     expect(
       await first.run('navigator.storage.getDirectory().then((root) => Array.fromAsync(root.keys()))'),
     ).toEqual([])
+  })
+
+  test('site data is cleared under open tabs - they reopen the replica, and share it', {
+    tags: 'release',
+  }, async () => {
+    const owner = crypto.randomUUID()
+    const [first, second] = await twoTabs(owner)
+    await first.send('Storage.clearDataForOrigin', { origin: site.origin, storageTypes: 'all' })
+    expect(await first.run("app.store('lost')")).toBe('REPLICA_REMOVED')
+    for (const tab of [first, second]) await openIn(tab, owner)
+    await write(second, 'b')
+    await expectInSync([first, second], 'ab')
+    await first.close()
+    await write(second, 'c')
+  })
+
+  test('site data is cleared under open tabs - a new tab gets a new replica, which keeps its writes', {
+    tags: 'release',
+  }, async () => {
+    const owner = crypto.randomUUID()
+    const old = await open(owner)
+    await write(old, 'a')
+    await old.run("fetch('/clear').then(() => {})")
+    const fresh = await open(owner)
+    await expect.poll(() => old.run('app.failure()')).toBe('REPLICA_REMOVED')
+    network.quality = 'off'
+    expect(await fresh.run("app.store('b')")).toBe('stored')
+    for (const tab of [fresh, old]) await tab.close()
+    network.quality = 'good'
+    await expectInSync([await open(owner)], 'ab')
   })
 
   test('a replica is removed while a tab is frozen - that tab does not bring it back', async () => {

@@ -9,7 +9,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 test('replicas - a partial replica with a local schema, whose tables come and go', async () => {
-  const client = cluster.client()
+  const client = cluster.client({ timeoutMs: 600_000 }) // so waiting for it fails the test
   const database = client.database()
   const TAGS = 'CREATE TABLE tags (tag TEXT PRIMARY KEY)'
   await database.transaction([
@@ -61,5 +61,5 @@ test('replicas - a partial replica with a local schema, whose tables come and go
   await lists.return()
   await local.setTables(['lists', 'later'], { timeoutMs: 600_000 }) // does not wait for a node that is down
   expect(local.status).toMatchObject({ missingTables: ['later'] })
-  expect(local.status.problem?.code).not.toBe('PEER_UNREACHABLE')
+  expect(local.status.problem?.code).toBe('PEER_UNREACHABLE')
 })

@@ -37,6 +37,8 @@ export interface DeviceStorage {
   close(): Promise<void>
   /** Deletes the files, and closes the storage. */
   remove(): Promise<void>
+  /** Rejects if the files were deleted. Only for storage that is not notified of that. */
+  verify?(): Promise<void>
 }
 
 /** All files of a replica. */
@@ -53,7 +55,8 @@ export function storageFailure(error: unknown): DebrosError {
     const message = 'the storage quota of this site is exhausted; free some space, or sync fewer rows'
     return new DebrosError('REPLICA_STORAGE_FULL', message, { retryable: true, cause: error })
   }
-  const message = `the browser's storage failed, or was cleared: ${errorMessage(error)}. Load the page again`
+  const reason = errorMessage(error).replace(/\.$/, '')
+  const message = `the browser's storage failed, or was cleared: ${reason}. Load the page again`
   return new DebrosError('REPLICA_STORAGE_FAILED', message, { cause: error })
 }
 
@@ -94,4 +97,10 @@ export class MemoryFile implements DeviceFile {
 export function memoryStorage(): DeviceStorage {
   const close = async (): Promise<void> => {}
   return { files: deviceFiles(() => new MemoryFile()), close, remove: close }
+}
+
+export function replicaRemoved(): DebrosError {
+  const message =
+    'the local replica was removed from this device, by a logout or because site data was cleared'
+  return new DebrosError('REPLICA_REMOVED', message)
 }

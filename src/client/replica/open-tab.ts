@@ -1,6 +1,8 @@
 /** Opens the replica that all tabs of a site share (`tabs.ts`). */
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { type Channel, PortChannel } from './channel.ts'
+import { replicaRemoved } from './device-storage.ts'
+import { type Locks, locksOf } from './locks.ts'
 import type { ReplicaThread, ReplicaThreadInit } from './open-replica.ts'
 import {
   ended,
@@ -16,7 +18,6 @@ import { type Port, type WebWorker, web } from './web.ts'
 
 /** Only a worker that cannot open its storage takes so long. */
 const OPEN_MS = 30_000
-const REMOVED = 'the local replica was removed from this device, by a logout or because site data was cleared'
 
 /** `kill` ends it like a crash: the files hold every write that was acknowledged. */
 type OwnWorker = ReplicaWorker & { kill(): void }
@@ -38,10 +39,15 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   /** Undefined while the page is suspended. */
   let tab: Tab | undefined
   let own: OwnWorker | undefined
+  /** See `locks.ts`. */
+  let hasStaleLocks = false
+  let lockWorker: WebWorker | undefined
+  let closed: Promise<void> | undefined
   const close = async (): Promise<void> => {
     closing.abort()
     removal.close()
-    await tab?.close()
+    closed ??= tab?.close().finally(() => lockWorker?.terminate())
+    await closed
   }
   const fail = (error: unknown): void => {
     if (isOpen) onFailure(error)
@@ -50,10 +56,16 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   }
   const resume = (): void => {
     if (tab !== undefined) return
+    if (hasStaleLocks) {
+      lockWorker = openWorker(copy, url)
+      lockWorker.onerror = ({ message }) => fail(notStarted(message))
+    }
+    const locks = lockWorker && locksOf(lockWorker)
     tab = new Tab({
       copy,
-      startThread() {
-        own = startWorker(copy, url)
+      locks,
+      startThread(id) {
+        own = startWorker(copy, url, id, locks)
         return own
       },
       onChannel(channel) {
@@ -62,7 +74,12 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
         onChannel(channel)
       },
       onSilent: () => (isOpen ? onChannel(unansweredHost()) : fail(unanswered('not-applied'))),
-      onFailure: fail,
+      onFailure(error) {
+        if (isOpen || hasStaleLocks || !hasErrorCode(error, 'REPLICA_REMOVED')) return fail(error)
+        hasStaleLocks = true
+        suspend()
+        resume()
+      },
     })
     tab.open().catch(fail)
   }
@@ -70,9 +87,13 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const suspend = (): void => {
     void tab?.close()
     own?.kill() // it cannot finish before the page is suspended
+    lockWorker?.terminate()
     tab = undefined
   }
-  removal.onmessage = () => fail(new DebrosError('REPLICA_REMOVED', REMOVED))
+  removal.onmessage = ({ data: cleared }) => {
+    // A tab that was suspended has no worker, but the replica that it had is gone too.
+    if (cleared === null || (isOpen && (tab?.worker ?? cleared) === cleared)) fail(replicaRemoved())
+  }
   const { signal } = closing
   web.addEventListener('pagehide', ({ persisted }) => persisted && suspend(), { signal })
   web.addEventListener('pageshow', resume, { signal })
@@ -102,7 +123,7 @@ function codeUrl(): Promise<string> {
 }
 
 /** Starts the replica's worker from its script. */
-function startWorker(copy: string, url: string | URL): OwnWorker {
+function startWorker(copy: string, url: string | URL, tab: string, locks: Locks | undefined): OwnWorker {
   const id = crypto.randomUUID()
   const worker = openWorker(copy, url)
   const { port1, port2 } = new web.MessageChannel()
@@ -125,14 +146,15 @@ function startWorker(copy: string, url: string | URL): OwnWorker {
     if (data.type === 'ready') ready.resolve(channel)
     if (data.type === 'failed') finish('ended', new DebrosError(data.code, data.message, data))
     if (data.type === 'ended') finish('ended', replicaClosed())
-    if (data.type === 'living') ended(id, over.signal).then(() => finish('crashed', replicaClosed()), ignore)
+    if (data.type === 'living')
+      ended(id, over.signal, locks).then(() => finish('crashed', replicaClosed()), ignore)
   }
   worker.onerror = (event) => {
     event.preventDefault()
     finish('crashed', notStarted(event.message))
   }
   ready.promise.catch(ignore) // also if nobody waits for it any more
-  tell({ type: 'start', protocol: PROTOCOL, copy, worker: id, port: port2 }, port2)
+  tell({ type: 'start', protocol: PROTOCOL, copy, tab, worker: id, port: port2 }, port2)
   const kill = (): void => finish('ended', replicaClosed())
   return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }), kill }
 }

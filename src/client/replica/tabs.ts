@@ -11,6 +11,7 @@
  */
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, PortChannel } from './channel.ts'
+import type { LockRequest, Locks } from './locks.ts'
 import { running, watchdog } from './watchdog.ts'
 import { type Port, web } from './web.ts'
 
@@ -39,12 +40,14 @@ export interface StartWorker {
   readonly protocol: number
   /** Names the replica in this browser. */
   readonly copy: string
+  /** Missing in pages of earlier releases. */
+  readonly tab?: string
   readonly worker: string
   /** For the channel. */
   readonly port: Port
 }
 
-export type ToWorker = StartWorker | { readonly type: 'stop' }
+export type ToWorker = StartWorker | LockRequest | { readonly type: 'stop' }
 
 export type FromWorker =
   /** It holds its lock, which tells when it has crashed. */
@@ -56,26 +59,23 @@ export type FromWorker =
   | { readonly type: 'ended' }
 
 export const leaderLock = (copy: string): string => `debros/${copy}`
-const lifeLock = (id: string): string => `debros/life/${id}`
+export const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
 /** Tells of a logout. Suspended tabs listen only here, because any message evicts a page from the back/forward cache. */
 export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
 /** Holds a lock until the returned function is called, or this tab or worker ends. */
-export async function markAlive(id: string): Promise<() => void> {
+export async function markAlive(id: string, locks: Locks = navigator.locks): Promise<() => void> {
   return await new Promise((resolve, reject) => {
-    const holding = navigator.locks.request(
-      lifeLock(id),
-      () => new Promise<void>((end) => resolve(() => end())),
-    )
+    const holding = locks.request(lifeLock(id), {}, () => new Promise<void>((end) => resolve(() => end())))
     holding.catch(reject)
   })
 }
 
 /** Resolves when the tab or worker has ended. */
-export async function ended(id: string, signal: AbortSignal): Promise<void> {
-  await navigator.locks.request(lifeLock(id), { signal }, () => {})
+export async function ended(id: string, signal: AbortSignal, locks: Locks = navigator.locks): Promise<void> {
+  await locks.request(lifeLock(id), { signal }, async () => {})
 }
 
 /** A worker that was asked to open the replica. */
@@ -91,7 +91,9 @@ export interface ReplicaWorker {
 interface TabInit {
   /** Names the replica in this browser. */
   readonly copy: string
-  readonly startThread: () => ReplicaWorker
+  /** @default those of this page */
+  readonly locks?: Locks | undefined
+  readonly startThread: (tab: string) => ReplicaWorker
   /** A channel to the thread that has the replica. It replaces the last one. */
   readonly onChannel: (channel: Channel) => void
   /** The tab that has the replica does not respond. `onChannel` is called once it does, or another has taken over. */
@@ -123,9 +125,13 @@ export class Tab {
     this.#bus = new web.BroadcastChannel(busName(init.copy))
   }
 
+  get worker(): string | undefined {
+    return this.#worker
+  }
+
   /** Connects to the worker that has the replica, or starts one. */
   async open(): Promise<void> {
-    this.#end = await markAlive(this.#id)
+    this.#end = await markAlive(this.#id, this.#init.locks)
     if (this.#closing.signal.aborted) {
       this.#end()
       return
@@ -168,15 +174,16 @@ export class Tab {
   /** Waits until nobody else has the replica, opens it, and tries again after a crash. */
   async #lead(): Promise<void> {
     const { signal } = this.#closing
+    const locks: Locks = this.#init.locks ?? navigator.locks
     while (!signal.aborted) {
-      const how = await navigator.locks.request(leaderLock(this.#init.copy), { signal }, () => this.#serve())
+      const how = await locks.request(leaderLock(this.#init.copy), { signal }, () => this.#serve())
       if (how === 'crashed') this.#noteCrash()
     }
   }
 
   async #serve(): Promise<'ended' | 'crashed'> {
     if (this.#closing.signal.aborted) return 'ended' // its turn came too late to be given up
-    const thread = this.#init.startThread()
+    const thread = this.#init.startThread(this.#id)
     this.#own = thread
     this.#joining?.close() // nobody is there to respond
     this.#joining = undefined
@@ -244,6 +251,8 @@ interface ServeTabsInit {
   readonly copy: string
   /** This worker. */
   readonly worker: string
+  /** Whether to respond to a tab that asks to join. @default always */
+  readonly admits?: (tab: string) => Promise<boolean>
   /** Connects a tab with the replica. The channel ends when the tab does. */
   readonly attach: (channel: Channel) => void
   /** A tab with a newer version of the app waits for the replica. */
@@ -260,16 +269,17 @@ interface TabServer {
 const GIVE_UP_MS = 2_000
 
 /** The worker's side: connects all tabs with the replica. Call this once it is open. */
-export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): TabServer {
+export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsInit): TabServer {
   const bus = new web.BroadcastChannel(busName(copy))
   const tabs = new Map<string, PortChannel>()
   const closing = new AbortController()
 
-  bus.onmessage = ({ data }) => {
+  bus.onmessage = async ({ data }) => {
     const message = data as BusMessage
     if (message.type === 'ping') tell({ type: 'pong' })
     if (message.type !== 'join') return
     const { tab, connection, protocol } = message
+    if (admits !== undefined && (!(await admits(tab)) || closing.signal.aborted)) return
     if (protocol > PROTOCOL) {
       onNewer()
       return
@@ -316,8 +326,9 @@ export function serveTabs({ copy, worker, attach, onNewer }: ServeTabsInit): Tab
   }
 }
 
-export function announceRemoval(copy: string): void {
+/** With `worker`, only its tabs are meant: after site data was cleared, others may have a new replica already. */
+export function announceRemoval(copy: string, worker: string | null = null): void {
   const removal = new web.BroadcastChannel(removalName(copy))
-  removal.postMessage(null)
+  removal.postMessage(worker)
   removal.close()
 }

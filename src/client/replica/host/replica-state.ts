@@ -353,6 +353,7 @@ export class ReplicaState {
     for (const branch of [this.#view.current, this.#staged?.database])
       this.#checked(() => branch && writeLocally(branch, id, write))
     const stored = this.save().catch((error: unknown) => {
+      if (hasErrorCode(error, 'REPLICA_REMOVED')) throw error
       const message = `the write is visible, but not stored yet: ${errorMessage(error)}`
       if (hasErrorCode(error, 'REPLICA_STORAGE_FAILED'))
         throw new DebrosError('REPLICA_STORAGE_FAILED', message, { outcome: 'unknown' })

@@ -6,11 +6,13 @@
 import { DebrosError, toError } from '../../../base/index.ts'
 import { compileSqlite } from '../../../sql/embedded.ts'
 import { PortChannel } from '../channel.ts'
-import type { DeviceStorage } from '../device-storage.ts'
+import { type DeviceStorage, replicaRemoved } from '../device-storage.ts'
 import { ReplicaHost } from '../host/replica-host.ts'
+import { holdLock, isHeld } from '../locks.ts'
 import {
   announceRemoval,
   type FromWorker,
+  lifeLock,
   markAlive,
   PROTOCOL,
   type StartWorker,
@@ -21,31 +23,35 @@ import { hasIndexedFiles, openIndexedFiles } from './indexed-files.ts'
 import { openPrivateFiles } from './private-files.ts'
 import compressed from './sqlite-text.ts'
 
-const wasm = sqliteWasm() // while the files are opened
 let opened: Promise<ReplicaHost> | undefined
 let isStopped = false
 const tell = (message: FromWorker): void => postMessage(message)
 
 globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
   if (data.type === 'start') start(data).catch((error) => tell(failure(error)))
+  else if (data.type === 'lock') holdLock(data).catch(reportError)
   else {
     isStopped = true
     opened?.then((host) => host.close()).catch(() => {}) // `start` reports why it cannot be opened
   }
 }
 
-async function start({ protocol, copy, worker, port }: StartWorker): Promise<void> {
+async function start({ protocol, copy, tab, worker, port }: StartWorker): Promise<void> {
   if (protocol !== PROTOCOL) throw wrongVersion()
+  const wasm = sqliteWasm() // while the files are opened
+  if (tab !== undefined && !(await isHeld(lifeLock(tab)))) throw replicaRemoved() // the tab's locks are stale
   await markAlive(worker)
   tell({ type: 'living' })
   let isRemoved = false
+  let isCleared = false
   // A logout may have cleared the site's data, so the replica ends in all tabs instead of being stored again.
   const onCleared = (): void => {
-    if (!isRemoved) announceRemoval(copy) // first, because the browser may stall storage calls now
-    isRemoved = true
+    if (!isCleared) announceRemoval(copy, worker) // first, because the browser may stall storage calls now
+    isCleared = true
     opened?.then((host) => host.remove()).catch(() => {}) // it is closing already
   }
-  opened = openStorage(copy, onCleared).then(async (storage) => {
+  const opening = openStorage(copy, onCleared)
+  opened = opening.then(async (storage) => {
     const remove = async (): Promise<void> => {
       await storage.remove()
       isRemoved = true
@@ -59,13 +65,17 @@ async function start({ protocol, copy, worker, port }: StartWorker): Promise<voi
   const server = serveTabs({
     copy,
     worker,
+    async admits(other) {
+      await (await opening).verify?.().catch(() => {}) // it calls `onCleared`
+      return (await isHeld(lifeLock(other))) && !isCleared // a tab with stale locks starts a worker, which tells it
+    },
     attach: (one) => host.attach(one),
     onNewer: () => void host.close(),
   })
   tell({ type: 'ready' })
   if (isStopped) await host.close()
   await host.ended
-  if (isRemoved) await server.remove()
+  if (isRemoved && !isCleared) await server.remove()
   else server.end()
   channel.close()
   tell({ type: 'ended' })

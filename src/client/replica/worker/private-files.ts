@@ -7,6 +7,7 @@ import {
   type DeviceFile,
   type DeviceFileName,
   type DeviceStorage,
+  replicaRemoved,
   storageFailure,
 } from '../device-storage.ts'
 
@@ -35,6 +36,8 @@ export async function openPrivateFiles(
   let marker = ''
   // Chromium's handles keep writing to files that were deleted, so only their path tells.
   const verify = async (): Promise<void> => {
+    if (isCleared) throw replicaRemoved()
+    if (handles.length === 0) return // closed, and perhaps removed on purpose
     try {
       const root = await navigator.storage.getDirectory()
       const directory = await (await root.getDirectoryHandle(DIRECTORY)).getDirectoryHandle(
@@ -46,14 +49,14 @@ export async function openPrivateFiles(
         isCleared = true
         onCleared()
       }
-      throw storageFailure(error)
+      throw isCleared ? replicaRemoved() : storageFailure(error)
     }
   }
   let watch: ReturnType<typeof setInterval> | undefined
   const close = async (): Promise<void> => {
     clearInterval(watch)
     // Closing the handle of a deleted file blocks Chromium's worker for good.
-    if (handles.length > 0) await verify().catch(() => {})
+    await verify().catch(() => {})
     if (!isCleared) for (const handle of handles.splice(0)) handle.close()
   }
   try {
@@ -68,6 +71,7 @@ export async function openPrivateFiles(
     watch = setInterval(() => verify().catch(() => {}), VERIFY_MS) // the next flush reports other errors
     return {
       files: files as Files, // all of them
+      verify,
       close,
       remove: async () => {
         await close()
