@@ -39,7 +39,7 @@ export interface GatewayOptions extends Omit<GatewayInit, 'host' | 'port'> {
   readonly port?: number
 }
 
-export interface NodeOptions extends Omit<NodeInit, 'servers' | 'gateway' | 'ioWorkers'> {
+export interface NodeOptions extends Omit<NodeInit, 'servers' | 'gateway' | 'ioWorkers' | 'hosting'> {
   /** Serve the rqlite-compatible HTTP API. @default off */
   readonly http?: HttpOptions
   /** Serve apps over HTTP and WebSockets. @default off */

@@ -28,6 +28,8 @@ export interface NodeStatus {
   readonly detached: Detached | undefined
   readonly dataDir: string
   readonly dataDirBytes: number
+  /** The earliest expiry of an app's automatic certificate. 0 if one is missing. */
+  readonly appCertificateExpiresMs?: number | undefined
   /** Undefined in memory. */
   readonly disk?: DiskSpace | undefined
   readonly leader: LeaderAddress | undefined
@@ -235,6 +237,8 @@ export interface CheckupFindings {
   readonly orphanedRows?: readonly string[]
   /** Undefined in memory, and on older versions. */
   readonly disk?: DiskSpace | undefined
+  /** Problems of deployed apps. Each begins with the namespace. */
+  readonly appProblems?: readonly string[]
   /** Why a test write to the data directory failed. */
   readonly diskProblem?: string | undefined
   /** Namespaces from before feature level 5 whose untrusted callers lack limits, each followed by the flags that set them. */

@@ -192,6 +192,12 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#rights.changed(namespace)
   }
 
+  /** Call this when a deployment has changed the namespace's login provider. */
+  providerChanged(namespace: string): void {
+    this.#revise()
+    this.#rights.changed(namespace)
+  }
+
   #isDeleted({ namespace }: { readonly namespace: string }): boolean {
     return this.#components.namespaceChanges.deletedMs(namespace) !== undefined
   }

@@ -12,6 +12,7 @@ export {
 } from './oidc/login-provider.ts'
 export { fetchThrough } from './oidc/provider-keys.ts'
 export { addAuditEntry } from './statements.ts'
+export type { SystemDatabaseComponents, SystemStatement } from './system-database.ts'
 export { readSystem, SystemDatabase } from './system-database.ts'
 export { type Payer, payerFor, Quotas } from './tenants/quotas.ts'
 export { changeLimits, exempt } from './tenants/stored-limits.ts'

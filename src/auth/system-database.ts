@@ -38,7 +38,13 @@ import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
 import { DatabaseRequest, DatabaseResponse, NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 
-const METHOD = 'system/write'
+/** The database of deployments is reserved in the same way. */
+const SYSTEM = {
+  namespace: SYSTEM_NAMESPACE,
+  method: 'system/write',
+  level: SYSTEM_DATABASE_LEVEL,
+  what: 'API keys',
+}
 
 export interface SystemStatement {
   readonly sql: string
@@ -71,12 +77,14 @@ export interface SystemDatabaseComponents {
 
 export class SystemDatabase {
   readonly #components: SystemDatabaseComponents
+  readonly #init: typeof SYSTEM
   readonly #writer: Proposer<SystemWrite, readonly SqlResult[]>
 
-  constructor(components: SystemDatabaseComponents) {
+  constructor(components: SystemDatabaseComponents, init = SYSTEM) {
+    this.#init = init
     this.#components = components
     this.#writer = new Proposer(components, {
-      method: METHOD,
+      method: init.method,
       propose: (...write) => this.#propose(...write),
       cost: ({ change }) => ({ workMs: change === undefined ? WORK_MS.trial : WORK_MS.full }),
       encode: (request, head) => {
@@ -91,8 +99,7 @@ export class SystemDatabase {
       },
       receive: async (bytes) => {
         const { sql, change, ...head } = DatabaseRequest.decode(bytes)
-        if (sql?.namespace === SYSTEM_NAMESPACE)
-          return { write: { ...sqlRequestFromWire(sql), change }, head }
+        if (sql?.namespace === init.namespace) return { write: { ...sqlRequestFromWire(sql), change }, head }
         throw new DebrosError('REQUEST_INVALID', 'a write for another database')
       },
       encodeResult: (results) =>
@@ -113,7 +120,7 @@ export class SystemDatabase {
     const { consensus } = this.#components
     const request: SystemWrite = {
       change,
-      namespace: SYSTEM_NAMESPACE,
+      namespace: this.#init.namespace,
       mode: 'execute',
       transaction: change?.action !== NamespaceAction.ERASE, // which runs VACUUM
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
@@ -128,17 +135,18 @@ export class SystemDatabase {
     const failure = results.find((result) => result.kind === 'error')
     // The only thing that a trigger can pass on is its message, and callers cannot add triggers here.
     if (failure?.message === 'NAMESPACE_DELETED') throw namespaceDeleted()
-    if (failure !== undefined) throw new Error(`the API key database rejected a write: ${failure.message}`)
+    if (failure !== undefined)
+      throw new Error(`the database of ${this.#init.what} rejected a write: ${failure.message}`)
     return results
   }
 
   /** See {@link readSystem}. */
   async read(statements: readonly (string | SystemStatement)[]): Promise<readonly SqlResult[] | undefined> {
-    return await readSystem(this.#components.sql, statements)
+    return await readSystem(this.#components.sql, statements, this.#init.namespace)
   }
 
   async #untilKnown(limits: CallLimits): Promise<void> {
-    await this.#components.featureLevel.require(SYSTEM_DATABASE_LEVEL, limits, 'API keys')
+    await this.#components.featureLevel.require(this.#init.level, limits, this.#init.what)
   }
 
   async #propose(
@@ -161,12 +169,13 @@ export class SystemDatabase {
 export async function readSystem(
   sql: Pick<SqlMachine, 'query' | 'stats'>,
   statements: readonly (string | SystemStatement)[],
+  namespace = SYSTEM_NAMESPACE,
 ): Promise<readonly SqlResult[] | undefined> {
   // Avoids starting a thread for reads if the database does not exist.
   const { namespaces } = await sql.stats()
-  if (!namespaces.some(({ name }) => name === SYSTEM_NAMESPACE)) return undefined
+  if (!namespaces.some(({ name }) => name === namespace)) return undefined
   return await sql.query(
-    SYSTEM_NAMESPACE,
+    namespace,
     statements.map((statement) => ({
       positional: [],
       ...(typeof statement === 'string' ? { sql: statement, named: {} } : statement),

@@ -122,6 +122,9 @@ export const FAILURES_LEVEL = 6
 /** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
 export const CLUSTER_LIMITS_LEVEL = 6
 
+/** The feature level that added the database of deployments. */
+export const DEPLOYMENTS_LEVEL = 6
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel

@@ -1,5 +1,6 @@
 export { permissionFor } from './api-permissions.ts'
 export { assert, assertNever } from './assert.ts'
+export { Backoff } from './backoff.ts'
 export { plainBytes, varintBytes, viewOf } from './bytes.ts'
 export {
   type CallLimits,
@@ -48,6 +49,7 @@ export {
   CLUSTER_LIMITS_LEVEL,
   checkLevel,
   checkRevised,
+  DEPLOYMENTS_LEVEL,
   describeFeatureLevel,
   FAILURES_LEVEL,
   FEEDS_LEVEL,
@@ -86,7 +88,13 @@ export { exactInteger, NumberText, parseJson } from './json-exact.ts'
 export { findJsonFault, JsonFault, JsonReader, parseWrittenJson } from './json-reader.ts'
 export { detailsOf, KEPT, legacyDetails } from './legacy/sql-messages.ts'
 export { type Logger, PacedWarning, silentLogger } from './logger.ts'
-export { checkNamespace, DEFAULT_NAMESPACE, isNamespace, SYSTEM_NAMESPACE } from './namespace.ts'
+export {
+  checkNamespace,
+  DEFAULT_NAMESPACE,
+  DEPLOYMENTS_NAMESPACE,
+  isNamespace,
+  SYSTEM_NAMESPACE,
+} from './namespace.ts'
 export { paced } from './paced.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { expandEnvironment, withDefaults } from './settings.ts'

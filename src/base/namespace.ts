@@ -11,6 +11,9 @@ export const DEFAULT_NAMESPACE = 'default'
  */
 export const SYSTEM_NAMESPACE = '_system'
 
+/** The database of deployed apps. No caller can name it either. */
+export const DEPLOYMENTS_NAMESPACE = '_deployments'
+
 export function isNamespace(name: string): boolean {
   return NAMESPACE_PATTERN.test(name)
 }

@@ -24,6 +24,8 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   },
   init: async (context) => (await import('./init/command-init.ts')).addInitCommand(context),
   dev: async (context) => (await import('./dev/command-dev.ts')).addDevCommand(context),
+  deploy: async (context) => (await import('./deploy/command-deploy.ts')).addDeployCommand(context),
+  logs: async (context) => (await import('./deploy/command-deploy.ts')).addLogsCommand(context),
   gateway: async (context) => (await import('./gateway/command-gateway.ts')).addGatewayCommand(context),
   shell: async ({ program, io, finish }) =>
     (await import('./shell/command-shell.ts')).addShellCommand(program, io, finish),

@@ -30,6 +30,8 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
   // Its flags are Go's, which commander would parse differently.
   if (first === 'rqlited') return await (await import('./rqlited/run.ts')).runRqlited(rest, io)
   if (first === 'rqlite') return await (await import('./shell/command-shell.ts')).runRqlite(rest, io)
+  // Started by a node.
+  if (first === 'app-process') return await (await import('../deploy/process/index.ts')).runAppProcess()
   const build = readBuildInfo()
   const { finish, withOutput, parse } = commandRunner(io)
   if (first === GUARD_COMMAND) return await (await import('./services/lock-guard.ts')).runGuard()

@@ -14,6 +14,7 @@ import {
 } from '../base/index.ts'
 import { type OpenIoWorker, planMemory } from '../base/system/index.ts'
 import type { MemoryDataDir } from '../cluster/index.ts'
+import type { Hosting } from '../deploy/index.ts'
 import type { ChangeCaptureConfig } from '../feeds/index.ts'
 import {
   hostPortOf,
@@ -81,6 +82,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly gateway?: CreateServer
   /** @internal @deprecated For servers: threads that also accept clients. `threads`: see `http.threads`. @default none */
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
+  /** The apps that this node hosts. Only the program can, because it starts itself for their code. @default none */
+  readonly hosting?: Hosting
   /** Shown in `/nodes`. @default 'unknown' */
   readonly version?: string
   /** Back up the database while this node leads. @default off */

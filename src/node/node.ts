@@ -217,7 +217,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const services = await openServices(opened, init, {
       ...place,
       apiUrl: () => this.#servers.url,
-      gatewayUrl: () => this.#gateway.url,
+      // Consoles trust the origins of gateways, and this one may serve an app's scripts.
+      gatewayUrl: () => (init.hosting ? undefined : this.#gateway.url),
       seeds: () => this.#joinAddresses.now(),
     })
     this.#services = services
@@ -227,6 +228,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const parts = { ...services, ...names, counters: init.counters }
     const openTunnel: OpenTunnel = async (caller) => (this.#clients as ClientServer).openTunnel(caller)
     this.#parts = { ...parts, openTunnel, own: { ...parts, ...embedded } }
+    init.hosting?.attach({ ...parts, secret: () => secret.required() })
+    cleanup.add('apps', async () => await init.hosting?.stop())
 
     if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
     // A member no longer needs its consent to a bootstrap.

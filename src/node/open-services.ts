@@ -16,7 +16,7 @@ import {
   WalletLogin,
 } from '../auth/index.ts'
 import { ClusterBackups, NodeArchiveService, openOffSiteWriter } from '../backup/index.ts'
-import { type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { DEPLOYMENTS_NAMESPACE, type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
 import {
   Admission,
   type CallLimits,
@@ -46,6 +46,7 @@ import {
   Activity,
   Batches,
   clusterUsage,
+  DeploymentStore,
   EmbeddedDatabase,
   embeddedBatches,
   embeddedQueue,
@@ -187,7 +188,9 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
   const shared = { ...core, system, catchUp, namespaceChanges, secrets, endUsers }
   const identity = new Identity({ ...shared, clock, logTimeMs: () => stateMachine.lastCommandTimeMs })
   sql.holderOf = (namespace, caller) =>
-    namespace === SYSTEM_NAMESPACE ? undefined : identity.tenants.holderOf(NODE, namespace, caller)
+    namespace === SYSTEM_NAMESPACE || namespace === DEPLOYMENTS_NAMESPACE
+      ? undefined
+      : identity.tenants.holderOf(NODE, namespace, caller)
   const holdsData = async (namespace: string): Promise<boolean> => {
     const { namespaces } = await sql.stats()
     if (namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0)) return true
@@ -263,8 +266,17 @@ function createCluster(
   const stagingDirectory = transfersDirectory(dataDir)
   const access = new AccessCopy(system, { id: clusterId, ancestors })
   const staging = { servedBy, version, stagingDirectory }
+  const deployments = new DeploymentStore(core)
   const backups = new ClusterBackups(
-    { ...core, database, storage, kept: durable, access, namespaceChanges: parts.namespaceChanges },
+    {
+      ...core,
+      database,
+      storage,
+      kept: durable,
+      access,
+      deployments,
+      namespaceChanges: parts.namespaceChanges,
+    },
     staging,
   )
   const { archive } = raft
@@ -327,6 +339,7 @@ function createCluster(
       backups,
       database: parts.database,
       archive: past,
+      hosting: init.hosting,
       archiveCopy,
       outbound,
       endUsers,
@@ -377,6 +390,7 @@ function createCluster(
   const usage = clusterUsage(core.rpc, consensus, identity, selfId)
   const namespaces = new Namespaces({ ...core, ...parts, usage, erase: (...call) => erasure.erase(...call) })
   return {
+    deployments,
     namespaces,
     outbound,
     archiveCopy,

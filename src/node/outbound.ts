@@ -16,7 +16,7 @@ import {
   restoreOnce,
   withSuffix,
 } from '../backup/index.ts'
-import { Counters, formatDuration, type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { Counters, formatDuration, isNamespace, type Logger } from '../base/index.ts'
 import type { SocksProxy } from '../base/system/index.ts'
 import { type Command, type Consensus, DEFAULT_TIMEOUT_MS, encodeCommand } from '../cluster/index.ts'
 import {
@@ -121,9 +121,7 @@ export class Outbound {
         store,
         isLeader: () => consensus.isLeader,
         hasData: async () =>
-          (await sql.stats()).namespaces.some(
-            ({ name, sizeBytes }) => name !== SYSTEM_NAMESPACE && sizeBytes > 0,
-          ),
+          (await sql.stats()).namespaces.some(({ name, sizeBytes }) => isNamespace(name) && sizeBytes > 0),
         load: async (source, options) => {
           const { results } = await database.load(source, options)
           const failure = results.find((result) => result.kind === 'error')

@@ -1,5 +1,6 @@
 export { Batches } from './batches/batch-service.ts'
 export { clusterUsage } from './cluster-usage.ts'
+export { type DeploymentItem, DeploymentReader, DeploymentStore } from './deployment-store.ts'
 export {
   EmbeddedDatabase,
   embeddedBatches,

@@ -18,6 +18,7 @@ export const LAYERS: readonly string[] = [
   'backup',
   'server',
   'client',
+  'deploy',
   'node',
   'cli',
   'index.ts',
@@ -45,6 +46,8 @@ const SEPARATE = [
   'server/client-protocol',
   'server/workers',
   'server/workers/bridge',
+  'deploy/format',
+  'deploy/process',
   'node/config',
 ]
 

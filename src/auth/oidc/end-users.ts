@@ -34,12 +34,15 @@ const CLAIMS_LENGTH_MAX = 2_048
 
 interface Provider extends ResolvedProvider {
   readonly keys: ProviderKeys
+  readonly isDeployed?: boolean
 }
 
 export class EndUsers {
-  readonly #providers: readonly Provider[]
+  readonly #components: ProviderKeysComponents
+  #providers: readonly Provider[]
 
   constructor(components: ProviderKeysComponents, providers: readonly ResolvedProvider[]) {
+    this.#components = components
     this.#providers = providers.map((provider) => ({
       ...provider,
       keys: new ProviderKeys(components, provider),
@@ -52,6 +55,24 @@ export class EndUsers {
 
   stop(): void {
     for (const { keys } of this.#providers) keys.stop()
+  }
+
+  /** Whether its name is free. */
+  mayDeploy({ name, namespace }: ResolvedProvider): boolean {
+    return this.#providers.every(
+      (one) => one.name !== name || (one.isDeployed && one.namespace === namespace),
+    )
+  }
+
+  /** Replaces the provider that came with the namespace's deployment. */
+  deploy(namespace: string, provider: ResolvedProvider | undefined, fetch = this.#components.fetch): void {
+    const old = this.#providers.find((one) => one.isDeployed && one.namespace === namespace)
+    old?.keys.stop()
+    this.#providers = this.#providers.filter((one) => one !== old)
+    if (provider === undefined) return
+    const keys = new ProviderKeys({ ...this.#components, fetch }, provider)
+    this.#providers = [...this.#providers, { ...provider, keys, isDeployed: true }]
+    keys.start()
   }
 
   /** The names of providers that did not give their keys when they were last asked. */

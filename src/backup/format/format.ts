@@ -8,6 +8,7 @@
  *   sql/shop.sqlite             the database of the namespace `shop`
  *   keys/shop/000001.jsonl      {"key":"a","value":"b","ttlMs":1000}, as "storage import" takes them
  *   topics/shop/000001.jsonl    {"topic":"t","keep":{…}}, then {"topic":"t","publishedMs":1,"data":"…"}
+ *   deployments/000001.jsonl    {"app":"shop","kind":"chunk","data":…}, then each app's encrypted "state"
  *   SHA256SUMS                  of all files before; without it, the backup is incomplete
  * ```
  *
@@ -48,15 +49,18 @@ export interface BackupFile {
 export type BackupPart =
   | { readonly kind: 'sql' | 'keys' | 'topics'; readonly namespace: string }
   | { readonly kind: 'access' }
+  | { readonly kind: 'deployments' }
 
 const LIST_FILE = String.raw`\d{6,}\.jsonl`
 const ACCESS = new RegExp(`^access/${LIST_FILE}$`)
+const DEPLOYMENTS = new RegExp(`^deployments/${LIST_FILE}$`)
 const DATABASE = /^sql\/([^/]+)\.sqlite$/
 const LIST = new RegExp(`^(keys|topics)/([^/]+)/${LIST_FILE}$`)
 
 /** The part that a file belongs to. Throws `BACKUP_FILE_INVALID`. */
 export function partOf(name: string): BackupPart {
   if (ACCESS.test(name)) return { kind: 'access' }
+  if (DEPLOYMENTS.test(name)) return { kind: 'deployments' }
   const [, database] = DATABASE.exec(name) ?? []
   if (database !== undefined && isNamespace(database)) return { kind: 'sql', namespace: database }
   const [, kind, namespace] = LIST.exec(name) ?? []
@@ -67,7 +71,7 @@ export function partOf(name: string): BackupPart {
 
 /** The path of one file of a list. Files are numbered from 1. */
 export function listFileName(part: BackupPart, number: number): string {
-  const folder = part.kind === 'access' ? part.kind : `${part.kind}/${part.namespace}`
+  const folder = 'namespace' in part ? `${part.kind}/${part.namespace}` : part.kind
   return `${folder}/${String(number).padStart(6, '0')}.jsonl`
 }
 

@@ -73,7 +73,7 @@ export async function* listFiles(
     bytes = 0
   }
   for await (const { part, content } of lines) {
-    const folder = part.kind === 'access' ? part.kind : `${part.kind}/${part.namespace}`
+    const folder = 'namespace' in part ? `${part.kind}/${part.namespace}` : part.kind
     if (folder !== current?.folder || bytes >= LIST_FILE_BYTES) yield* file()
     current = { part, folder }
     const text = Buffer.from(`${JSON.stringify(content)}\n`)

@@ -1,15 +1,16 @@
 /** Copies everything that callers have stored, as of one log entry. The copies share memory until something changes. */
 import type { AccessCopy, AccessRow } from '../../auth/index.ts'
-import { SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
+import { isNamespace, TENANT_LEVEL } from '../../base/index.ts'
 import type { NodeStateMachine } from '../../cluster/index.ts'
 import type { KvContent, KvMachine, KvSnapshot } from '../../kv/index.ts'
 import { topicOf } from '../../pubsub/index.ts'
+import { type DeploymentItem, DeploymentReader } from '../../services/index.ts'
 import { type SqlMachine, type SqlSnapshot, withJournalMode } from '../../sql/index.ts'
 import { type BackupFile, type BackupLine, bytesToJson, listFiles } from '../format/index.ts'
 
 export interface CaptureComponents {
   readonly stateMachine: Pick<NodeStateMachine, 'withApplyPaused' | 'tombstones' | 'featureLevel'>
-  readonly sql: Pick<SqlMachine, 'stats' | 'snapshotDatabase'>
+  readonly sql: Pick<SqlMachine, 'stats' | 'query' | 'snapshotDatabase'>
   readonly kv: Pick<KvMachine, 'snapshot'>
   readonly access: Pick<AccessCopy, 'read'>
 }
@@ -44,7 +45,7 @@ export async function capture(
     try {
       const { namespaces } = await sql.stats()
       for (const { name, sizeBytes: bytes } of namespaces) {
-        const isWanted = name !== SYSTEM_NAMESPACE && (namespace === undefined || name === namespace)
+        const isWanted = isNamespace(name) && (namespace === undefined || name === namespace)
         if (!isWanted || bytes === 0) continue
         databases.push({ namespace: name, bytes, snapshot: await sql.snapshotDatabase(name) })
       }
@@ -56,7 +57,8 @@ export async function capture(
       const records = new Map(stateMachine.tombstones.records)
       const isWanted = (name: string) =>
         name === (namespace ?? name) && records.get(name)?.deletedMs === undefined
-      return { index, files: filesOf([...databases], keys, { rows, isWanted }), release }
+      const deployments = namespace === undefined ? await new DeploymentReader(sql).capture() : undefined
+      return { index, files: filesOf([...databases], keys, { rows, isWanted }, deployments), release }
     } catch (error) {
       release()
       throw error
@@ -68,6 +70,7 @@ async function* filesOf(
   databases: readonly CapturedDatabase[],
   keys: KvSnapshot,
   { rows, isWanted }: { readonly rows: readonly AccessRow[]; readonly isWanted: (name: string) => boolean },
+  deployments: AsyncIterable<DeploymentItem> | undefined,
 ): AsyncGenerator<BackupFile> {
   yield* listFiles(rows.map(accessLine))
   for (const { namespace, bytes, snapshot } of databases) {
@@ -75,6 +78,15 @@ async function* filesOf(
     yield { name: `sql/${namespace}.sqlite`, bytes, chunks: withJournalMode(snapshot.chunks(), 'delete') }
   }
   yield* listFiles(linesOf(keys, isWanted))
+  if (deployments !== undefined) yield* listFiles(deploymentLines(deployments))
+}
+
+async function* deploymentLines(items: AsyncIterable<DeploymentItem>): AsyncGenerator<BackupLine> {
+  for await (const { data, ...item } of items)
+    yield {
+      part: { kind: 'deployments' },
+      content: { ...item, data: { base64: Buffer.from(data).toString('base64') } },
+    }
 }
 
 function accessLine({ table, row }: AccessRow): BackupLine {

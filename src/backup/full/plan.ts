@@ -4,6 +4,7 @@ import { type AccessRow, isAccessTable } from '../../auth/index.ts'
 import { checkKvCommand, type StreamLimits } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
 import { checkTopic, type OldMessage, type TopicOrigin } from '../../pubsub/index.ts'
+import type { DeploymentItem } from '../../services/index.ts'
 import { createSqlScratch, type SqlValue } from '../../sql/index.ts'
 import { asAsync, bytesFromJson, invalidBackup, linesIn, type OpenedBackup, partOf } from '../format/index.ts'
 
@@ -12,6 +13,7 @@ export interface RestorePlan {
   readonly namespaces: ReadonlyMap<string, { hasSql: boolean; hasKeys: boolean }>
   /** Only those of the wanted namespace, if there is one. */
   readonly access: readonly AccessRow[]
+  readonly hasDeployments: boolean
 }
 
 export type Put = Extract<KvOperation, { kind: 'put' }>
@@ -24,6 +26,7 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const namespaces = new Map<string, { hasSql: boolean; hasKeys: boolean }>()
   const access: AccessRow[] = []
+  let hasDeployments = false
   let keysOf: string | undefined
   let last: Uint8Array | undefined
   for await (const file of files) {
@@ -34,6 +37,11 @@ export async function planRestore(
         const row = accessRowOf(line)
         if (wanted === undefined || row.row.namespace === wanted) access.push(row)
       }
+      continue
+    }
+    if (part.kind === 'deployments') {
+      hasDeployments = wanted === undefined
+      for await (const line of linesIn(file)) deploymentItemOf(line)
       continue
     }
     const { namespace, kind } = part
@@ -61,7 +69,14 @@ export async function planRestore(
       }
     }
   }
-  return { namespaces, access }
+  return { namespaces, access, hasDeployments }
+}
+
+export function deploymentItemOf({ app, kind, data }: Record<string, unknown>): DeploymentItem {
+  const bytes = bytesFromJson(data)
+  if (typeof app === 'string' && (kind === 'chunk' || kind === 'state') && bytes)
+    return { app, kind, data: bytes }
+  throw invalidBackup('it has a deployment that this version does not know')
 }
 
 export function putOf({ key, value, ttlMs }: Record<string, unknown>): Put {

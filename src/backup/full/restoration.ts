@@ -7,9 +7,17 @@ import type { CallLimits } from '../../cluster/index.ts'
 import { logName } from '../../feeds/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
 import type { DurableTopics, OldMessage, TopicOrigin } from '../../pubsub/index.ts'
+import type { DeploymentStore } from '../../services/index.ts'
 import { emptyDatabase, type SqlMachine } from '../../sql/index.ts'
 import { asAsync, type BackupFile, linesIn, type OpenedBackup, partOf } from '../format/index.ts'
-import { type BackupTopicLine, type Put, putOf, type RestorePlan, topicLineOf } from './plan.ts'
+import {
+  type BackupTopicLine,
+  deploymentItemOf,
+  type Put,
+  putOf,
+  type RestorePlan,
+  topicLineOf,
+} from './plan.ts'
 
 /** Long enough for an election. */
 const WRITE_TIMEOUT_MS = 60_000
@@ -23,6 +31,7 @@ export interface RestorationComponents {
   readonly kept: Pick<DurableTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
   readonly sql: Pick<SqlMachine, 'stats'>
   readonly access: AccessCopy
+  readonly deployments: Pick<DeploymentStore, 'restore'>
   readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs' | 'reopen'>
 }
 
@@ -65,6 +74,15 @@ export class Restoration {
     }
     for (const [name, origins] of this.#origins)
       await this.#components.kept.noteOrigins(name, origins, this.#limits)
+  }
+
+  async restoreDeployments({ files }: OpenedBackup): Promise<void> {
+    for await (const file of files) {
+      if (partOf(file.name).kind !== 'deployments') continue
+      this.#limits.signal?.throwIfAborted()
+      for await (const line of linesIn(file))
+        await this.#components.deployments.restore(deploymentItemOf(line))
+    }
   }
 
   async #restoreAccess(cluster: Parameters<AccessCopy['foreignTo']>[0], namespace: string | undefined) {
@@ -215,7 +233,7 @@ class Groups implements AsyncIterable<Group> {
       this.#next = undefined
       if (next.done === true) return
       const part = partOf(next.value.name)
-      if (part.kind === 'access' || !this.#plan.namespaces.has(part.namespace)) continue
+      if (!('namespace' in part) || !this.#plan.namespaces.has(part.namespace)) continue
       this.#next = { ...part, file: next.value }
       return
     }

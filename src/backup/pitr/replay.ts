@@ -252,7 +252,7 @@ async function* withDatabase(
 async function* renamed(files: AsyncIterable<BackupFile>, as: string): AsyncGenerator<BackupFile> {
   for await (const file of files) {
     const part = partOf(file.name)
-    if (part.kind === 'access') continue
+    if (!('namespace' in part)) continue
     const [folder, ...rest] = file.name.split('/')
     const name = part.kind === 'sql' ? `sql/${as}.sqlite` : [folder, as, ...rest.slice(1)].join('/')
     yield { ...file, name }

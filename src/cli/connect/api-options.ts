@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
+import { localOperator } from './open-client.ts'
 import { createTlsFetch } from './tls-fetch.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts on this machine. A single node has the first. */
@@ -76,14 +77,15 @@ export function withApi(command: Command): Command {
 
 /** Error `CONFIG_INVALID` if a file cannot be read, or options contradict each other. */
 export function connectionInit(
-  options: ConnectionOptions,
+  options: ConnectionOptions & Partial<ApiOptions>,
   env: Readonly<Record<string, string | undefined>>,
 ): ConnectionInit {
   const { user, userFile, caCert, clientCert, clientKey, insecure = false } = options
   if ((clientCert === undefined) !== (clientKey === undefined)) {
     throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
   }
-  const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
+  const usual = env.DEBROS_USER ?? (options.api === LOCAL_API_URLS ? localOperator() : undefined)
+  const text = user ?? (userFile === undefined ? usual : readGivenText(userFile).trim())
   const tls = caCert !== undefined || clientCert !== undefined || insecure
   return {
     ...(text !== undefined && text !== '' && { credentials: toCredentials(text) }),

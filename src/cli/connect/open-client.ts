@@ -1,7 +1,8 @@
 /** Finds nodes for clients that were told of none: those at the usual ports, and the one whose data is here. */
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { ClientConfig, NetworkClient } from '../../client/index.ts'
+import { toCredentials } from '../option-values.ts'
 
 /** `others`: where a node may be as well, if the user named none. */
 export async function openClient(
@@ -11,6 +12,13 @@ export async function openClient(
   // Imported here, so that a wrong command line is rejected without waiting for libp2p.
   const { defaultBootstrapPeers, newClient } = await import('../../client/index.ts')
   if ((config.url ?? config.bootstrapPeers) !== undefined) return newClient(config)
+  const operator = localOperator()
+  if (operator !== undefined) {
+    const credentials =
+      config.apiKey === undefined ? (config.credentials ?? toCredentials(operator)) : undefined
+    // Only at that node, whose addresses include its peer id.
+    return newClient({ ...config, credentials, bootstrapPeers: addressesHere().toReversed() })
+  }
   const usual = defaultBootstrapPeers()
   // It may listen at one address only, which is not that of the loopback.
   const local = [...others, ...addressesHere()]
@@ -25,6 +33,15 @@ export async function openClient(
 function addressesHere(): readonly string[] {
   const found = findLocalPeer()
   return found === undefined ? [] : [`/ip4/127.0.0.1/tcp/7001/p2p/${found.peerId}`, ...found.addresses]
+}
+
+/** In the data directory of a node with an app. */
+export const OPERATOR_FILE = 'operator.user'
+
+/** `name:password` for the node whose data is here, if it hosts an app. */
+export function localOperator(): string | undefined {
+  const found = findLocalPeer()
+  return (found && contentOf(join(dirname(found.source), OPERATOR_FILE)).trim()) || undefined
 }
 
 const ROOTS = ['/opt/debros/data', 'data']

@@ -19,6 +19,7 @@ interface DevOptions {
   readonly gatewayPort?: number
   readonly wsPort?: number
   readonly public?: string
+  readonly app?: boolean
 }
 
 const HELP = `
@@ -52,12 +53,25 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
       port,
     )
     .option('--public <dir>', 'directory of static files for the gateways to serve, such as a built web app')
+    .addOption(
+      new Option('--app', 'host the app of ./debros.json, on the ports after its "devPort"').conflicts([
+        'data',
+        'httpPort',
+        'raftPort',
+        'p2pPort',
+        'gatewayPort',
+        'wsPort',
+      ]),
+    )
     .addHelpText('after', HELP)
-    .action(async ({ data, public: publicDir, ...given }: DevOptions) => {
+    .action(async ({ data, public: publicDir, app, ...flags }: DevOptions) => {
+      const given = { ...flags, ...(app && (await projectOptions(io.env.APP_URL))) }
       const options = { ...given, dataDir: data, publicDir }
       const gatewayPort =
         given.gatewayPort ?? (publicDir === undefined ? await usualPort(GATEWAY_PORT, options) : GATEWAY_PORT)
-      const wsPort = given.wsPort ?? (await usualPort(WS_PORT, { ...options, gatewayPort }))
+      const wsPort = app
+        ? undefined
+        : (given.wsPort ?? (await usualPort(WS_PORT, { ...options, gatewayPort })))
       let cluster: DevCluster | undefined
       using stop = watchStopSignals(process, () => cluster?.kill())
       const script = isSingleExecutable() ? [] : [process.argv[1] ?? 'debros']
@@ -75,6 +89,15 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
       )
       finish(await cluster.run())
     })
+}
+
+async function projectOptions(url: string | undefined) {
+  const { devPortsOf, readProject } = await import('../deploy/project.ts')
+  const project = readProject()
+  return {
+    ...devPortsOf(project),
+    app: `${project.namespace}=${url || `http://localhost:${project.devPort}`}`,
+  }
 }
 
 function shortPath(path: string): string {

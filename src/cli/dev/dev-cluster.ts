@@ -122,7 +122,9 @@ export class DevCluster {
       if (signal.aborted) return
       if (running.length > 0 && ready.every(Boolean)) {
         const shown = running.map(({ node, child }) => ({ node, pid: child.pid }))
-        this.#io.out(boxed(readyText(shown, this.#init.dataDir, this.#components.shownProgram)))
+        const { app, dataDir, httpPort } = this.#init
+        const forApp = `The cluster is ready. Its console is at http://127.0.0.1:${httpPort}/console, for the user in ${dataDir}/node1/operator.user`
+        this.#io.out(app ? forApp : boxed(readyText(shown, dataDir, this.#components.shownProgram)))
         return
       }
       if (patient.aborted && !toldToWait) {

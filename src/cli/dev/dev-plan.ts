@@ -15,6 +15,8 @@ export interface DevClusterInit {
   /** Undefined: web pages cannot connect. */
   readonly wsPort?: number | undefined
   readonly publicDir?: string | undefined
+  /** The value of `--app`. */
+  readonly app?: string | undefined
 }
 
 export interface DevNode {
@@ -63,7 +65,10 @@ export function planDevCluster(
     }
     const join = i > 0 ? [raftAddress(0)] : firstJoins ? others.map(raftAddress) : []
     const files = init.publicDir === undefined ? [] : ['--public', init.publicDir]
-    return { ...node, args: [...nodeArgs(node, secretFile, join), ...files] }
+    return {
+      ...node,
+      args: [...nodeArgs(node, secretFile, join), ...files, ...(init.app ? ['--app', init.app] : [])],
+    }
   })
 }
 

@@ -1,5 +1,5 @@
 /** `debros migrate`: applies a folder of SQL migrations. */
-import { InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
@@ -27,14 +27,18 @@ export function addMigrateCommand(context: CommandContext): void {
     .description('Applies the SQL files in a folder in order, each atomically and once.')
     .argument('<dir>', 'folder of SQL files, or the migrations of drizzle-kit, Prisma or dbmate')
     .option('--dry-run', 'only rehearse')
+    .addHelpText('after', HELP)
+  onCluster(withMigrationOptions(command), context, migrate, { waitsForLeader: true })
+}
+
+export function withMigrationOptions(command: Command): Command {
+  return command
     .option(
       '--allow <checks>',
       `continue despite these, comma-separated: ${MIGRATION_CHECKS.join(', ')}`,
       checkList,
     )
     .option('--baseline <name>', 'record the migrations up to and including this one without running them')
-    .addHelpText('after', HELP)
-  onCluster(command, context, migrate, { waitsForLeader: true })
 }
 
 async function migrate(

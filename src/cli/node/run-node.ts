@@ -18,7 +18,7 @@ import {
   toNodeInit,
   withOwnAddress,
 } from './node-init.ts'
-import { type ServeNodeComponents, serveNode } from './serve-node.ts'
+import { type ServeNodeComponents, type ServeNodeInit, serveNode } from './serve-node.ts'
 
 export interface RunNodeComponents extends ServeNodeComponents {
   readonly build: BuildInfo
@@ -38,7 +38,7 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
   const secret = await readClusterSecret({ ...config, dataDir: config.node.dataDir })
   if (secret !== undefined) warnIfExposed(secret, logger)
   logger.info({ version: build.version, role: config.role, data: config.node.dataDir }, 'starting')
-  return await serveNode(components, {
+  const init: ServeNodeInit = {
     node: toNodeInit(config, { clusterSecret: secret?.value, authorization, outbound, build }),
     http: toHttpInit(config, build),
     gateway: config.gateway && toGatewayInit(config.gateway, build),
@@ -47,7 +47,9 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
       watchReplicationFactor({ node, logger, signal: components.signal }, { wanted: config.copies })
       components.started?.(node)
     },
-  })
+  }
+  if (config.apps.sites.length === 0) return await serveNode(components, init)
+  return await serveNode(components, await (await import('./with-apps.ts')).withApps(init, config))
 }
 
 export function warnIfExposed({ file, exposed }: ConfiguredSecret, logger: Logger): void {

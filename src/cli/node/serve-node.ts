@@ -6,6 +6,7 @@ import type { LoggingSettings } from '../../node/config/index.ts'
 import type { CreateServer, NodeInit } from '../../node/index.ts'
 import { type ConsoleInit, createConsole } from '../../server/console/index.ts'
 import { createNodeGateway, type GatewayInit } from '../../server/gateway/index.ts'
+import { createHttpServer, type HttpApplication } from '../../server/http/index.ts'
 import { createRqliteServer, type RqliteServerInit } from '../../server/rqlite/index.ts'
 import { openIoWorkers } from '../../server/spawn-worker.ts'
 import { httpWorkers } from '../../server/workers/index.ts'
@@ -32,6 +33,8 @@ export interface ServeNodeInit {
   readonly http: RqliteServerInit
   /** @default none */
   readonly gateway?: GatewayInit | undefined
+  /** Served on port 80. @default none */
+  readonly plainHttp?: HttpApplication | undefined
   /** Called once the node is a member. */
   readonly started?: (node: DebrosNode) => Promise<void>
 }
@@ -45,7 +48,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   const { authorizer, counters = new Counters() } = init.node
   const httpLogger = components.logger.child({ component: 'HTTP' })
   const http = { authorizer, ...init.http }
-  const { gateway } = init
+  const { gateway, plainHttp } = init
   const { threads } = http
   const ioWorkers = openIoWorkers()
   const workers = httpWorkers(ioWorkers)
@@ -61,9 +64,24 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ((node) => {
       const logger = components.logger.child({ component: 'GATEWAY' })
       const console = consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth })
-      return createNodeGateway(node, { logger, counters, workers }, { threads, ...gateway, console })
+      return createNodeGateway(
+        node,
+        { logger, counters, workers, front: init.node.hosting },
+        { threads, ...gateway, console },
+      )
     })
-  const servers = { ioWorkers: { open: ioWorkers, threads }, servers: [api], gateway: apps }
+  const redirects: CreateServer | undefined =
+    plainHttp &&
+    (() =>
+      createHttpServer(
+        { logger: httpLogger, counters, createApplication: () => plainHttp },
+        { host: '', port: 80, build: http.build ?? { version: '', commit: '' } },
+      ))
+  const servers = {
+    ioWorkers: { open: ioWorkers, threads },
+    servers: redirects ? [api, redirects] : [api],
+    gateway: apps,
+  }
   // The logger has no component, because the parts add their own.
   const node = await startNode({ ...init.node, ...servers, counters, logger: components.logger }, components)
   if (node === undefined) {

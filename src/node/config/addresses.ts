@@ -1,6 +1,6 @@
 /** Parses the addresses in a configuration, including libp2p's multiaddrs. */
 import { multiaddr } from '@multiformats/multiaddr'
-import { formatHostPort, type HostPort, hostKind, parseHostPort } from '../../base/index.ts'
+import { formatHostPort, type HostPort, hostKind, isNamespace, parseHostPort } from '../../base/index.ts'
 
 /** Like {@link parseHostPort}, but the port is optional. Without it, so are the brackets of an IPv6 address. */
 export function parseHostOptionalPort(text: string, defaultPort: number): HostPort | undefined {
@@ -68,4 +68,12 @@ function multiaddrParts(text: string): readonly { name: string; value?: string }
   } catch {
     return undefined
   }
+}
+
+/** Parses `namespace=domain` or `namespace=origin`. */
+export function parseAppSite(text: string): { readonly namespace: string; readonly url: string } | undefined {
+  const [, namespace = '', scheme = 'https://', host] =
+    /^([^=]+)=(https?:\/\/)?([^/?#@*=]+)\/?$/.exec(text) ?? []
+  const url = URL.parse(scheme + host)?.origin
+  return isNamespace(namespace) && url !== undefined ? { namespace, url } : undefined
 }

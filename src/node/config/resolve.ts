@@ -1,5 +1,5 @@
 import { formatDuration, formatHostPort, type HostPort, hostKind } from '../../base/index.ts'
-import { dialAddressOf, isLoopbackHost, parseHostOptionalPort } from './addresses.ts'
+import { dialAddressOf, isLoopbackHost, parseAppSite, parseHostOptionalPort } from './addresses.ts'
 import { NO_DOCUMENT, readDocument } from './document.ts'
 import { type Layered, type LayeredValues, resolveLayers } from './layers.ts'
 import { ConfigError, type Problem } from './problems.ts'
@@ -25,7 +25,7 @@ export function resolveConfig(input: ConfigInput): ResolvedConfig {
   const problems: Problem[] = [...document.problems]
   const values = resolveLayers(document, input.file?.name, input.env ?? {}, input.flags ?? {}, problems)
   const config = toNodeConfig(values)
-  problems.push(...checkRelations(config, values))
+  problems.push(...checkRelations(config, values), ...appProblems(config.apps))
   if (problems.length > 0) throw new ConfigError(problems)
   const warnings = [
     ...(input.file && document.values.size === 0 ? [`${input.file.name} has no settings in it`] : []),
@@ -49,9 +49,19 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
     : others.length > 0
       ? others
       : listed
+  const apps = appSettings(values)
+  const isDefault = values.layered('node.require_wallet_grant').source === 'default'
+  const requireWalletGrant = isDefault ? apps.sites.length > 0 : node.requireWalletGrant
   return {
+    apps,
     role: joinAddresses.length === 0 ? 'bootstrap' : 'node',
-    node: { ...node, joinAddresses, socksProxy: socksProxy(values), certificate: nodeCertificate(values) },
+    node: {
+      ...node,
+      joinAddresses,
+      requireWalletGrant,
+      socksProxy: socksProxy(values),
+      certificate: nodeCertificate(values),
+    },
     raft: {
       host: values.get('raft.host') ?? raftListenHost(raftAdvertise.host),
       port: raftPort,
@@ -68,7 +78,7 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
       advertise: advertised(values.get('discovery.http_adv_address'), http.port),
       tls: tlsSettings(values, 'http') ?? securityTls(values),
     },
-    gateway: nodeGateway(values),
+    gateway: nodeGateway(values, apps),
     logging: values.options('logging'),
   }
 }
@@ -84,8 +94,33 @@ function socksProxy(values: LayeredValues): NodeConfig['node']['socksProxy'] {
   return isDisabled === false ? { address: ANYONE_PROXY, optional: true } : undefined
 }
 
-function nodeGateway(values: LayeredValues): GatewaySection | undefined {
-  const listen = values.get('gateway.listen_addr')
+function appSettings(values: LayeredValues): NodeConfig['apps'] {
+  const sites = values.get('gateway.apps').flatMap((text) => parseAppSite(text) ?? [])
+  const redirectsHttp = sites.length > 0 && values.get('gateway.listen_addr') === undefined
+  const orders = redirectsHttp && values.get('gateway.tls_cert_file') === undefined
+  return { sites, redirectsHttp, acmeDirectory: orders ? values.get('gateway.acme_directory') : undefined }
+}
+
+function appProblems({ sites, redirectsHttp, acmeDirectory }: NodeConfig['apps']): Problem[] {
+  const hostOf = (url: string): string => new URL(url).hostname
+  return sites.flatMap(({ namespace, url }, at) => {
+    const problem = (message: string): Problem => ({ path: 'gateway.apps', message })
+    if (
+      sites.slice(0, at).some((other) => other.namespace === namespace || hostOf(other.url) === hostOf(url))
+    )
+      return problem('each app needs a namespace and a host name of its own')
+    const isPublic = /\.(?!localhost$)[a-z][\w-]*$/.test(hostOf(url))
+    const fits = url === `https://${hostOf(url)}` && (isPublic || acmeDirectory === undefined)
+    return redirectsHttp && !fits ? problem(`${url} cannot have automatic HTTPS; set --gateway-addr`) : []
+  })
+}
+
+function nodeGateway(
+  values: LayeredValues,
+  { redirectsHttp }: NodeConfig['apps'],
+): GatewaySection | undefined {
+  // Without a host, Node listens on all addresses, including those of IPv6 if the machine has it.
+  const listen = redirectsHttp ? { host: '', port: 443 } : values.get('gateway.listen_addr')
   return listen && gatewaySettings(values, listen)
 }
 
@@ -158,6 +193,8 @@ function shown(path: SettingPath, raw: unknown, config: NodeConfig): ConfigEntry
       return config.role
     case 'node.key_file':
       return config.node.keyFile ?? `${config.node.dataDir}/identity.key`
+    case 'node.require_wallet_grant':
+      return config.node.requireWalletGrant
     case 'raft.host':
       return config.raft.host
     case 'discovery.raft_adv_address':

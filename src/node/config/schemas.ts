@@ -17,6 +17,7 @@ import {
 import {
   listenAddressProblem,
   nodeAddressProblem,
+  parseAppSite,
   parseHostOptionalPort,
   peerAddressProblem,
 } from './addresses.ts'
@@ -94,6 +95,9 @@ export const origins = () =>
       ? undefined
       : 'is not an origin such as https://app.example.org, https://*.example.org or http://localhost:*, and not *',
   )
+
+export const apps = () =>
+  addresses((item) => (parseAppSite(item) ? undefined : 'is not like board=example.org'))
 
 /** One origin, or `*`. */
 export const origin = () =>

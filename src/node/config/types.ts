@@ -91,6 +91,13 @@ export interface NodeConfig {
   readonly http: HttpSettings
   /** Undefined: none. */
   readonly gateway: GatewaySection | undefined
+  readonly apps: {
+    readonly sites: readonly { readonly namespace: string; readonly url: string }[]
+    /** Undefined if the node orders no certificates. */
+    readonly acmeDirectory: string | undefined
+    /** Whether it listens on port 80. */
+    readonly redirectsHttp: boolean
+  }
   readonly logging: LoggingSettings
 }
 

@@ -19,6 +19,7 @@ import {
   NODE_INFO_TIMEOUT_MS,
   type NodeStateMachine,
 } from '../../cluster/index.ts'
+import type { Hosting } from '../../deploy/index.ts'
 import type { MemberTable, PeerHost, Rpc } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { type LeftOutComponents, leftOutOf } from '../../services/index.ts'
@@ -38,6 +39,7 @@ export interface CheckupComponents {
   readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
   readonly disk: Pick<DiskReserve, 'space'>
+  readonly hosting?: Pick<Hosting, 'problems' | 'certificateExpiresMs'> | undefined
   readonly isReady: () => boolean
   readonly stateMachine: Pick<NodeStateMachine, 'integrity'>
   readonly outbound: Pick<Outbound, 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
@@ -80,6 +82,7 @@ export class Checkups {
         brokenRules: own(found.brokenRules),
         unenforcedKeys: own(found.unenforcedKeys),
         orphanedRows: own(found.orphanedRows),
+        appProblems: own(found.appProblems),
         missingLimits: own(found.missingLimits),
       },
     }))
@@ -143,6 +146,7 @@ export class Checkups {
       certificates: certificatesInUse().flatMap(({ file, problem }) =>
         problem === undefined ? [] : `${basename(file)}: ${problem}`,
       ),
+      appProblems: [...(this.#components.hosting?.problems ?? [])],
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
       ...(await this.#databases.findings(consensus.isLeader)),

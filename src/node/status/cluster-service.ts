@@ -23,7 +23,7 @@ import type {
 } from '../../api/index.ts'
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import type { ClusterBackups } from '../../backup/index.ts'
-import { DebrosError, errorMessage, NEWEST_LEVEL, REVISION, SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { DebrosError, errorMessage, isNamespace, NEWEST_LEVEL, REVISION } from '../../base/index.ts'
 import type { SocksProxy } from '../../base/system/index.ts'
 import {
   askNodeInfo,
@@ -53,6 +53,7 @@ export interface ClusterComponents {
   readonly kv: KvMachine
   readonly stateMachine: NodeStateMachine
   readonly dataDir: DataDir
+  readonly hosting?: CheckupComponents['hosting']
   readonly disk: CheckupComponents['disk']
   readonly backups: Pick<ClusterBackups, 'backup' | 'restore'>
   readonly database: Pick<SqlService, 'branch'>
@@ -271,7 +272,7 @@ export class Cluster implements ClusterService {
     ])
     const raft = consensus.status
     const { config } = raft
-    const namespaces = sqlStats.namespaces.filter(({ name }) => name !== SYSTEM_NAMESPACE)
+    const namespaces = sqlStats.namespaces.filter(({ name }) => isNamespace(name))
     return {
       nodeId: selfId,
       peerId: dataDir.identity.peerId,
@@ -283,6 +284,7 @@ export class Cluster implements ClusterService {
       dataDir: dataDir.location,
       dataDirBytes,
       disk: this.disk,
+      appCertificateExpiresMs: this.#components.hosting?.certificateExpiresMs,
       leader: this.leader(),
       raft: {
         state: STATE_NAMES[raft.role],

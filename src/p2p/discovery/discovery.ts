@@ -7,9 +7,8 @@
  * A known address gives no rights. Nodes that connect verify each other's keys, and only the log determines the
  * members.
  */
-import { DebrosError, errorMessage, type Logger, parseHostPort, toError } from '../../base/index.ts'
+import { Backoff, DebrosError, errorMessage, type Logger, parseHostPort, toError } from '../../base/index.ts'
 import { decodeFrame, PeerExchange, PeerNews } from '../../wire/index.ts'
-import { Backoff } from '../backoff.ts'
 import { DISCOVERY_LIMITS } from '../defaults.ts'
 import type { PeerHost } from '../host.ts'
 import { proofOf, proofsEqual } from '../joining/join-proof.ts'

@@ -56,6 +56,7 @@ const NO_FINDINGS = {
   brokenRules: [],
   unenforcedKeys: [],
   orphanedRows: [],
+  appProblems: [],
   missingLimits: [],
 }
 

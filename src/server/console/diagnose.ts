@@ -8,6 +8,7 @@ import { missingBackups } from './backup-notes.ts'
 export interface Finding {
   readonly kind:
     | 'address'
+    | 'app'
     | 'archive'
     | 'backup'
     | 'certificate'
@@ -58,6 +59,11 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...missingBackups(answering),
     ...answering.flatMap(certificates),
     ...answering.flatMap(logins),
+    ...named(answering, 'appProblems').map((problem) => ({
+      kind: 'app' as const,
+      problem: `the app ${problem}`,
+      next: 'see "debros logs", and docs/deploy.md',
+    })),
     ...walletFindings(answering),
     ...rules(answering),
     ...foreignKeys(answering),
@@ -205,6 +211,7 @@ function logins({ id, found }: Answering): Finding[] {
 function named(
   answering: readonly Answering[],
   list:
+    | 'appProblems'
     | 'unsafeRules'
     | 'brokenRules'
     | 'openToWallets'

@@ -24,7 +24,8 @@ const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' 
 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
-  const { services, logger, counters, workers } = components
+  const { services, logger, counters, front } = components
+  const workers = front === undefined ? components.workers : undefined
   const openTunnel: OpenTunnel = (caller) => connected(components.openTunnel)(caller)
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
@@ -58,7 +59,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
   }
   const opened = () => connected(services())
   return createHttpServer(
-    { logger, counters, createApplication },
+    { logger, counters, createApplication, front },
     {
       ...init,
       build: settings.build,

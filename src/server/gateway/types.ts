@@ -14,7 +14,7 @@ import type {
   PeerService,
 } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
-import type { HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
+import type { HttpFront, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
 
 /**
  * The services behind the gateway. A node provides them (`servicesOfNode`), and so does a light client. Calls name the
@@ -48,6 +48,8 @@ export interface GatewayComponents {
   readonly counters: Counters
   /** Connects a client of `/v1/client` to a node. @default they get a 503 */
   readonly openTunnel?: OpenTunnel
+  /** Deployed apps. The main thread then does everything. @default none */
+  readonly front?: HttpFront | undefined
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<GatewayServices>
 }

@@ -20,6 +20,7 @@ export {
 export { ApplicationServer, createHttpServer } from './server.ts'
 export type {
   HttpApplication,
+  HttpFront,
   HttpHost,
   HttpLimits,
   HttpPart,

@@ -7,10 +7,11 @@ import http from 'node:http'
 import https from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { callbackify } from 'node:util'
 import { errorMessage, formatHostPort, type Logger } from '../../base/index.ts'
 import type { TlsMaterial } from '../../base/system/index.ts'
 import { continueOnRead } from './body.ts'
-import type { HttpLimits, HttpTlsInit } from './types.ts'
+import type { HttpFront, HttpLimits, HttpTlsInit } from './types.ts'
 import { asksForWebSocket, type UpgradeListener } from './upgrade.ts'
 
 /** Node's default is 511. A busy thread accepts slowly, and a client beyond the backlog only retries after a second. */
@@ -36,7 +37,8 @@ export interface ListenersInit {
   readonly limits: HttpLimits
   /** Whether other threads listen on the same port. */
   readonly sharesPort: boolean
-  /** Undefined: plain HTTP. */
+  readonly secureContextOf?: HttpFront['secureContextOf']
+  /** Without both: plain HTTP. */
   readonly tls: (HttpTlsInit & { readonly material: TlsMaterial }) | undefined
 }
 
@@ -103,7 +105,7 @@ export class Listeners {
   }
 
   #createServer(): http.Server {
-    const { limits, tls } = this.#init
+    const { limits, secureContextOf, tls = secureContextOf && {} } = this.#init
     const options = {
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: Math.min(limits.headersTimeoutMs, limits.requestTimeoutMs),
@@ -137,13 +139,18 @@ export class Listeners {
     return server
   }
 
-  #createTlsServer(options: http.ServerOptions, tls: NonNullable<ListenersInit['tls']>): http.Server {
+  #createTlsServer(
+    options: http.ServerOptions,
+    tls: Partial<NonNullable<ListenersInit['tls']>>,
+  ): http.Server {
     const { material, verifyClient, verifyCommonName } = tls
+    const { secureContextOf } = this.#init
     const verifies = verifyClient === true || verifyCommonName !== undefined
     const server = https.createServer(
       {
         ...options,
         ...material,
+        ...(secureContextOf && { SNICallback: callbackify(secureContextOf) }),
         handshakeTimeout: this.#init.limits.headersTimeoutMs,
         requestCert: verifies,
         rejectUnauthorized: verifies,

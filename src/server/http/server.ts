@@ -225,7 +225,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   }
 
   get #scheme(): 'http' | 'https' {
-    return this.#init.tls === undefined ? 'http' : 'https'
+    return (this.#init.tls ?? this.#components.front?.secureContextOf) === undefined ? 'http' : 'https'
   }
 
   #openWorkers(application: HttpApplication, { port }: HttpAddress): void {
@@ -280,7 +280,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
         },
         onDropped,
       },
-      { limits: this.limits, ...init },
+      { limits: this.limits, secureContextOf: this.#components.front?.secureContextOf, ...init },
     )
   }
 
@@ -310,7 +310,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   }
 
   #createRequestListener(application: HttpApplication): RequestListener {
-    return createRequestListener({
+    const listener = createRequestListener({
       application,
       logger: this.#components.logger,
       metrics: this.metrics,
@@ -325,6 +325,12 @@ export class ApplicationServer implements HttpServer, HttpHost {
         sinceRead >= (this.#init.writesMax ?? Infinity),
       errorBody: this.#init.errorBody,
     })
+    const { front } = this.#components
+    if (front === undefined) return listener
+    return (request, response) => {
+      if (this.#stopping) response.shouldKeepAlive = false
+      if (request.socket.writableEnded || !front.handle(request, response)) listener(request, response)
+    }
   }
 }
 

@@ -1,7 +1,8 @@
 /** The interface of the HTTP server. It has no routes of its own, but passes requests to an application. */
 
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { SecureContext } from 'node:tls'
 import type { Counters, Logger } from '../../base/index.ts'
 import type { HttpCounts, SharedBudget } from './counts.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
@@ -78,6 +79,14 @@ export interface HttpPart {
   answer(request: HttpRequest, host: HttpHost, remoteAddress: string): HttpReply | Promise<HttpReply>
 }
 
+/** Sees requests before the application. Those that it takes get none of the application's headers or limits. */
+export interface HttpFront {
+  /** Returns whether it responds. */
+  handle(request: IncomingMessage, response: ServerResponse): boolean
+  /** Makes the server use TLS, with a certificate for each host name. */
+  readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
+}
+
 /** A request for WebSockets. */
 export interface HttpUpgrade {
   readonly request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>
@@ -126,6 +135,7 @@ export interface HttpHost {
 }
 
 export interface HttpServerComponents {
+  readonly front?: HttpFront | undefined
   /** Called at every start. */
   readonly createApplication: (host: HttpHost) => HttpApplication
   readonly logger: Logger

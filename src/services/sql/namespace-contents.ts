@@ -1,6 +1,6 @@
 /** Finds out which data namespaces have, for backups: whether there is any, and which a SQL backup leaves out. */
 
-import { DEFAULT_NAMESPACE, DebrosError, SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, isNamespace, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import { streamName, topicOf } from '../../pubsub/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
@@ -56,7 +56,7 @@ export async function leftOutOf(
 ): Promise<readonly string[]> {
   const { namespaces } = await sql.stats()
   const filled = namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes > 0 ? [name] : []))
-  const others = filled.filter((name) => name !== namespace && name !== SYSTEM_NAMESPACE)
+  const others = filled.filter((name) => name !== namespace && isNamespace(name))
   // The store cannot be read while it is repaired. Only one that was in use needs that.
   const hasKeys = await kv.hasKeys().catch(() => true)
   const hasAccess = filled.includes(SYSTEM_NAMESPACE) && (await hasAccessTables(sql))

@@ -1,7 +1,7 @@
 /**
  * Captures the changes of rows made by log entries, for CDC and for change feeds. Both are replicated state.
  */
-import { SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { DEPLOYMENTS_NAMESPACE, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import { ChangeLog } from '../changes/change-log.ts'
 import { ChangeRecorder } from '../changes/change-recorder.ts'
 import { RowHistories } from '../changes/row-history.ts'
@@ -43,7 +43,7 @@ export class Captures {
 
   /** Undefined: nothing is watched. Changes of `_system` are never captured. */
   watchOf(namespace: string): ChangeWatch | undefined {
-    if (namespace === SYSTEM_NAMESPACE) return undefined
+    if (namespace === SYSTEM_NAMESPACE || namespace === DEPLOYMENTS_NAMESPACE) return undefined
     if (this.#watches.has(namespace)) return this.#watches.get(namespace)
     const watch = this.rowHistories.has(namespace) ? { ...WATCH_ALL } : this.changes.watch
     this.#watches.set(namespace, watch)

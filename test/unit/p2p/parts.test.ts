@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { Backoff } from '../../../src/base/backoff.ts'
 import { silentLogger } from '../../../src/base/index.ts'
-import { Backoff } from '../../../src/p2p/backoff.ts'
 import { MemberTable } from '../../../src/p2p/index.ts'
 import { PeerWarnings } from '../../../src/p2p/warnings.ts'
 import { ChunkQueue } from '../../../src/wire/rpc/chunk-queue.ts'

@@ -68,6 +68,11 @@ const METRICS: readonly Metric[] = [
     read: ({ disk }) => disk?.reserveBytes,
   },
   {
+    name: 'debros_app_certificate_expiry_timestamp_seconds',
+    help: "The earliest expiry of an app's automatic certificate; 0 if one is missing",
+    read: ({ appCertificateExpiresMs: ms }) => ms && ms / 1_000,
+  },
+  {
     name: 'debros_proxy_up',
     help: 'The SOCKS5 proxy answered when it was last needed: 1, else 0; absent without one',
     read: ({ proxy }) => (proxy === undefined ? undefined : Number(proxy.reachable)),

@@ -1,0 +1,107 @@
+/** Calls the deploy API of a gateway. */
+import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isLoopback } from '../../api/access/index.ts'
+import { DebrosError, errorMessage } from '../../base/index.ts'
+import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
+import type { Io } from '../io.ts'
+import { readGivenText } from '../option-values.ts'
+import { devPortsOf, type Project, readProject } from './project.ts'
+
+const DEV_SECRET = 'data/dev/cluster.secret'
+const RETRY_MS = 1_000
+/** Starting the new version on all nodes takes the longest. */
+const CALL_MS = 120_000
+/** Repeating these could roll back twice, or undo somebody else's change. */
+const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set(['deploy', 'rollback', 'activate', 'secret'])
+
+export interface DeployTarget {
+  readonly url?: string
+  readonly keyFile?: string
+  readonly dev?: boolean
+  readonly timeout: number
+}
+
+export class DeployClient {
+  readonly project: Project = readProject()
+  readonly url: string
+  readonly #key: string
+  readonly #timeoutMs: number
+  readonly #io: Io
+
+  constructor({ url, keyFile, dev, timeout }: DeployTarget, io: Io) {
+    const { project } = this
+    this.#timeoutMs = timeout
+    this.#io = io
+    if (dev) {
+      if (!existsSync(DEV_SECRET))
+        throw deployFailed('this project has no development cluster yet; run "npm run dev"')
+      // The key only fits this project's cluster, whatever listens on the port.
+      this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
+      this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
+      return
+    }
+    const given = url ?? (io.env.DEBROS_URL || project.url)
+    const parsed = given && URL.parse(given.includes('://') ? given : `https://${given}`)
+    if (!parsed)
+      throw deployFailed(
+        'give the URL of the app with --url, DEBROS_URL or "url" in debros.json, or use --dev',
+      )
+    if (
+      parsed.protocol === 'http:' &&
+      !/(?:^|\.)localhost$/.test(parsed.hostname) &&
+      !isLoopback(parsed.hostname)
+    )
+      io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
+    this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
+    this.#key = (keyFile === undefined ? (io.env.DEBROS_DEPLOY_KEY ?? '') : readGivenText(keyFile)).trim()
+    if (!/^dk_\w+$/.test(this.#key))
+      throw deployFailed(
+        `give a deploy key with DEBROS_DEPLOY_KEY or --key-file. On a node's machine, "debros deploy key ${project.namespace}" prints it`,
+      )
+  }
+
+  /** Retries while the cluster is unavailable, as it is until it has its first certificate. */
+  async call<Name extends keyof DeployCalls>(
+    name: Name,
+    request: DeployCalls[Name][0],
+  ): Promise<DeployCalls[Name][1]> {
+    if (NOT_RETRIED.has(name)) await this.call('list', {})
+    const untilMs = performance.now() + this.#timeoutMs
+    for (let attempt = 1; ; attempt++) {
+      const { status, body } = await this.#post(name, request)
+      if (status === 200) return body
+      const message = body.error ?? `${this.url} responded with status ${status}`
+      if (status === 404) throw deployFailed(`${this.url} hosts no apps; start its nodes with --app`)
+      if (status < 500 && body.outcome !== 'unknown') throw deployFailed(message)
+      if (NOT_RETRIED.has(name) && body.outcome !== 'not-applied')
+        throw new DebrosError(
+          'DEPLOY_FAILED',
+          `${message}\nThe outcome is unknown; check "debros deploy list".`,
+          { outcome: 'unknown' },
+        )
+      if (performance.now() > untilMs) throw deployFailed(message)
+      if (attempt === 3) this.#io.error(`Retrying: ${message}`)
+      await sleep(RETRY_MS)
+    }
+  }
+
+  async #post(name: string, request: object) {
+    try {
+      const response = await fetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
+        method: 'POST',
+        headers: { authorization: `Bearer ${this.#key}` },
+        body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),
+        redirect: 'manual',
+        signal: AbortSignal.timeout(CALL_MS),
+      })
+      const body = response.json()
+      return { status: response.status, body: Object(await (response.ok ? body : body.catch(() => ({})))) }
+    } catch (error) {
+      return {
+        status: 503,
+        body: { error: `cannot reach ${this.url}: ${errorMessage(Object(error).cause ?? error)}` },
+      }
+    }
+  }
+}

@@ -1,0 +1,153 @@
+/** The node's side of one process with server code. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { realpathSync } from 'node:fs'
+import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
+import { Agent, type RequestOptions } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { isSingleExecutable } from '../base/index.ts'
+import type { ScheduledEvent } from '../client/index.ts'
+import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
+import { deployFailed } from './format/index.ts'
+import { APP_FILES, type FromApp, type StartApp, type ToApp } from './process/index.ts'
+import type { RecordLock } from './records.ts'
+
+export const APP_START_MS = 30_000
+const TICK_MS_MAX = 15 * 60_000
+const LEASE_TOLD_MS = 500
+const ERROR_CHARS_MAX = 4_000
+/** The only variables of the node that the app gets. */
+const INHERITED = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'SSL_CERT_DIR']
+
+export interface AppProcessInit {
+  readonly start: Omit<StartApp, 'type' | 'directory'>
+  readonly bundle: AsyncIterable<Uint8Array>
+  readonly log: AppLog
+  /** Kills the process. */
+  readonly signal: AbortSignal
+}
+
+export class AppProcess {
+  readonly #child: ChildProcess
+  readonly #mask: (text: string) => string
+  readonly connection: Pick<RequestOptions, 'agent' | 'socketPath'>
+  /** Resolves with the reason. */
+  readonly ended: Promise<string>
+
+  /** Resolves once it accepts requests. Rejects with the code's own error. */
+  static async start(init: AppProcessInit): Promise<AppProcess> {
+    const directory = await realpath(await mkdtemp(join(tmpdir(), 'debros-app-')))
+    let app: AppProcess | undefined
+    try {
+      await writeFile(join(directory, APP_FILES.bundle), init.bundle)
+      await writeFile(join(directory, APP_FILES.loader), `module.exports = import('./${APP_FILES.bundle}')`)
+      init.signal.throwIfAborted()
+      app = new AppProcess(directory, init)
+      const error = await app.#call({ ...init.start, type: 'start', directory }, APP_START_MS)
+      if (error !== undefined) throw deployFailed(error)
+      return app
+    } catch (error) {
+      await (app?.kill() ?? removeDirectory(directory))
+      throw error
+    }
+  }
+
+  private constructor(directory: string, { start, log, signal }: AppProcessInit) {
+    const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
+    const inherited = Object.fromEntries(INHERITED.map((name) => [name, process.env[name]]))
+    const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
+      cwd: directory,
+      // The single executable ignores Node's flags, but not this variable.
+      env: {
+        ...inherited,
+        TZ: 'UTC',
+        TMPDIR: directory,
+        NODE_ENV: 'production',
+        NODE_OPTIONS: nodeOptions(directory, script, start),
+      },
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      detached: true, // so that Ctrl-C reaches only the node, which first finishes its requests
+      signal,
+      killSignal: 'SIGKILL',
+    })
+    const agent = new Agent({ keepAlive: true })
+    this.#child = child
+    this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
+    this.connection = { agent, socketPath: join(directory, APP_FILES.socket) }
+    let lastOutput = ''
+    const print = (line: string): void => {
+      const text = this.#mask(line)
+      log.add(text)
+      lastOutput = `${lastOutput}\n${text}`.slice(-ERROR_CHARS_MAX)
+    }
+    if (child.stdout) readOutputLines(child.stdout, (line) => log.add(this.#mask(line)))
+    if (child.stderr) readOutputLines(child.stderr, print)
+    child.on('error', (error) => signal.aborted || print(error.message))
+    this.ended = new Promise<string>((resolve) => {
+      child.on('close', (code, how) =>
+        resolve(`the process ended with ${how ?? `exit code ${code}`}${lastOutput}`),
+      )
+    }).finally(() => {
+      agent.destroy()
+      return removeDirectory(directory)
+    })
+  }
+
+  get isRunning(): boolean {
+    return this.#child.connected
+  }
+
+  async kill(): Promise<void> {
+    this.#child.kill('SIGKILL')
+    await this.ended
+  }
+
+  /** Resolves with the code's error, if any. Rejects if the process ends. */
+  async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
+    if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
+    const tellLease = (): void => this.#send({ type: 'lease', leftMs: Math.max(0, lock.leftMs()) })
+    tellLease()
+    using _timer = setInterval(tellLease, LEASE_TOLD_MS)
+    return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
+  }
+
+  #send(message: ToApp): void {
+    this.#child.send(message, () => {}) // `ended` reports a closed channel
+  }
+
+  async #call(message: ToApp, timeoutMs: number): Promise<string | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<string | undefined>()
+    this.#child.on('message', (response: FromApp | null) => {
+      if (response?.type === 'debros:done')
+        resolve(response.error && this.#mask(response.error).slice(0, ERROR_CHARS_MAX))
+    })
+    void this.ended.then((why) => reject(deployFailed(why)))
+    const timer = setTimeout(() => resolve(`it timed out after ${timeoutMs / 1_000} seconds`), timeoutMs)
+    this.#send(message)
+    return await promise.finally(() => clearTimeout(timer))
+  }
+}
+
+/** Node's permission model keeps honest code away from the data directory. It is no sandbox. */
+function nodeOptions(
+  directory: string,
+  script: string | undefined,
+  { memoryMiB }: AppProcessInit['start'],
+): string {
+  const known = process.allowedNodeEnvironmentFlags
+  const program =
+    script === undefined ? [] : ['../..', '../../../package.json'].map((path) => join(script, path))
+  return [
+    known.has('--permission') ? '--permission' : '--experimental-permission',
+    ...['--allow-net', '--allow-worker'].filter((flag) => known.has(flag)),
+    ...[directory, ...program].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
+    `--allow-fs-write=${JSON.stringify(directory)}`,
+    '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',
+    // Otherwise V8 would let garbage exceed the limit.
+    `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=8`,
+  ].join(' ')
+}
+
+function removeDirectory(directory: string): Promise<void> {
+  return rm(directory, { recursive: true, force: true }).catch(() => {}) // it is in the system's temporary directory
+}

@@ -1,0 +1,132 @@
+/** Routes a request for an app's host to its files or its server code. A request is never sent twice. */
+import {
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type ServerResponse,
+  request as send,
+} from 'node:http'
+import { unescape as decodePath } from 'node:querystring'
+import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
+import { hasErrorCode } from '../base/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+import { CALLER_HEADER } from './process/index.ts'
+import type { AppRelease } from './release.ts'
+import { serveFile } from './static-files.ts'
+
+const IN_FLIGHT_MAX = 4_000
+/** How long the code, or a caller, may send nothing. */
+const IDLE_MS = 60_000
+const HOP_BY_HOP = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'upgrade',
+  'expect',
+])
+/** Headers that code may trust, so a caller must not set them. */
+const TRUSTED = /^(?:x-forwarded-|x-debros-|forwarded$|x-real-ip$)/
+
+export interface AppExchange {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly path: string
+  /** The caller's, also behind a trusted proxy. */
+  readonly ip: string
+}
+
+export function respondPlain(response: ServerResponse, status: number, message: string): void {
+  if (response.headersSent) return void response.destroy()
+  response.writeHead(status, {
+    'content-type': 'text/plain; charset=utf-8',
+    ...(status === 503 && { 'retry-after': '1' }),
+  })
+  response.end(`${message}\n`)
+}
+
+export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<void> {
+  const { request, response, path } = exchange
+  const { live } = app
+  if (live === undefined) return respondPlain(response, 503, 'nothing is deployed here yet')
+  if (live.inFlight >= IN_FLIGHT_MAX) return respondPlain(response, 503, 'too many requests are in flight')
+  if (request.socket.destroyed) return
+  live.inFlight++
+  response.once('close', () => live.inFlight--)
+  response.setTimeout(IDLE_MS, () =>
+    respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
+  )
+  const { manifest } = live
+  const routes = manifest.server === undefined ? [] : manifest.routes
+  const isRouted = routes.some((route) => route !== '/' && `${path}/`.startsWith(route.replace(/\/?$/, '/')))
+  const rendersPages = routes.includes('/')
+  if (
+    !isRouted &&
+    (await serveFile(app, manifest, { path: decodePath(path), isApp: !rendersPages }, request, response))
+  )
+    return
+  if (isRouted || rendersPages) await forward(app, live, exchange)
+  else respondPlain(response, 404, 'not found')
+}
+
+async function forward(
+  app: HostedApp,
+  release: AppRelease,
+  { request, response, ip }: AppExchange,
+): Promise<void> {
+  const { url } = app.site
+  const [scheme, host] = url.split('://')
+  const headers = without(request.headers, (name) => TRUSTED.test(name))
+  Object.assign(headers, { host, 'x-forwarded-for': ip, 'x-forwarded-proto': scheme })
+  const token = /^Bearer ([\w-]+\.[\w-]+\.[\w-]+)$/i.exec(headers.authorization ?? '')?.[1]
+  const caller = token && (await callerOf(app, token, ip))
+  if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
+  const process = await release.process()
+  if (process === undefined || response.destroyed || response.headersSent) return
+  const upstream = send(
+    { ...process.connection, method: request.method, path: url + request.url, headers },
+    (answer) => {
+      if (response.headersSent) return
+      response.writeHead(
+        answer.statusCode ?? 502,
+        without(answer.headers, (name) => name === 'transfer-encoding'),
+      )
+      if (answer.headers['content-length'] === undefined) response.flushHeaders() // a stream may begin with silence
+      answer.on('error', () => response.destroy()).pipe(response)
+    },
+  )
+  // Once a response has begun, it reports its own failure: the code may respond without reading the whole body.
+  upstream.on(
+    'error',
+    () =>
+      response.headersSent ||
+      respondPlain(response, 502, 'the app failed; the outcome of the request is unknown'),
+  )
+  response.once('close', () => {
+    upstream.destroy()
+    request.unpipe().resume()
+  })
+  if ((headers['content-length'] ?? headers['transfer-encoding']) === undefined) upstream.end()
+  else request.pipe(upstream)
+}
+
+/** Undefined for a token that is not ours: the code may have its own. */
+async function callerOf({ node: { identity }, site: { namespace } }: HostedApp, text: string, ip: string) {
+  try {
+    const principal = await identity.authenticate({ kind: 'token', text }, proxiedAddress(ip))
+    const isEndUser = principal.kind === 'person' || principal.kind === 'wallet'
+    const hasAccess = (['rows', 'read'] as const).some(
+      (right) => identity.decide(principal, right, { kind: 'database', namespace }).allowed,
+    )
+    return isEndUser && hasAccess ? rowCallerOf(principal) : undefined
+  } catch (error) {
+    if (hasErrorCode(error, 'AUTH_INVALID')) return undefined
+    throw error
+  }
+}
+
+function without(headers: IncomingHttpHeaders, isDropped: (name: string) => boolean): IncomingHttpHeaders {
+  const kept: IncomingHttpHeaders = {}
+  for (const name in headers) if (!HOP_BY_HOP.has(name) && !isDropped(name)) kept[name] = headers[name]
+  return kept
+}

@@ -1,0 +1,103 @@
+/** Obtains and renews certificates by ACME (RFC 8555). One node orders at a time, and any node responds to the challenge. */
+import { X509Certificate } from 'node:crypto'
+import { errorMessage } from '../base/index.ts'
+import { abortable } from '../base/system/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+import { callMembers } from './members.ts'
+import type { Lockable } from './records.ts'
+
+const MINUTE_MS = 60_000
+/** Let's Encrypt allows five failed validations per hour. */
+const RETRY_MINUTES = [1, 5, 15, 45, 60]
+const ORDER_MS = 5 * MINUTE_MS
+
+export interface IssuedCertificate {
+  readonly cert: string
+  readonly key: string
+  readonly renewMs: number
+  readonly expiresMs: number
+  readonly directoryUrl: string
+}
+
+interface CertificateState extends Lockable {
+  readonly issued?: IssuedCertificate
+  readonly failures?: number
+  readonly retryMs?: number
+  readonly problem?: string
+}
+
+export function certificateOf({ records }: HostedApp, host: string): CertificateState {
+  return records.get<CertificateState>(`certificate ${host}`).value ?? {}
+}
+
+/** The response to the pending challenge, if it has this token. */
+export function challengeResponse({ records }: HostedApp, host: string, token: string): string | undefined {
+  const { value } = records.get<string>(`challenge ${host}`)
+  return value?.startsWith(`${token}.`) ? value : undefined
+}
+
+export async function renewCertificate(
+  app: HostedApp,
+  host: string,
+  directoryUrl: string,
+  stopping: AbortSignal,
+): Promise<void> {
+  const state = certificateOf(app, host)
+  const { issued, failures = 0, retryMs = 0 } = state
+  // A certificate of a staging CA is replaced, but not every minute if nodes disagree about the CA.
+  if (Date.now() < Math.max(retryMs, issued?.directoryUrl === directoryUrl ? issued.renewMs : 0)) return
+  const { logger } = app.node
+  // The attempt counts in advance, so that nodes which keep crashing back off, too.
+  const delayMs = (RETRY_MINUTES[Math.min(failures, RETRY_MINUTES.length - 1)] ?? 0) * MINUTE_MS
+  const attempt = { ...state, failures: failures + 1, retryMs: Date.now() + delayMs }
+  await app.records.withLock<CertificateState>(`certificate ${host}`, attempt, async (lock) => {
+    const signal = AbortSignal.any([lock.signal, stopping, AbortSignal.timeout(ORDER_MS)])
+    try {
+      const next = await abortable(order(app, host, directoryUrl, signal), signal)
+      logger.info({ host, expires: new Date(next.expiresMs).toISOString() }, 'obtained a TLS certificate')
+      const hasOtherCa = issued !== undefined && issued.directoryUrl !== directoryUrl
+      return { issued: next, retryMs: Date.now() + (hasOtherCa ? 48 * 60 : 1) * MINUTE_MS }
+    } catch (error) {
+      const problem = errorMessage(error)
+      logger.error(
+        { host, error: problem },
+        'ordering a TLS certificate failed; check DNS and port 80. It will be retried',
+      )
+      return { ...attempt, problem }
+    }
+  })
+}
+
+async function order(
+  app: HostedApp,
+  host: string,
+  directoryUrl: string,
+  signal: AbortSignal,
+): Promise<IssuedCertificate> {
+  const { default: acme } = await import('acme-client')
+  const { records } = app
+  const newKey = async (): Promise<string> => (await acme.crypto.createPrivateEcdsaKey()).toString()
+  const account = records.get<string>('acme account')
+  const accountKey = account.value ?? (await newKey())
+  if (account.value === undefined) await records.swap('acme account', account.version, accountKey)
+  const key = await newKey()
+  const [, csr] = await acme.crypto.createCsr({ altNames: [host] }, key)
+  acme.axios.defaults.timeout = MINUTE_MS
+  const cert = await new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 }).auto({
+    csr,
+    termsOfServiceAgreed: true,
+    challengePriority: ['http-01'],
+    skipChallengeVerification: true, // many networks cannot reach their own public address
+    async challengeCreateFn(_authorization, _challenge, response) {
+      signal.throwIfAborted()
+      const name = `challenge ${host}`
+      if (!(await records.swap(name, records.get(name).version, response)))
+        throw new Error('another node is ordering')
+      await callMembers(app, 'sync', null)
+    },
+    challengeRemoveFn: async () => {}, // the response is no secret, and the next order replaces it
+  })
+  const { validFrom, validTo } = new X509Certificate(cert)
+  const expiresMs = Date.parse(validTo)
+  return { cert, key, directoryUrl, expiresMs, renewMs: expiresMs - (expiresMs - Date.parse(validFrom)) / 3 }
+}

@@ -1,0 +1,147 @@
+/** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
+import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { errorMessage } from '../base/index.ts'
+import {
+  type Content,
+  contentsOf,
+  DEPLOY_LIMITS,
+  type DeployCalls,
+  deployFailed,
+  MANIFEST,
+  parseAs,
+  type Switched,
+} from './format/index.ts'
+import { currentManifestOf, type HostedApp } from './hosted-app.ts'
+import { callMembers } from './members.ts'
+import type { AppState } from './types.ts'
+
+/** Starts the new state on all reachable nodes, and commits it only if all succeed, and nothing else has changed the app. */
+export async function switchTo(
+  app: HostedApp,
+  change: (state: AppState) => AppState | Promise<AppState>,
+): Promise<Switched> {
+  const { records, state: before, node, site } = app
+  const { version } = records.get('state')
+  const state = await change(before)
+  if (Buffer.byteLength(JSON.stringify(state.secrets)) > DEPLOY_LIMITS.secretsBytes)
+    throw deployFailed('the secrets exceed 256 KiB')
+  const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
+    result ? member : [],
+  )
+  const prepared = await callMembers(app, 'prepare', state, reachable)
+  const failed = prepared.find(({ error }) => error !== undefined)
+  if (failed)
+    throw deployFailed(
+      `the app did not start on ${failed.member.id}, so nothing was switched: ${failed.error}`,
+    )
+  if (prepared.length === 0) throw deployFailed('no node is ready to start the app; retry')
+  if (!(await records.swap('state', version, state)))
+    throw deployFailed('another change of the app came first; retry')
+  const synced = await callMembers(app, 'sync', null, reachable)
+  await collect(app, [state, before]).catch((error: unknown) => {
+    node.logger.warn(
+      { error: errorMessage(error) },
+      'unused files of deployments stay until the next deployment',
+    )
+  })
+  const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
+  const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
+  return { url: site.url, current: state.current, skipped }
+}
+
+async function collect(app: HostedApp, states: readonly AppState[]): Promise<void> {
+  const used = new Set<string>()
+  const restored = restoredOf(app)
+  const manifests = states.flatMap(({ versions }) => versions.map(({ manifest }) => manifest))
+  for (const manifest of manifests.concat((restored && currentManifestOf(restored)) ?? []))
+    for (const { chunks } of [manifest, ...contentsOf(await app.contents.manifest(manifest))])
+      for (const hash of chunks) used.add(hash)
+  await app.node.deployments.collect(app.site.namespace, [...used])
+}
+
+export function restoredOf({ records }: HostedApp): AppState | undefined {
+  return records.get<AppState>('restored').value
+}
+
+export async function withVersion(app: HostedApp, state: AppState, content: Content): Promise<AppState> {
+  if (content.size > DEPLOY_LIMITS.manifestBytes) throw deployFailed('the list of files exceeds 16 MiB')
+  const manifest = await app.contents.manifest(content)
+  if (!isDeepStrictEqual(parseAs(MANIFEST, 'the deployment', manifest), manifest))
+    throw deployFailed('the manifest lacks settings')
+  const sizes = await app.node.deployments.chunkSizes(app.site.namespace)
+  const isWhole = ({ chunks, size }: Content): boolean =>
+    chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size
+  if (![content, ...contentsOf(manifest)].every(isWhole))
+    throw deployFailed('some files have not arrived; deploy again')
+  const secrets = { ...state.secrets }
+  for (const name of manifest.generatedSecrets) secrets[name] ??= rotated(undefined)
+  // A retry must not use up the versions to which one can roll back.
+  if (isDeepStrictEqual(content, currentManifestOf(state))) return { ...state, secrets }
+  const number = (state.versions.at(-1)?.number ?? 0) + 1
+  const version = { number, timeMs: Date.now(), manifest: content, replaced: state.current }
+  const dropped =
+    state.versions.length < DEPLOY_LIMITS.versions
+      ? undefined
+      : state.versions.find((one) => one.number !== state.current)
+  return {
+    ...state,
+    secrets,
+    current: number,
+    versions: [...state.versions.filter((one) => one !== dropped), version],
+  }
+}
+
+/** By default to the version that the current one replaced, which skips those that were rolled back. */
+export function rolledBack(state: AppState, to: number | undefined): AppState {
+  const current = to ?? state.versions.find(({ number }) => number === state.current)?.replaced
+  if (state.versions.some(({ number }) => number === current)) return { ...state, current }
+  throw deployFailed(
+    `there is no ${to === undefined ? 'earlier version' : `version ${to}`}; see "debros deploy list"`,
+  )
+}
+
+/** Secrets that this cluster already has stay, because they may have been replaced for a reason. */
+export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
+  const restored = restoredOf(app)
+  const content = restored && currentManifestOf(restored)
+  if (restored && content) {
+    const generation = Math.max(state.generation, restored.generation)
+    return await withVersion(
+      app,
+      { ...state, generation, secrets: { ...restored.secrets, ...state.secrets } },
+      content,
+    )
+  }
+  throw deployFailed(
+    restored || app.records.get('restored').version === 0
+      ? 'no deployment of this app was restored'
+      : 'the restored deployment is encrypted under another cluster secret. Restart all nodes with the old --cluster-secret-file',
+  )
+}
+
+export function withSecret(
+  app: HostedApp,
+  state: AppState,
+  { name, change, value = '' }: DeployCalls['secret'][0],
+): AppState {
+  const { [name]: old, ...others } = state.secrets
+  const isGenerated = app.live?.manifest.generatedSecrets.includes(name) === true
+  if (old === undefined && change !== 'set') throw deployFailed(`there is no secret ${name}`)
+  if (isGenerated && change !== 'rotate')
+    throw deployFailed(
+      `${name} is generated, and data may be encrypted under it. Use "debros deploy secret rotate"`,
+    )
+  if (!isGenerated && change === 'rotate')
+    throw deployFailed(`${name} is not in "generatedSecrets"; set a new value instead`)
+  return {
+    ...state,
+    secrets: change === 'delete' ? others : { ...others, [name]: isGenerated ? rotated(old) : value },
+  }
+}
+
+/** `2:new,1:old`, as Better Auth reads it. Old versions stay, to decrypt what was stored under them. */
+function rotated(old: string | undefined): string {
+  const version = Number(/^(\d+):/.exec(old ?? '')?.[1] ?? 0) + 1
+  return [`${version}:${randomBytes(32).toString('hex')}`, old ?? []].flat().join()
+}

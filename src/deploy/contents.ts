@@ -1,0 +1,64 @@
+/** Reads the files of an app's deployments, through a cache. */
+import { buffer } from 'node:stream/consumers'
+import type { DeploymentReader } from '../services/index.ts'
+import { type Content, DEPLOY_LIMITS, deployFailed, type Manifest } from './format/index.ts'
+
+const CACHE_BYTES = 32 * 1024 * 1024
+const { chunkBytes: CHUNK_BYTES } = DEPLOY_LIMITS
+
+export class AppContents {
+  readonly #store: DeploymentReader
+  readonly #app: string
+  /** Both least recently used first. */
+  readonly #chunks = new Map<string, Uint8Array>()
+  readonly #manifests = new Map<string, Manifest>()
+  readonly #reading = new Map<string, Promise<Uint8Array>>()
+  #bytes = 0
+
+  constructor(store: DeploymentReader, app: string) {
+    this.#store = store
+    this.#app = app
+  }
+
+  async *read({ chunks, size }: Content, start = 0, end = size): AsyncGenerator<Uint8Array> {
+    for (let at = start - (start % CHUNK_BYTES); at < end; at += CHUNK_BYTES)
+      yield (await this.#chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
+  }
+
+  /** It was validated when it was deployed. */
+  async manifest(content: Content): Promise<Manifest> {
+    const key = content.chunks.join()
+    const manifest: Manifest =
+      this.#manifests.get(key) ?? JSON.parse((await buffer(this.read(content))).toString())
+    this.#manifests.delete(key)
+    this.#manifests.set(key, manifest)
+    const [oldest = ''] = this.#manifests.keys()
+    if (this.#manifests.size > DEPLOY_LIMITS.versions + 2) this.#manifests.delete(oldest)
+    return manifest
+  }
+
+  async #chunk(hash: string): Promise<Uint8Array> {
+    const cached = this.#chunks.get(hash)
+    if (cached !== undefined) {
+      this.#chunks.delete(hash)
+      this.#chunks.set(hash, cached)
+      return cached
+    }
+    const reading = this.#reading.get(hash) ?? this.#load(hash).finally(() => this.#reading.delete(hash))
+    this.#reading.set(hash, reading)
+    return await reading
+  }
+
+  async #load(hash: string): Promise<Uint8Array> {
+    const data = await this.#store.chunk(this.#app, hash)
+    if (data === undefined) throw deployFailed('a file of the deployment is missing; deploy it again')
+    this.#chunks.set(hash, data)
+    this.#bytes += data.length
+    for (const [oldest, { length }] of this.#chunks) {
+      if (this.#bytes <= CACHE_BYTES) break
+      this.#chunks.delete(oldest)
+      this.#bytes -= length
+    }
+    return data
+  }
+}

@@ -1,0 +1,148 @@
+/** Serves the calls of `debros deploy`. Only a deploy key is accepted, wherever the caller is. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { z } from 'zod'
+import { DebrosError, errorMessage } from '../base/index.ts'
+import { certificateOf } from './certificates.ts'
+import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
+import {
+  CHUNK_HASHES,
+  CONTENT,
+  DEPLOY_LIMITS,
+  type DeployCalls,
+  deployFailed,
+  generationOf,
+  parseAs,
+  SECRET_NAME,
+} from './format/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+import { callMembers } from './members.ts'
+import { lastRunOf } from './schedules.ts'
+
+const SESSION_MS = 60 * 60_000
+const SECRET_CHANGE = z.object({
+  name: SECRET_NAME,
+  change: z.enum(['set', 'delete', 'rotate']),
+  value: z.string().optional(),
+})
+
+type Handlers = {
+  readonly [Name in keyof DeployCalls]: (
+    app: HostedApp,
+    body: Buffer,
+    generation: number,
+  ) => Promise<DeployCalls[Name][1]>
+}
+
+const HANDLERS: Handlers = {
+  async list(app) {
+    const { current, versions, secrets } = app.state
+    return {
+      url: app.site.url,
+      current,
+      versions: versions.map(({ number, timeMs }) => ({ number, timeMs })),
+      secrets: Object.keys(secrets).sort(),
+      schedules: (app.live?.manifest.schedules ?? []).map((one) => ({ ...one, last: lastRunOf(app, one) })),
+      certificateExpiresMs: certificateOf(app, new URL(app.site.url).hostname).issued?.expiresMs,
+      isRestored: current === undefined && app.records.get('restored').version > 0,
+    }
+  },
+  session: ({ node, site: { namespace } }) =>
+    node.identity.issue({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }, { namespace }),
+  async missing({ node: { deployments }, site }, body) {
+    const { hashes } = read(z.object({ hashes: CHUNK_HASHES }), body)
+    await deployments.touch(site.namespace, hashes)
+    const stored = await deployments.chunkSizes(site.namespace)
+    return { hashes: hashes.filter((hash) => !stored.has(hash)) }
+  },
+  async chunk({ node, site }, body) {
+    node.quotas.takeDisk(body.length)
+    await node.deployments.putChunk(site.namespace, body)
+    return {}
+  },
+  deploy: (app, body) =>
+    switchTo(app, async (state) => {
+      // New generated secrets could not decrypt the restored data.
+      const secrets = { ...(state.current === undefined && restoredOf(app)?.secrets), ...state.secrets }
+      return await withVersion(
+        app,
+        { ...state, secrets },
+        read(z.object({ manifest: CONTENT }), body).manifest,
+      )
+    }),
+  rollback: (app, body) =>
+    switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
+  activate: (app) => switchTo(app, (state) => activated(app, state)),
+  secret: (app, body) => switchTo(app, (state) => withSecret(app, state, read(SECRET_CHANGE, body))),
+  async revoke(app, _, generation) {
+    await switchTo(app, (state) => ({ ...state, generation }))
+    return { generation }
+  },
+  async logs(app, body) {
+    const { cursors } = read(z.object({ cursors: z.record(z.string(), z.number()) }), body)
+    const responses = await callMembers(app, 'logs', cursors)
+    for (const { member, result } of responses) if (result) cursors[member.id] = result.cursor
+    return {
+      cursors,
+      lines: responses.flatMap(({ result }) => result?.lines ?? []).sort((a, b) => a.timeMs - b.timeMs),
+    }
+  },
+}
+
+export async function serveDeployCall(
+  app: HostedApp | undefined,
+  name: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const send = (status: number, body: object): void => {
+    const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' }
+    response
+      .writeHead(status, { ...headers, ...(!request.complete && { connection: 'close' }) })
+      .end(JSON.stringify(body))
+  }
+  try {
+    const key = request.headers.authorization?.replace(/^Bearer /i, '') ?? ''
+    const generation = app && generationOf(app.node.secret(), app.site.namespace, key)
+    if (app === undefined || generation === undefined)
+      throw new DebrosError(
+        'AUTH_INVALID',
+        'this is not a deploy key of this app and cluster, or the node was started without this --app',
+      )
+    if (request.method !== 'POST' || !Object.hasOwn(HANDLERS, name))
+      throw deployFailed('there is no such call')
+    const body = await bodyOf(request)
+    await app.catchUp()
+    // In a restored cluster, revoked keys must not become valid again.
+    if (generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
+      throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
+    send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above
+  } catch (error) {
+    const {
+      code = 'DEPLOY_FAILED',
+      outcome = 'unknown',
+      retryable = false,
+    } = error instanceof DebrosError ? error : {}
+    send(code === 'AUTH_INVALID' ? 401 : retryable ? 503 : 422, { error: errorMessage(error), code, outcome })
+  }
+}
+
+async function bodyOf(request: IncomingMessage): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length
+    if (bytes > DEPLOY_LIMITS.chunkBytes) throw deployFailed('the request exceeds 1 MiB')
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
+}
+
+function read<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.output<Schema> {
+  let document: unknown
+  try {
+    document = JSON.parse(body.toString())
+  } catch {
+    throw deployFailed('the request is not JSON') // the parser's message would quote a secret
+  }
+  return parseAs(schema, 'the request', document)
+}

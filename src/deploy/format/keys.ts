@@ -1,0 +1,51 @@
+/** Everything that deployments derive from the cluster's secret. */
+import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto'
+import { type Credentials, isSameDigest } from '../../api/access/index.ts'
+
+const NONCE_BYTES = 12
+const TAG_BYTES = 16
+
+function derive(secret: string, ...purpose: readonly (string | number)[]): Buffer {
+  return createHmac('sha256', secret)
+    .update(JSON.stringify(['deployments', ...purpose]))
+    .digest()
+}
+
+export function deployKeyOf(secret: string, app: string, generation: number): string {
+  return `dk_${generation}_${derive(secret, 'key', app, generation).toString('hex')}`
+}
+
+/** Undefined unless this is a deploy key of the app. It may have been revoked. */
+export function generationOf(secret: string, app: string, key: string): number | undefined {
+  const generation = Number(/^dk_(\d{1,9})_/.exec(key)?.[1] ?? 0)
+  const isValid = isSameDigest(Buffer.from(key), Buffer.from(deployKeyOf(secret, app, generation)))
+  return isValid ? generation : undefined
+}
+
+/** The user of a node with an app, unless it has a credentials file. It is the same on all nodes. */
+export function operatorOf(secret: string): Credentials {
+  return { username: 'operator', password: derive(secret, 'operator').toString('hex') }
+}
+
+/** Encrypts and authenticates JSON, so that it is valid only as this app's record of this name. */
+export function seal(secret: string, app: string, name: string, value: unknown): Uint8Array {
+  const nonce = randomBytes(NONCE_BYTES)
+  const cipher = createCipheriv('aes-256-gcm', derive(secret, 'record', app, name), nonce)
+  return Buffer.concat([nonce, cipher.update(JSON.stringify(value)), cipher.final(), cipher.getAuthTag()])
+}
+
+/** Undefined if it was sealed under another secret, or was altered. */
+export function unseal(secret: string, app: string, name: string, sealed: Uint8Array): unknown {
+  try {
+    const key = derive(secret, 'record', app, name)
+    const cipher = createDecipheriv('aes-256-gcm', key, sealed.subarray(0, NONCE_BYTES), {
+      authTagLength: TAG_BYTES,
+    })
+    cipher.setAuthTag(sealed.subarray(-TAG_BYTES))
+    return JSON.parse(
+      Buffer.concat([cipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), cipher.final()]).toString(),
+    )
+  } catch {
+    return undefined
+  }
+}

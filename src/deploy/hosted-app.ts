@@ -1,0 +1,211 @@
+/** Keeps one app on this node at the version that the cluster's state names. */
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { json } from 'node:stream/consumers'
+import type { IssuedKey } from '../api/index.ts'
+import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
+import { AppLog } from './app-log.ts'
+import { APP_START_MS, AppProcess } from './app-process.ts'
+import { AppContents } from './contents.ts'
+import { type Content, deployFailed, type Manifest } from './format/index.ts'
+import { AppRecords } from './records.ts'
+import { AppRelease } from './release.ts'
+import type { AppSite, AppState, HostingNode } from './types.ts'
+
+const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
+/** A version that was started, but never switched to, is stopped after this time. */
+const PREPARED_MS = 3 * APP_START_MS
+
+export class HostedApp {
+  readonly node: HostingNode
+  readonly site: AppSite
+  readonly records: AppRecords
+  readonly contents: AppContents
+  readonly log: AppLog
+  /** Also those that are draining. */
+  readonly #releases = new Set<AppRelease>()
+  #live: { readonly id: string; readonly release: AppRelease } | undefined
+  #prepared: { readonly id: string; readonly release: AppRelease; readonly untilMs: number } | undefined
+  #key: IssuedKey | undefined
+  #issuing: Promise<IssuedKey> | undefined
+  #provider = ''
+  #syncing: Promise<unknown> = Promise.resolve()
+  #isStopped = false
+
+  constructor(node: HostingNode, site: AppSite) {
+    this.node = node
+    this.site = site
+    this.records = new AppRecords(node, site.namespace)
+    this.contents = new AppContents(node.deployments, site.namespace)
+    this.log = new AppLog(node.selfId)
+  }
+
+  get state(): AppState {
+    return this.records.get<AppState>('state').value ?? NO_STATE
+  }
+
+  get live(): AppRelease | undefined {
+    return this.#live?.release
+  }
+
+  /** Other nodes may have switched to it a moment earlier. */
+  get upcoming(): Manifest | undefined {
+    return this.#prepared?.release.manifest
+  }
+
+  /** Resolves once this node serves what the cluster has committed. */
+  async catchUp(): Promise<void> {
+    await this.node.catchUp.applied({ timeoutMs: 10_000 })
+    await this.sync()
+  }
+
+  /** The same for what this node has applied. */
+  sync(): Promise<void> {
+    const done = this.#syncing.then(() => this.#sync())
+    this.#syncing = done.catch(() => {}) // the caller gets the error
+    return done
+  }
+
+  async #sync(): Promise<void> {
+    await this.records.refresh()
+    const { state } = this
+    const content = currentManifestOf(state)
+    const isRevoked = this.#key !== undefined && 'ended' in this.node.identity.validity(this.#key.id)
+    if (content === undefined || (idOf(state) === this.#live?.id && !isRevoked)) return
+    const manifest = await this.contents.manifest(content)
+    if (isRevoked) {
+      this.#key = undefined
+      this.dropPrepared()
+    }
+    const prepared = this.#prepared?.id === idOf(state) ? this.#prepared : undefined
+    if (prepared !== undefined) this.#prepared = undefined
+    void this.live?.drain()
+    this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
+    this.#useProvider(this.#providerOf(manifest))
+    this.node.logger.info({ app: this.site.namespace, version: state.current }, 'serving a deployment')
+  }
+
+  /** Starts the version of this future state beside the live one. Rejects with the code's own error. */
+  async prepare(state: AppState): Promise<void> {
+    await this.catchUp()
+    const content = currentManifestOf(state)
+    if (content === undefined || idOf(state) === this.#live?.id) return
+    const manifest = await this.contents.manifest(content)
+    this.#providerOf(manifest)
+    this.dropPrepared()
+    const release = this.#start(manifest, state)
+    this.#prepared = { id: idOf(state), release, untilMs: performance.now() + PREPARED_MS }
+    try {
+      await release.process()
+    } catch (error) {
+      if (this.#prepared?.release !== release) throw deployFailed('another deployment has begun')
+      this.dropPrepared()
+      throw error
+    }
+  }
+
+  dropPrepared({ onlyExpired = false } = {}): void {
+    if (onlyExpired && performance.now() < (this.#prepared?.untilMs ?? 0)) return
+    void this.#prepared?.release.stop()
+    this.#prepared = undefined
+  }
+
+  #start(manifest: Manifest, { secrets }: AppState): AppRelease {
+    if (this.#isStopped) throw deployFailed('the node is stopping')
+    const { server, memoryMiB, schedules } = manifest
+    const { log, site, node } = this
+    const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
+    const start = { ...site, peers, secrets, memoryMiB, hasSchedules: schedules.length > 0 }
+    const spawn =
+      server &&
+      (async (signal: AbortSignal) => {
+        signal.throwIfAborted()
+        const apiKey = await this.#apiKey()
+        return await AppProcess.start({
+          start: { ...start, apiKey },
+          bundle: this.contents.read(server),
+          log,
+          signal,
+        })
+      })
+    const release = new AppRelease({ manifest, spawn, log })
+    this.#releases.add(release)
+    void release.ended.then(() => this.#releases.delete(release))
+    return release
+  }
+
+  async #apiKey(): Promise<string> {
+    if (this.#key === undefined) {
+      this.#issuing ??= this.#issueKey().finally(() => {
+        this.#issuing = undefined
+      })
+      this.#key = await this.#issuing
+    }
+    return this.#key.text
+  }
+
+  /** The key is never stored, so it replaces that of this node's last run. */
+  async #issueKey(): Promise<IssuedKey> {
+    const { identity, selfId } = this.node
+    const options = { namespace: this.site.namespace }
+    const name = `server code on ${selfId.slice(-80)}`
+    for (const key of await identity.list(options))
+      if (key.name === name && 'key' in identity.validity(key.id)) await identity.revoke(key.id, options)
+    return await identity.issue({ name }, options)
+  }
+
+  /** Throws if it is invalid. */
+  #providerOf({ login }: Manifest): ResolvedProvider | undefined {
+    if (login === undefined) return undefined
+    const { namespace, url } = this.site
+    const own = login.issuer === undefined && { issuer: url, audience: url }
+    const keys = String(login.jwks_uri).startsWith('/') && { jwks_uri: url + login.jwks_uri }
+    const [provider] = resolveProviders(
+      JSON.stringify([{ name: namespace.toLowerCase(), ...own, ...login, ...keys, namespace }]),
+    )
+    if (provider && !this.node.endUsers.mayDeploy(provider))
+      throw deployFailed(
+        `another login provider is called "${provider.name}"; set "login.name" in debros.json`,
+      )
+    return provider
+  }
+
+  #useProvider(provider: ResolvedProvider | undefined): void {
+    const text = JSON.stringify(provider) ?? ''
+    if (text === this.#provider) return
+    this.#provider = text
+    const isOwn = provider?.jwks_uri?.startsWith(`${this.site.url}/`)
+    this.node.endUsers.deploy(
+      this.site.namespace,
+      provider,
+      isOwn ? (...call) => this.#fetchKeys(...call) : undefined,
+    )
+    this.node.identity.providerChanged(this.site.namespace)
+  }
+
+  /** Over the private socket, so that signing in depends neither on DNS nor on another node. */
+  async #fetchKeys(url: string, signal: AbortSignal): Promise<Record<string, unknown>> {
+    const process = await this.live?.process()
+    if (process === undefined) throw new Error('the app has no server code')
+    const headers = { host: new URL(url).host, 'x-forwarded-for': '127.0.0.1' }
+    const request = get({ ...process.connection, path: url, headers, signal }).on('error', () => {}) // reported below
+    const response: IncomingMessage = (await once(request, 'response'))[0]
+    if (response.statusCode === 200) return Object(await json(response))
+    response.destroy()
+    throw new Error(`${url} responded with status ${response.statusCode}`)
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await Promise.all([...this.#releases].map((release) => release.stop()))
+  }
+}
+
+export function currentManifestOf({ versions, current }: AppState): Content | undefined {
+  return versions.find(({ number }) => number === current)?.manifest
+}
+
+/** States with the same id share a process. */
+function idOf(state: AppState): string {
+  return JSON.stringify([state.current, currentManifestOf(state), state.secrets])
+}

@@ -1,0 +1,202 @@
+/** The apps that a node's operator has named: their requests, and their background jobs. */
+import { lookup } from 'node:dns/promises'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { errorMessage } from '../base/index.ts'
+import { BackgroundJob, pause, repeat } from '../base/system/index.ts'
+import { ClientAddresses } from '../server/gateway/index.ts'
+import {
+  emptyReply,
+  errorReply,
+  type HttpFront,
+  type HttpReply,
+  type HttpRequest,
+  hostOf,
+  unlessLate,
+} from '../server/http/index.ts'
+import { respondPlain, serveApp } from './app-requests.ts'
+import { certificateOf, challengeResponse, type IssuedCertificate, renewCertificate } from './certificates.ts'
+import { serveDeployCall } from './deploy-api.ts'
+import { RESERVED_PATH } from './format/index.ts'
+import { HostedApp } from './hosted-app.ts'
+import { serveMembers } from './members.ts'
+import { runSchedule, scheduleName } from './schedules.ts'
+import type { AppSite, HostingNode } from './types.ts'
+
+const POLL_MS = 500
+const JOB_RETRY_MS = 5_000
+const CONSOLE_LOOKUP_MS = 60_000
+/** How long requests wait for a starting node. Browsers would not try another one after an error. */
+const STARTING_MS = 15_000
+
+export interface HostingInit {
+  readonly sites: readonly AppSite[]
+  /** Undefined if a proxy or the operator's certificate provides TLS. */
+  readonly acmeDirectory: string | undefined
+  readonly trustedProxies: readonly string[]
+}
+
+export class Hosting extends BackgroundJob implements HttpFront {
+  readonly #init: HostingInit
+  readonly #addresses: ClientAddresses
+  /** Namespaces by host name. */
+  readonly #hosts: ReadonlyMap<string, string>
+  readonly #apps = new Map<string, HostedApp>()
+  readonly #jobs = new Set<string>()
+  readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
+  /** Resolves once the apps have caught up. */
+  readonly #started = Promise.withResolvers<true>()
+  /** The log index at which each app was last synced. */
+  readonly #synced = new Map<HostedApp, number>()
+  readonly secureContextOf: HttpFront['secureContextOf']
+
+  constructor(init: HostingInit) {
+    super()
+    this.#init = init
+    this.#addresses = new ClientAddresses(init.trustedProxies)
+    this.#hosts = new Map(init.sites.map(({ url, namespace }) => [hostOf(new URL(url).host), namespace]))
+    this.secureContextOf =
+      init.acmeDirectory === undefined ? undefined : (host) => this.#secureContextOf(hostOf(host))
+  }
+
+  attach(node: HostingNode): void {
+    for (const site of this.#init.sites) this.#apps.set(site.namespace, new HostedApp(node, site))
+    serveMembers(node, this.#apps)
+    this.start()
+  }
+
+  protected async run(): Promise<void> {
+    await repeat(POLL_MS, this.signal, async () => {
+      for (const app of this.#apps.values())
+        if (app.node.cluster.ready) this.#job(app, 'sync', () => this.#maintain(app))
+    })
+    await Promise.all([...this.#apps.values()].map((app) => app.stop()))
+  }
+
+  async #maintain(app: HostedApp): Promise<void> {
+    const { signal } = this
+    const { applied } = app.node.consensus.status
+    if (this.#synced.get(app) !== applied) await app.sync()
+    this.#synced.set(app, applied)
+    if (this.#hasStarted) this.#started.resolve(true)
+    app.dropPrepared({ onlyExpired: true })
+    for (const schedule of app.live?.manifest.schedules ?? [])
+      this.#job(app, scheduleName(schedule), () => runSchedule(app, schedule, signal))
+    const { acmeDirectory } = this.#init
+    if (acmeDirectory === undefined) return
+    const host = new URL(app.site.url).hostname
+    this.#job(app, 'certificate', () => renewCertificate(app, host, acmeDirectory, signal))
+    this.#job(app, 'console certificate', async () => {
+      if (certificateOf(app, host).issued === undefined) return
+      if (await lookup(`console.${host}`).catch(() => false))
+        await renewCertificate(app, `console.${host}`, acmeDirectory, signal)
+      await pause(CONSOLE_LOOKUP_MS, signal)
+    })
+  }
+
+  /** Starts it unless it is running. */
+  #job(app: HostedApp, job: string, work: () => Promise<void>): void {
+    const name = `${app.site.namespace} ${job}`
+    if (this.#jobs.has(name) || this.signal.aborted) return
+    this.#jobs.add(name)
+    const failed = async (error: unknown): Promise<void> => {
+      app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
+      await pause(JOB_RETRY_MS, this.signal)
+    }
+    void work()
+      .catch(failed)
+      .finally(() => this.#jobs.delete(name))
+  }
+
+  get #hasStarted(): boolean {
+    return this.#synced.size === this.#init.sites.length
+  }
+
+  async #untilStarted(): Promise<void> {
+    if (!this.#hasStarted && !(await unlessLate(this.#started.promise, STARTING_MS)))
+      throw new Error('the node is starting')
+  }
+
+  /** Also for the host of its console. */
+  #appAt(host: string): HostedApp | undefined {
+    return this.#apps.get(this.#hosts.get(host) ?? this.#hosts.get(host.replace(/^console\./, '')) ?? '')
+  }
+
+  handle(request: IncomingMessage, response: ServerResponse): boolean {
+    const { url = '', headers, socket } = request
+    const [path = ''] = url.split('?', 1)
+    const [, deployed, call = ''] = /^\/v1\/deploy\/([^/]+)\/(\w+)$/.exec(path) ?? []
+    const namespace = deployed ?? this.#hosts.get(hostOf(headers.host ?? ''))
+    const isConsole = /^\/console(?:\/|$)/.test(path)
+    if (namespace === undefined || (RESERVED_PATH.test(path) && deployed === undefined && !isConsole))
+      return false
+    const serve = async (): Promise<void> => {
+      // A pipelined request waits for its turn, and is dropped with its connection.
+      if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
+      await this.#untilStarted()
+      const app = this.#apps.get(namespace)
+      if (headers.expect !== undefined) response.writeContinue()
+      if (deployed !== undefined) return await serveDeployCall(app, call, request, response)
+      // The app's scripts must not share an origin with the console.
+      if (app === undefined || isConsole || !path.startsWith('/'))
+        return respondPlain(response, 404, 'not found')
+      await serveApp(app, {
+        request,
+        response,
+        path,
+        ip: this.#addresses.find(socket.remoteAddress ?? '', headers).ip,
+      })
+    }
+    serve().catch(() => respondPlain(response, 503, 'the app is unavailable on this node'))
+    return true
+  }
+
+  /** For port 80. */
+  async answerPlain({ url, headers }: HttpRequest): Promise<HttpReply> {
+    await this.#untilStarted().catch(() => {}) // it then knows no app
+    const host = hostOf(headers.host ?? '')
+    const app = this.#appAt(host)
+    const [, token] = /^\/\.well-known\/acme-challenge\/(.*)/.exec(url) ?? []
+    if (app && token === undefined && url.startsWith('/'))
+      return emptyReply(308, { location: `https://${host}${url}` })
+    const body = app && token && challengeResponse(app, host, token)
+    return body ? { status: 200, type: 'text', body } : errorReply(404, 'not found')
+  }
+
+  async #secureContextOf(host: string): Promise<SecureContext> {
+    await this.#untilStarted()
+    const app = this.#appAt(host)
+    const issued = app && certificateOf(app, host).issued
+    if (issued === undefined) throw new Error(`there is no certificate for ${host}`)
+    const context = this.#contexts.get(issued) ?? createSecureContext({ cert: issued.cert, key: issued.key })
+    this.#contexts.set(issued, context)
+    return context
+  }
+
+  /** The earliest expiry of an app's automatic certificate. 0 if one is missing. */
+  get certificateExpiresMs(): number | undefined {
+    if (this.#init.acmeDirectory === undefined || !this.#hasStarted) return undefined
+    return Math.min(
+      ...[...this.#apps.values()].map(
+        (app) => certificateOf(app, new URL(app.site.url).hostname).issued?.expiresMs ?? 0,
+      ),
+    )
+  }
+
+  /** For `doctor`. Each begins with the app's namespace. */
+  get problems(): readonly string[] {
+    return [...this.#apps].flatMap(([namespace, app]) => {
+      const host = new URL(app.site.url).hostname
+      const { version, value } = app.records.get('state')
+      const { problem } = certificateOf(app, host)
+      return [
+        this.#init.acmeDirectory && problem && `cannot obtain a certificate for ${host}: ${problem}`,
+        app.live?.hasFailedRecently && 'has crashed in the last minute',
+        version > 0 && value === undefined && 'was deployed under another cluster secret',
+        !app.live &&
+          app.records.get('restored').version > 0 &&
+          'was restored, and awaits "debros deploy activate"',
+      ].flatMap((text) => (text ? `${namespace} ${text}` : []))
+    })
+  }
+}

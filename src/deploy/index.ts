@@ -1,0 +1,1 @@
+export { Hosting } from './hosting.ts'

@@ -1,0 +1,31 @@
+/** Between a node and the process that runs its app's server code. */
+import type { ScheduledEvent } from '../../client/index.ts'
+
+/** The verified caller of a request, as JSON in base64. The node overwrites it. */
+export const CALLER_HEADER = 'x-debros-caller'
+/** The files in the process's private directory. The single executable can only `import()` from a real file. */
+export const APP_FILES = { bundle: 'server.mjs', loader: 'load.cjs', socket: 'http' } as const
+
+export interface StartApp {
+  readonly type: 'start'
+  readonly directory: string
+  readonly namespace: string
+  readonly url: string
+  readonly peers: readonly string[]
+  readonly apiKey: string
+  readonly secrets: Readonly<Record<string, string>>
+  readonly memoryMiB: number
+  readonly hasSchedules: boolean
+}
+
+export type ToApp =
+  | StartApp
+  | { readonly type: 'tick'; readonly event: ScheduledEvent }
+  /** The process ends itself unless it gets another one in time, in case its node is frozen. */
+  | { readonly type: 'lease'; readonly leftMs: number }
+
+/** The response to `start` and to `tick`. */
+export interface FromApp {
+  readonly type: 'debros:done'
+  readonly error?: string
+}

@@ -1,0 +1,79 @@
+/** One version of an app with one set of secrets, as it runs on this node. It restarts its process with backoff. */
+import { Backoff, errorMessage } from '../base/index.ts'
+import { pause } from '../base/system/index.ts'
+import type { AppLog } from './app-log.ts'
+import type { AppProcess } from './app-process.ts'
+import type { Manifest } from './format/index.ts'
+
+const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
+/** After so long, the next crash is restarted quickly again. */
+const STABLE_MS = 30_000
+/** How long a replaced version keeps running: for work after its last response, and for streams. */
+const DRAIN_MS = { idle: 2_000, max: 5 * 60_000 }
+
+interface ReleaseInit {
+  readonly manifest: Manifest
+  /** Undefined without server code. */
+  readonly spawn: ((signal: AbortSignal) => Promise<AppProcess>) | undefined
+  readonly log: AppLog
+}
+
+export class AppRelease {
+  readonly manifest: Manifest
+  readonly spawn: ReleaseInit['spawn']
+  readonly ended: Promise<void>
+  readonly #lifetime = new AbortController()
+  #process: Promise<AppProcess> | undefined
+  #failedMs = -Infinity
+  inFlight = 0
+
+  constructor({ manifest, spawn, log }: ReleaseInit) {
+    this.manifest = manifest
+    this.spawn = spawn
+    this.ended = spawn === undefined ? Promise.resolve() : this.#supervise(spawn, log)
+  }
+
+  async #supervise(spawn: NonNullable<ReleaseInit['spawn']>, log: AppLog): Promise<void> {
+    const { signal } = this.#lifetime
+    const backoff = new Backoff(RESTART)
+    for (let delayMs = 0; ; delayMs = backoff.next()) {
+      const sinceMs = performance.now()
+      this.#process = pause(delayMs, signal).then(() => spawn(signal))
+      // Its last output is in the log already.
+      const why = await this.#process.then(async ({ ended }) => (await ended).split('\n')[0], errorMessage)
+      if (signal.aborted) return
+      log.add(`debros: the server code failed: ${why}`)
+      this.#failedMs = performance.now()
+      if (this.#failedMs - sinceMs > STABLE_MS) backoff.reset()
+    }
+  }
+
+  get hasFailedRecently(): boolean {
+    return performance.now() - this.#failedMs < 2 * STABLE_MS
+  }
+
+  /** Waits for a start in progress, and rejects if that fails. Undefined without server code. */
+  async process(): Promise<AppProcess | undefined> {
+    const known = this.#process
+    const process = await known
+    if (process?.isRunning !== false) return process
+    while (this.#process === known && (await pause(10, this.#lifetime.signal)));
+    return await this.#process
+  }
+
+  /** Stops once the requests in flight have finished. */
+  async drain(): Promise<void> {
+    const untilMs = performance.now() + DRAIN_MS.max
+    while (
+      (await pause(DRAIN_MS.idle, this.#lifetime.signal)) &&
+      this.inFlight > 0 &&
+      performance.now() < untilMs
+    );
+    await this.stop()
+  }
+
+  async stop(): Promise<void> {
+    this.#lifetime.abort()
+    await this.ended
+  }
+}

@@ -1,0 +1,74 @@
+/** Runs each tick of a schedule at least once, on one node at a time, in a process that is killed if its lock is lost. */
+import { errorMessage } from '../base/index.ts'
+import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+import type { Lockable } from './records.ts'
+
+/** A tick that keeps killing its process must not block all later ones. */
+const CRASHES_MAX = 3
+
+interface Progress extends Lockable {
+  /** All ticks up to this time are done. */
+  readonly throughMs: number
+  /** The tick that has begun. */
+  readonly runningMs?: number
+  readonly crashes?: number
+  readonly last?: ScheduleRun | undefined
+}
+
+export function scheduleName({ cron, timezone }: AppSchedule): string {
+  return `schedule ${timezone} ${cron}`
+}
+
+export function lastRunOf({ records }: HostedApp, schedule: AppSchedule): ScheduleRun | undefined {
+  return records.get<Progress>(scheduleName(schedule)).value?.last
+}
+
+/** The tick that is due. After an outage, the last one stands for all that were missed. */
+export function dueTick(schedule: AppSchedule, throughMs: number, nowMs: number): number | undefined {
+  const cron = cronOf(schedule)
+  const after = (ms: number): number => cron.nextRun(new Date(ms))?.getTime() ?? Infinity
+  if (after(throughMs) > nowMs) return undefined
+  let [low, high] = [throughMs, nowMs]
+  while (high - low > 1_000) {
+    const middle = Math.floor((low + high) / 2)
+    if (after(middle) <= nowMs) low = middle
+    else high = middle
+  }
+  return after(low)
+}
+
+export async function runSchedule(
+  app: HostedApp,
+  schedule: AppSchedule,
+  stopping: AbortSignal,
+): Promise<void> {
+  const { records, log, node } = app
+  const name = scheduleName(schedule)
+  const { version, value: progress } = records.get<Progress>(name)
+  if (progress === undefined)
+    return void (await records.swap<Progress>(name, version, { throughMs: Date.now() }))
+  const scheduledTime = progress.runningMs ?? dueTick(schedule, progress.throughMs, Date.now())
+  if (scheduledTime === undefined) return
+  const begun = { ...progress, runningMs: scheduledTime }
+  await records.withLock<Progress>(name, begun, async (lock) => {
+    const signal = AbortSignal.any([lock.signal, stopping])
+    const finished = (error: string | undefined): Progress => {
+      if (error !== undefined) log.add(`debros: the schedule "${schedule.cron}" failed: ${error}`)
+      return { throughMs: scheduledTime, last: { scheduledTime, node: node.selfId, error } }
+    }
+    await app.sync() // the lock's entry may have come after a deployment
+    const { live } = app
+    if (!live?.spawn || !live.manifest.schedules.some((one) => scheduleName(one) === name)) return progress
+    const process = await live.spawn(signal)
+    try {
+      return finished(await process.tick({ cron: schedule.cron, scheduledTime }, lock))
+    } catch (error) {
+      signal.throwIfAborted()
+      const crashes = (progress.crashes ?? 0) + 1
+      return crashes < CRASHES_MAX ? { ...begun, crashes } : finished(errorMessage(error))
+    } finally {
+      await process.kill()
+    }
+  })
+}

@@ -1,0 +1,74 @@
+/** Serves a deployment's files, with the same paths as `--public`. */
+import { hash } from 'node:crypto'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { basename, extname } from 'node:path/posix'
+import { pipeline } from 'node:stream/promises'
+import { rangeOf } from '../server/gateway/index.ts'
+import type { Manifest } from './format/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+
+type StaticFile = Manifest['files'][string]
+
+/** Scripts and styles, and other names with a bundler's hash. Any other file is gone once a deployment omits it. */
+const HASHED =
+  /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.](?=[\w-]*[A-Z\d])[\w-]{8,}\.\w+$/
+
+/** `path` is decoded. Returns false if there is no such file. `isApp`: other pages get `index.html`. */
+export async function serveFile(
+  app: HostedApp,
+  { files }: Manifest,
+  { path, isApp }: { readonly path: string; readonly isApp: boolean },
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<boolean> {
+  if (request.method !== 'GET' && request.method !== 'HEAD') return false
+  let file = files[path.endsWith('/') ? `${path}index.html` : path]
+  if (file === undefined && files[`${path}/index.html`] !== undefined) {
+    const location = `./${encodeURIComponent(basename(path))}/${request.url?.replace(/^[^?]*/, '')}`
+    response.writeHead(302, { location }).end()
+    return true
+  }
+  file ??= files[`${path}.html`] ?? (await inOtherVersion(app, path))
+  if (isApp && (extname(path) === '' || request.headers.accept?.includes('text/html')))
+    file ??= files['/index.html']
+  if (file !== undefined) await send(app, file, request, response)
+  return file !== undefined
+}
+
+/** Open tabs still load the files of their version. */
+async function inOtherVersion(app: HostedApp, path: string): Promise<StaticFile | undefined> {
+  let file = app.upcoming?.files[path]
+  for (const { manifest } of app.state.versions.toReversed())
+    file ??= (await app.contents.manifest(manifest)).files[path]
+  return file && HASHED.test(path) ? file : undefined
+}
+
+async function send(
+  { contents }: HostedApp,
+  file: StaticFile,
+  { method, headers }: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const acceptsGzip =
+    headers.range === undefined &&
+    /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?(?![.\d]))/.test(headers['accept-encoding'] ?? '')
+  const content = (acceptsGzip && file.gzip) || file
+  const etag = `"${hash('sha256', content.chunks.join(), 'base64url')}"`
+  const common = { etag, vary: 'accept-encoding', 'cache-control': 'no-cache', 'accept-ranges': 'bytes' }
+  if (headers['if-none-match']?.includes(etag)) return void response.writeHead(304, common).end()
+  const { size } = content
+  const range =
+    size > 0 && (headers['if-range'] ?? etag) === etag ? rangeOf(headers.range ?? '', size) : undefined
+  const { start = 0, end = size } = range ?? {}
+  if (range && start >= size)
+    return void response.writeHead(416, { 'content-range': `bytes */${size}` }).end()
+  response.writeHead(range ? 206 : 200, {
+    ...common,
+    'content-type': file.type,
+    'content-length': end - start,
+    'x-content-type-options': 'nosniff',
+    ...(content !== file && { 'content-encoding': 'gzip' }),
+    ...(range && { 'content-range': `bytes ${start}-${end - 1}/${size}` }),
+  })
+  await pipeline(contents.read(content, start, method === 'HEAD' ? start : end), response)
+}

@@ -1,0 +1,48 @@
+import type { ClusterService } from '../api/index.ts'
+import type { CatchUp, EndUsers, Identity, Quotas } from '../auth/index.ts'
+import type { Logger } from '../base/index.ts'
+import type { Consensus } from '../cluster/index.ts'
+import type { Rpc } from '../p2p/index.ts'
+import type { DeploymentStore } from '../services/index.ts'
+import type { Content } from './format/index.ts'
+
+/** The parts of a node that its apps use. */
+export interface HostingNode {
+  readonly selfId: string
+  readonly multiaddrs: readonly string[]
+  readonly secret: () => string
+  readonly deployments: DeploymentStore
+  readonly cluster: Pick<ClusterService, 'ready'>
+  readonly consensus: Pick<Consensus, 'config' | 'status'>
+  readonly rpc: Rpc
+  readonly catchUp: CatchUp
+  readonly identity: Identity
+  readonly endUsers: EndUsers
+  readonly quotas: Pick<Quotas, 'takeDisk'>
+  readonly logger: Logger
+}
+
+/** An app that the operator has named. */
+export interface AppSite {
+  readonly namespace: string
+  /** Its origin. */
+  readonly url: string
+}
+
+export interface AppVersion {
+  readonly number: number
+  readonly timeMs: number
+  readonly manifest: Content
+  /** The version that was current before. */
+  readonly replaced: number | undefined
+}
+
+/** The record that decides what runs. Replacing it is the one log entry that switches versions. */
+export interface AppState {
+  /** Deploy keys of earlier generations are revoked. */
+  readonly generation: number
+  readonly current?: number | undefined
+  /** Oldest first. */
+  readonly versions: readonly AppVersion[]
+  readonly secrets: Readonly<Record<string, string>>
+}
