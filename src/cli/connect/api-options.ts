@@ -1,6 +1,7 @@
 /** Options of commands that use a node's HTTP API: its address, and the user and certificates to present. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
+import type { Environment } from '../../base/system/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
 import { localOperator } from './open-client.ts'
@@ -84,8 +85,8 @@ export function connectionInit(
   if ((clientCert === undefined) !== (clientKey === undefined)) {
     throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
   }
-  const usual = env.DEBROS_USER ?? (options.api === LOCAL_API_URLS ? localOperator() : undefined)
-  const text = user ?? (userFile === undefined ? usual : readGivenText(userFile).trim())
+  const text =
+    user ?? (userFile === undefined ? defaultUser(options.api, env) : readGivenText(userFile).trim())
   const tls = caCert !== undefined || clientCert !== undefined || insecure
   return {
     ...(text !== undefined && text !== '' && { credentials: toCredentials(text) }),
@@ -98,4 +99,9 @@ export function connectionInit(
       }),
     }),
   }
+}
+
+/** The local node's operator is never sent to an address that the user has named. */
+export function defaultUser(api: readonly string[] | undefined, env: Environment): string | undefined {
+  return env.DEBROS_USER ?? (api === LOCAL_API_URLS ? localOperator() : undefined)
 }

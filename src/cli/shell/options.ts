@@ -13,7 +13,13 @@ import {
   parseHostPort,
 } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
-import { type ApiOptions, apiOption, LOCAL_API_URLS, LOCAL_APIS } from '../connect/api-options.ts'
+import {
+  type ApiOptions,
+  apiOption,
+  defaultUser,
+  LOCAL_API_URLS,
+  LOCAL_APIS,
+} from '../connect/api-options.ts'
 import { timeoutMs } from '../option-values.ts'
 import { Endpoint } from './endpoint.ts'
 
@@ -104,7 +110,6 @@ class TimeoutOption extends Option {
 /** Adds settings from the environment. Throws `SHELL_INPUT_INVALID` if they are invalid. */
 export function resolveShellOptions(command: Command, env: Environment): ShellOptions {
   const options = command.opts<ShellOptions>()
-  const user = userOf(options, env)
   const given = ['host', 'port', 'scheme', 'prefix'].filter(
     (name) => command.getOptionValueSource(name) === 'cli',
   )
@@ -115,6 +120,7 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   const triesLocalNodes =
     !isNodeNamed && !env.RQLITE_HOST && command.name() === 'shell' && options.alternatives === undefined
   const api = options.api ?? (triesLocalNodes ? LOCAL_API_URLS : undefined)
+  const user = userOf({ ...options, api }, env)
   return {
     ...options,
     ...(!isNodeNamed && env.RQLITE_HOST && hostFromEnvironment(env.RQLITE_HOST)),
@@ -146,16 +152,16 @@ export function endpointAt({ api, ...options }: ApiOptions, env: Environment): E
     api,
     ...nodesOf(api),
     httpTimeout: TIMEOUT_MS,
-    user: userOf(options, env),
+    user: userOf({ ...options, api }, env),
   })
 }
 
 function userOf(
-  { user, userFile }: Pick<ShellOptions, 'user' | 'userFile'>,
+  { user, userFile, api }: Pick<ShellOptions, 'api' | 'user' | 'userFile'>,
   env: Environment,
 ): string | undefined {
   const given =
-    user ?? (userFile === undefined ? env.DEBROS_USER : decodeKeyFile(readFileSync(userFile)).trim())
+    user ?? (userFile === undefined ? defaultUser(api, env) : decodeKeyFile(readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }
