@@ -7,7 +7,7 @@
 export const PROCESSES = [
   // Real processes and browsers.
   'test/{browser,faults,operations}/**/*.test.ts',
-  'test/cluster/{auto-node,command,device-writes,gateway-process,proxy,reload,shell}.test.ts',
+  'test/cluster/{auto-node,command,deploy,device-writes,full-disk,gateway-process,proxy,reload,shell}.test.ts',
   'test/unit/cli/{process,rqlited/start}.test.ts',
   'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',

@@ -5,6 +5,7 @@ import { app } from './app.ts'
 import { archive } from './archive.ts'
 import { bulk } from './bulk.ts'
 import { clients } from './clients.ts'
+import { deployedApp } from './deployed-app.ts'
 import { disk } from './disk.ts'
 import { eventLoop } from './event-loop.ts'
 import { failover } from './failover.ts'
@@ -51,6 +52,7 @@ export const SCENARIOS: readonly Scenario[] = [
   liveRules,
   ruleGrowth,
   offlineSync,
+  deployedApp,
   archive,
   threads,
   mixed,

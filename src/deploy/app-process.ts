@@ -16,8 +16,6 @@ export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
 const LEASE_TOLD_MS = 500
 const ERROR_CHARS_MAX = 4_000
-/** The only variables of the node that the app gets. */
-const INHERITED = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'SSL_CERT_DIR']
 
 export interface AppProcessInit {
   readonly start: Omit<StartApp, 'type' | 'directory'>
@@ -54,7 +52,8 @@ export class AppProcess {
 
   private constructor(directory: string, { start, log, signal }: AppProcessInit) {
     const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
-    const inherited = Object.fromEntries(INHERITED.map((name) => [name, process.env[name]]))
+    const { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR } = process.env
+    const inherited = { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR }
     const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
       cwd: directory,
       // The single executable ignores Node's flags, but not this variable.

@@ -8,6 +8,7 @@ import {
 import { unescape as decodePath } from 'node:querystring'
 import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { hasErrorCode } from '../base/index.ts'
+import { unlessLate } from '../server/http/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
 import type { AppRelease } from './release.ts'
@@ -16,6 +17,7 @@ import { serveFile } from './static-files.ts'
 const IN_FLIGHT_MAX = 4_000
 /** How long the code, or a caller, may send nothing. */
 const IDLE_MS = 60_000
+const DYING_MS = 1_000
 const HOP_BY_HOP = new Set([
   'connection',
   'keep-alive',
@@ -96,12 +98,13 @@ async function forward(
     },
   )
   // Once a response has begun, it reports its own failure: the code may respond without reading the whole body.
-  upstream.on(
-    'error',
-    () =>
-      response.headersSent ||
-      respondPlain(response, 502, 'the app failed; the outcome of the request is unknown'),
-  )
+  upstream.on('error', async (error: NodeJS.ErrnoException) => {
+    // Sockets close before the end of a process is reported. The caller's next request must wait for the new one.
+    await unlessLate(process.ended, DYING_MS)
+    if (response.headersSent) return
+    if (error.syscall === 'connect') respondPlain(response, 503, 'the app is restarting')
+    else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
+  })
   response.once('close', () => {
     upstream.destroy()
     request.unpipe().resume()

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '../base/index.ts'
 import {
   type Content,
-  contentsOf,
   DEPLOY_LIMITS,
   type DeployCalls,
+  deployedContents,
   deployFailed,
   MANIFEST,
   parseAs,
@@ -55,7 +55,7 @@ async function collect(app: HostedApp, states: readonly AppState[]): Promise<voi
   const restored = restoredOf(app)
   const manifests = states.flatMap(({ versions }) => versions.map(({ manifest }) => manifest))
   for (const manifest of manifests.concat((restored && currentManifestOf(restored)) ?? []))
-    for (const { chunks } of [manifest, ...contentsOf(await app.contents.manifest(manifest))])
+    for (const { chunks } of [manifest, ...deployedContents(await app.contents.manifest(manifest))])
       for (const hash of chunks) used.add(hash)
   await app.node.deployments.collect(app.site.namespace, [...used])
 }
@@ -72,7 +72,7 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   const sizes = await app.node.deployments.chunkSizes(app.site.namespace)
   const isWhole = ({ chunks, size }: Content): boolean =>
     chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size
-  if (![content, ...contentsOf(manifest)].every(isWhole))
+  if (![content, ...deployedContents(manifest)].every(isWhole))
     throw deployFailed('some files have not arrived; deploy again')
   const secrets = { ...state.secrets }
   for (const name of manifest.generatedSecrets) secrets[name] ??= rotated(undefined)

@@ -46,7 +46,7 @@ const findings = async (node: DebrosNode) =>
 const insert = (node: DebrosNode) => node.database.transaction([`INSERT INTO t VALUES (randomblob(${MIB}))`])
 const count = async (node: DebrosNode) => (await node.database.query('SELECT count(*) FROM t')).values[0][0]
 
-describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unshare)', { tags: 'ci' }, () => {
+describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unshare)', () => {
   test('one node - rejects growth, serves reads, restarts on an exhausted disk, and recovers by deleting', async () => {
     const disk = await smallDisk()
     let node = await disk.start()

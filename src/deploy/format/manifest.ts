@@ -86,7 +86,7 @@ export const MANIFEST = z
   })
 export type Manifest = z.output<typeof MANIFEST>
 
-export function contentsOf({ files, server }: Manifest): Content[] {
+export function deployedContents({ files, server }: Manifest): Content[] {
   return [server, ...Object.values(files).flatMap((file) => [file, file.gzip])].filter(
     (one) => one !== undefined,
   )

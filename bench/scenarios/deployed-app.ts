@@ -1,0 +1,116 @@
+/** What it costs to run a route in the cluster, instead of in a server of its own. */
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { buildSync } from 'esbuild'
+import { deployKeyOf, operatorOf } from '../../src/deploy/format/index.ts'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import { removeDirectory, spawnTracked, temporaryDirectory } from '../../test/processes/children.ts'
+import { ProcessNode } from '../../test/processes/node.ts'
+import { HttpConnection } from '../load/http-connection.ts'
+import type { Findings, Row, Scenario } from '../types.ts'
+import { LIBRARY } from './clients.ts'
+
+const CLIENTS = 32
+const TURNS = { warmUp: 15, measured: 10 }
+const SECRET = 'the secret of this benchmark'
+const APP = `import { Hono } from 'hono'
+export default new Hono().get('/api/tasks/:id', async (c) =>
+  c.json((await c.env.client.database().query('SELECT * FROM tasks WHERE id = ?', [c.req.param('id')])).rows))`
+
+export const deployedApp: Scenario = {
+  name: 'deployed-app',
+  title: 'A deployed route against a server behind nginx',
+  method: `One node, and a Hono route with one point read, over plain HTTP with ${CLIENTS} clients. The same bundle runs as a deployment, and as a Node server behind nginx with keep-alive. They take turns of one second, after ${TURNS.warmUp} turns of warm-up each. Needs nginx in PATH.`,
+  systems: ['debros'],
+  short: false,
+  run,
+}
+
+async function run(): Promise<Findings> {
+  execFileSync('nginx', ['-v'], { stdio: 'ignore' })
+  const cwd = await temporaryDirectory('deployed-app')
+  const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text, { mode: 0o600 })
+  const [http = 0, raft = 0, p2p = 0, gateway, own, proxy] = await freePorts(6)
+  const flags = ['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${gateway}`]
+  const paths = { dataDir: join(cwd, 'node'), secretFile: join(cwd, 'secret') }
+  const node = new ProcessNode({
+    id: 'node',
+    ...paths,
+    secret: SECRET,
+    ports: { http, raft, p2p, ws: 0 },
+    flags,
+  })
+  write('secret', SECRET)
+  write('debros.json', JSON.stringify({ namespace: 'bench', server: 'app.mjs' }))
+  buildSync({
+    stdin: { contents: APP, resolveDir: node.root },
+    bundle: true,
+    format: 'esm',
+    outfile: join(cwd, 'app.mjs'),
+  })
+  const config = { appName: 'bench', bootstrapPeers: [node.clientAddress] }
+  write(
+    'own.mjs',
+    `import { serve } from '${import.meta.resolve('@hono/node-server')}'
+    import { newClient } from '${LIBRARY}'
+    import app from './app.mjs'
+    const admin = newClient(${JSON.stringify({ ...config, credentials: operatorOf(SECRET) })})
+    await admin.database().query("CREATE TABLE tasks (id INTEGER PRIMARY KEY, title); INSERT INTO tasks VALUES (1, 'Buy tea')")
+    const client = newClient({ ...${JSON.stringify(config)}, apiKey: (await admin.keys().issue()).text })
+    serve({ fetch: (request) => app.fetch(request, { client }), hostname: '127.0.0.1', port: ${own} })`,
+  )
+  write(
+    'nginx.conf',
+    `daemon off; master_process off; pid nginx.pid; events {}
+    http { access_log off; upstream app { server 127.0.0.1:${own}; keepalive ${CLIENTS}; }
+      server { listen 127.0.0.1:${proxy};
+        location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; } } }`,
+  )
+  node.start()
+  const servers = [
+    spawnTracked(process.execPath, ['own.mjs'], { cwd, stdio: 'inherit' }),
+    spawnTracked('nginx', ['-p', cwd, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' }),
+  ]
+  try {
+    const env = {
+      DEBROS_URL: `http://localhost:${gateway}`,
+      DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1),
+    }
+    execFileSync(process.execPath, [join(node.root, 'dist/cli/main.js'), 'deploy'], { cwd, env })
+    await sleep(3_000)
+    const pairs: (readonly [number, number])[] = []
+    for (let turn = 0; turn < TURNS.warmUp + TURNS.measured; turn++)
+      pairs.push([await rateAt(gateway), await rateAt(proxy)])
+    const rowOf = (label: string, unit: string, of: (pair: readonly [number, number]) => number): Row => {
+      return {
+        id: label,
+        label,
+        unit,
+        better: 'higher',
+        samples: { debros: pairs.slice(TURNS.warmUp).map(of) },
+      }
+    }
+    const target = { of: 'debros', statistic: 'median', at: 'least', bound: 0.7 } as const
+    const ratio = { ...rowOf('deployed / behind nginx', '', ([a, b]) => a / b), target }
+    return { rows: [rowOf('deployed', '/s', ([a]) => a), rowOf('behind nginx', '/s', ([, b]) => b), ratio] }
+  } finally {
+    for (const server of servers) server.kill()
+    await node.stop()
+    await removeDirectory(cwd)
+  }
+}
+
+async function rateAt(port: number | undefined): Promise<number> {
+  const sinceMs = performance.now()
+  let count = 0
+  const client = async (): Promise<void> => {
+    const connection = new HttpConnection(`127.0.0.1:${port}`)
+    for (; performance.now() - sinceMs < 1_000; count++)
+      await connection.send('GET /api/tasks/1 HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    connection.close()
+  }
+  await Promise.all(Array.from({ length: CLIENTS }, client))
+  return (1_000 * count) / (performance.now() - sinceMs)
+}

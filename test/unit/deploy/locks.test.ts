@@ -1,0 +1,53 @@
+/** Three nodes compete for a record, while writes are slow, fail, or lose their response. The clock is simulated. */
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createPrng } from '../../../src/base/index.ts'
+import { AppRecords } from '../../../src/deploy/records.ts'
+
+const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
+vi.mock('../../../src/base/system/index.ts', () => ({
+  pause: (ms, signal) => sleep(ms).then(() => !signal.aborted),
+}))
+
+test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)', async (seed) => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const prng = createPrng(seed)
+  const travel = async () => {
+    await sleep(prng.chance(0.05) ? prng.between(0, 30_000) : 10)
+    if (prng.chance(0.03)) throw new Error('timed out')
+  }
+  let stored = []
+  const swap = async (record) => {
+    await travel()
+    const isCurrent = record.version === (stored[0]?.version ?? 0)
+    if (isCurrent) stored = [{ ...record, version: record.version + 1 }]
+    await travel()
+    return isCurrent
+  }
+  const counts = { holders: 0, most: 0, finished: 0, lost: 0 }
+  const work = async ({ signal }) => {
+    counts.most = Math.max(counts.most, ++counts.holders)
+    await Promise.race([
+      sleep(prng.between(0, 40_000)),
+      new Promise((resolve) => signal.addEventListener('abort', resolve)),
+    ])
+    counts.holders--
+    counts[signal.aborted ? 'lost' : 'finished']++
+    return {}
+  }
+  const compete = async () => {
+    const records = new AppRecords(
+      { secret: () => '', deployments: { swap, records: async () => stored } },
+      'app',
+    )
+    for (;;) {
+      await sleep(prng.between(0, 2_000))
+      await records.refresh()
+      await records.withLock('job', {}, work).catch(() => {})
+    }
+  }
+  for (let node = 0; node < 3; node++) void compete()
+  await vi.advanceTimersByTimeAsync(1_200_000)
+  expect(counts.most).toBe(1)
+  expect(Math.min(counts.finished, counts.lost)).toBeGreaterThan(3)
+})
