@@ -55,7 +55,10 @@ describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unsh
     const huge =
       'WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 300) INSERT INTO t SELECT zeroblob(1e6) FROM n'
     await expect(node.database.transaction([huge])).rejects.toMatchObject(FULL)
-    let rows = 0
+    const retried = () =>
+      node.database.transaction(['INSERT INTO t VALUES (zeroblob(9999))'], { requestId: 'once' })
+    await retried()
+    let rows = 1
     const fill = async () => {
       for (; ; rows++) await insert(node)
     }
@@ -64,6 +67,8 @@ describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unsh
     disk.leave(40 * MIB)
     await expect.poll(() => findings(node)).toMatch(/the disk of \S+ is full/)
     await expect(node.storage.put(randomBytes(8), randomBytes(100))).rejects.toMatchObject(FULL)
+    await retried()
+    await expect(node.database.transaction(['UPDATE t SET x = x'])).rejects.toMatchObject(FULL)
     expect(await disk.get('/readyz')).toContain('disk full')
     expect(await disk.get('/metrics')).toMatch(/^debros_disk_available_bytes\S* \d+/m)
 

@@ -128,7 +128,8 @@ export class Quotas extends BackgroundJob {
       const { disk, kv } = this.#components
       const growth =
         bytes <= disk.roomBytes || disk.isBelow(DELETIONS_ONLY) ? bytes : await growthOf(command, kv)
-      if (!kv.hasApplied(id)) disk.take(growth)
+      if (!this.#inFlight.has(id) && !kv.hasApplied(id)) disk.take(growth)
+      if (tenant === undefined) return await this.#whileInFlight(id, propose)
     }
     if (tenant === undefined) return await propose()
     const roomNow = await this.#roomFor(tenant, payer)
@@ -140,11 +141,12 @@ export class Quotas extends BackgroundJob {
     if (bytes > room.bytes) throw room.exceeded()
     if (room.today !== undefined) room.today.added += bytes
     this.#reserve(namespace, bytes)
+    return await this.#whileInFlight(id, propose).finally(() => this.#reserve(namespace, -bytes))
+  }
+
+  async #whileInFlight<T>(id: string, propose: () => Promise<T>): Promise<T> {
     this.#inFlight.add(id)
-    return await propose().finally(() => {
-      this.#inFlight.delete(id)
-      this.#reserve(namespace, -bytes)
-    })
+    return await propose().finally(() => this.#inFlight.delete(id))
   }
 
   #reserve(namespace: string, change: number): void {
@@ -174,14 +176,16 @@ export class Quotas extends BackgroundJob {
   ): Promise<T> {
     const { sql, disk } = this.#components
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
-    // The entry's limit decides. The text only keeps hopeless writes from filling the reserve with their log.
-    const isHopeless = () =>
-      !has(/\b(?:delete\s+from|drop)\b/i) &&
-      (disk.isBelow(DELETIONS_ONLY) || has(/^\s*(?:insert|replace)\b/i))
-    if (disk.roomBytes === 0 && (device !== undefined || isHopeless()))
-      throw diskFull({ retryable: device !== undefined })
     const before = sql.usedBytes(namespace)
-    const slackBytes = statements.every(onlyDeletes) ? (disk.space?.availableBytes ?? 0) * DELETION_SLACK : 0
+    const { availableBytes = 0 } = disk.space ?? {}
+    // The entry's limit decides, so that a retry gets its outcome. But it counts neither the log nor copied pages.
+    const endangersReserve = () =>
+      (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
+      (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
+    if (disk.roomBytes === 0 && (device !== undefined || endangersReserve()))
+      throw diskFull({ retryable: device !== undefined })
+    const slackBytes =
+      statements.length > 0 && statements.every(onlyDeletes) ? availableBytes * DELETION_SLACK : 0
     const diskMax = before + disk.roomBytes + Math.floor(slackBytes)
     // An offline write that exceeded the limit would be rejected for good.
     const isTighter = device === undefined && diskMax < (quotaMax ?? Infinity)

@@ -129,6 +129,8 @@ export class OffSiteWriter {
   #work: Work | undefined
   #baseUpload: BaseUpload | undefined
   #baseProblem: string | undefined
+  /** Whether a restore lacks a file until the next base snapshot has arrived. */
+  #isIncomplete = false
   #audits = 0
   #allowance = TRICKLE.burst * TRICKLE.bytes
   #uploadedMs = 0
@@ -162,8 +164,7 @@ export class OffSiteWriter {
       const timer = setTimeout(() => this.#lifetime.abort(late), STOP_MS)
       await this.#running
       if ('about' in this.#components.archive) await this.#attempt()
-      this.#baseUpload?.cancel.abort()
-      await this.#baseUpload?.ended
+      await this.#dropBaseUpload()
       clearTimeout(timer)
       this.#components.store.close()
     })()
@@ -205,7 +206,7 @@ export class OffSiteWriter {
   /** Uploads new entries if this node leads. One call at a time. Never rejects. */
   async look(): Promise<void> {
     if (this.#components.isLeader()) return await this.#attempt()
-    this.#baseUpload?.cancel.abort()
+    await this.#dropBaseUpload()
     this.#baseProblem = undefined
     this.#upToDateMs = undefined
     this.#tryingSinceMs = undefined
@@ -274,11 +275,12 @@ export class OffSiteWriter {
       await this.#addBase(work)
       state = await this.#addLog(work)
       const { problem } = archive.status
-      if (work.wantedBase !== undefined && problem !== undefined)
+      if (work.wantedBase !== undefined && this.#baseUpload === undefined && problem !== undefined)
         throw new Error(`it needs a base snapshot, which this node cannot take: ${problem}`)
     }
     if (isRoutine) await (this.#erasing === undefined ? this.#merge(work) : this.#expire())
-    return state === 'complete'
+    this.#isIncomplete &&= work.wantedBase !== undefined
+    return state === 'complete' && !this.#isIncomplete
   }
 
   /** Rejects unless the whole cluster keeps no archive: one node's setting must not delete what the others uploaded. */
@@ -387,6 +389,7 @@ export class OffSiteWriter {
     if (((await store.versionOf(name, signal)) ?? (await store.versionOf(name, signal))) !== null)
       return false
     this.#components.logger.warn({ to: store.url, name }, 'a file of the off-site archive is missing')
+    this.#isIncomplete = true
     return true
   }
 
@@ -427,6 +430,8 @@ export class OffSiteWriter {
 
   /** A large upload spans many looks, or fails again and again. Meanwhile the log extends the previous base snapshot. */
   async #addBase(work: Work): Promise<void> {
+    if (this.#baseUpload?.resets !== work.resets || this.#baseUpload.keyId !== this.#keyId)
+      await this.#dropBaseUpload()
     this.#baseUpload ??= await this.#startBase(work)
     const upload = this.#baseUpload
     if (upload === undefined) {
@@ -439,15 +444,23 @@ export class OffSiteWriter {
     if (upload.outcome === undefined) return
     this.#baseUpload = undefined
     this.#catalog.adopt(base.name)
-    if (upload.cancel.signal.aborted) return
     this.#baseProblem = upload.outcome.problem
     const indexMin = work.timeline.bases.at(-1)?.index ?? 0
     const isWanted = base.index >= (work.wantedBase ?? indexMin)
-    const isCurrent = upload.resets === work.resets && upload.keyId === this.#keyId
-    if (this.#baseProblem !== undefined || !isCurrent || !(isWanted || (end > 0 && base.index >= indexMin)))
-      return
+    if (this.#baseProblem !== undefined || !(isWanted || (end > 0 && base.index >= indexMin))) return
     await this.#commitBase(work, base)
     if (isWanted) work.wantedBase = undefined
+  }
+
+  /** No catalog names its object, so nobody else could ever expire or erase it. */
+  async #dropBaseUpload(): Promise<void> {
+    const upload = this.#baseUpload
+    if (upload === undefined) return
+    const { name } = upload.base
+    this.#baseUpload = undefined
+    upload.cancel.abort()
+    await upload.ended
+    await this.#components.store.remove(name, this.#lifetime.signal).catch(() => this.#catalog.adopt(name))
   }
 
   async #commitBase(work: Work, base: BaseFile): Promise<void> {
@@ -509,7 +522,7 @@ export class OffSiteWriter {
     const { logs } = await archive.contents()
     // This node has every entry after that one.
     const gap = (logs.findLast((log, at) => log.from - 1 !== logs[at - 1]?.to)?.from ?? Infinity) - 1
-    const after = Math.max(gap, timeline.bases.at(-1)?.index ?? 0)
+    const after = Math.max(gap, timeline.bases.at(-1)?.index ?? 0, this.#baseUpload?.base.index ?? 0)
     const staysAsIs = ({ from, parts = 0, bytes }: OffSiteLog): boolean =>
       from <= after || bytes >= parts * SMALL_BYTES
     const kept = timeline.logs.slice(0, timeline.logs.findLastIndex(staysAsIs) + 1)

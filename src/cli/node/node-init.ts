@@ -161,7 +161,7 @@ async function readExpanded<T>(
 export async function describeUnsetVariables(file: string, env: Environment): Promise<string | undefined> {
   const text = await readServiceFile(file, file).catch(() => '')
   // A dollar sign within a word may be part of a password, which must not be logged.
-  const names = text.match(/(?<=\$\{)\w+(?=\})|(?<=\W\$)\w+/g) ?? []
+  const names = text.match(/(?<=\$\{)\w+(?=\})|(?<=\W\$)[A-Z][A-Z\d_]*\b/g) ?? []
   const unset = [...new Set(names)].filter((name) => !env[name]).map((name) => `$${name}`)
   if (unset.length === 0) return undefined
   return `${file} uses ${unset.join(', ')}, which ${unset.length === 1 ? 'is' : 'are'} not set`

@@ -53,5 +53,5 @@ test('config - an app implies HTTPS and closes the cluster to wallets, unless as
     node: { requireWalletGrant: false },
   })
   for (const DEBROS_APPS of ['shop', 'shop=localhost', 'a=example.org,b=example.org'])
-    expect(() => configOf({ DEBROS_APPS })).toThrow('gateway.apps')
+    expect(() => configOf({ DEBROS_APPS })).toThrow('invalid config')
 })

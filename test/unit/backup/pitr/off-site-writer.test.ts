@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
@@ -468,4 +469,28 @@ test('archive copy - a restore from a bucket names a corrupt object, too', async
   const { name } = catalog.timelines[0]!.logs.at(-1)!
   await store().write(name, [Buffer.from('age')], signal)
   await expect(restored(source)).rejects.toThrow(new RegExp(`${name} .* is corrupt .*--at 5$`))
+})
+
+test('archive copy - a slow base snapshot does not hide a missing file, and is deleted if the lead ends first', {
+  tags: 'ci',
+}, async () => {
+  const directory = temporary()
+  const store = new DirectoryStore(directory)
+  let nowMs = START_MS
+  const copy = copyOf(nodeWith(entriesFrom(1, 2)), store, { now: () => nowMs })
+  await copy.look()
+  const write = store.write.bind(store)
+  store.write = async (name, chunks, signal, expected) => {
+    const version = await write(name, chunks, signal, expected)
+    if (name.startsWith('base')) await once(signal, 'abort')
+    return version
+  }
+  rmSync(join(directory, filesIn(directory, 'log')[0]))
+  while (filesIn(directory, 'base').length === 0) await copy.look()
+  nowMs += 60_000
+  await copy.look()
+  expect(copy.status.behindMs).toBe(60_000)
+  copy.state.leads = false
+  await copy.look()
+  expect(filesIn(directory, 'base')).toEqual([])
 })
