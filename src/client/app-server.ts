@@ -18,8 +18,13 @@ export interface ScheduledEvent {
   readonly scheduledTime: number
 }
 
+export interface AppContext {
+  /** A tick waits for this work. After a response, it continues unless the process ends. */
+  waitUntil(work: Promise<unknown>): void
+}
+
 /** The default export of a server bundle. */
 export interface AppServer {
-  fetch(request: Request, env: AppEnv): Response | Promise<Response>
-  scheduled?(event: ScheduledEvent, env: AppEnv): unknown
+  fetch(request: Request, env: AppEnv, context: AppContext): Response | Promise<Response>
+  scheduled?(event: ScheduledEvent, env: AppEnv, context: AppContext): unknown
 }

@@ -61,7 +61,7 @@ export {
   type SqlReason,
 } from '../base/index.ts'
 export type { RowCaller } from '../sql/portable/index.ts'
-export type { AppEnv, AppServer, ScheduledEvent } from './app-server.ts'
+export type { AppContext, AppEnv, AppServer, ScheduledEvent } from './app-server.ts'
 export {
   type ClientConfig,
   type ClientCredential,

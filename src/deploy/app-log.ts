@@ -1,5 +1,6 @@
 /** The recent output of an app on this node. It stays in memory, and only a deploy key reads it. */
 import type { Readable } from 'node:stream'
+import { inspect } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
 
 const LINES_MAX = 2_000
@@ -37,10 +38,16 @@ export class AppLog {
   }
 }
 
-/** Also masks the lines of a value, the versions of a generated secret, and the password of a URL. */
+/** Also masks escaped values, their lines, the versions of a generated secret, and the password of a URL. */
 export function maskerOf(secrets: readonly string[]): (text: string) => string {
   const parts = secrets
     .flatMap((value) => [value, ...value.split(/\r?\n|(?:^|,)\d+:/), URL.parse(value)?.password ?? ''])
+    .flatMap((part) => [
+      part,
+      JSON.stringify(part).slice(1, -1),
+      inspect(part).slice(1, -1),
+      encodeURIComponent(part.toWellFormed()),
+    ])
     .filter(({ length }) => length >= SECRET_CHARS_MIN)
   const longestFirst = [...new Set(parts)].sort((a, b) => b.length - a.length)
   return (text) => longestFirst.reduce((masked, part) => masked.replaceAll(part, '[secret]'), text)

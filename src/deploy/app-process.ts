@@ -1,5 +1,6 @@
 /** The node's side of one process with server code. */
 import { type ChildProcess, spawn } from 'node:child_process'
+import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
 import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { Agent, type RequestOptions } from 'node:http'
@@ -9,7 +10,7 @@ import { isSingleExecutable } from '../base/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
 import { deployFailed } from './format/index.ts'
-import { APP_FILES, type FromApp, type StartApp, type ToApp } from './process/index.ts'
+import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './process/index.ts'
 import type { RecordLock } from './records.ts'
 
 export const APP_START_MS = 30_000
@@ -66,9 +67,8 @@ export class AppProcess {
       },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true, // so that Ctrl-C reaches only the node, which first finishes its requests
-      signal,
-      killSignal: 'SIGKILL',
     })
+    const aborting = addAbortListener(signal, () => void this.kill())
     const agent = new Agent({ keepAlive: true })
     this.#child = child
     this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
@@ -81,12 +81,13 @@ export class AppProcess {
     }
     if (child.stdout) readOutputLines(child.stdout, (line) => log.add(this.#mask(line)))
     if (child.stderr) readOutputLines(child.stderr, print)
-    child.on('error', (error) => signal.aborted || print(error.message))
+    child.on('error', (error) => print(error.message))
     this.ended = new Promise<string>((resolve) => {
       child.on('close', (code, how) =>
         resolve(`the process ended with ${how ?? `exit code ${code}`}${lastOutput}`),
       )
     }).finally(() => {
+      aborting[Symbol.dispose]()
       agent.destroy()
       return removeDirectory(directory)
     })
@@ -97,21 +98,21 @@ export class AppProcess {
   }
 
   async kill(): Promise<void> {
-    this.#child.kill('SIGKILL')
+    if (this.#child.pid !== undefined) this.#child.kill('SIGKILL')
     await this.ended
   }
 
   /** Resolves with the code's error, if any. Rejects if the process ends. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
-    const tellLease = (): void => this.#send({ type: 'lease', leftMs: Math.max(0, lock.leftMs()) })
+    const tellLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
     tellLease()
     using _timer = setInterval(tellLease, LEASE_TOLD_MS)
     return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
   }
 
   #send(message: ToApp): void {
-    this.#child.send(message, () => {}) // `ended` reports a closed channel
+    if (this.isRunning) this.#child.send(message, () => {}) // `ended` reports a closed channel
   }
 
   async #call(message: ToApp, timeoutMs: number): Promise<string | undefined> {

@@ -7,7 +7,7 @@ import {
 } from 'node:http'
 import { unescape as decodePath } from 'node:querystring'
 import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
-import { hasErrorCode } from '../base/index.ts'
+import { errorMessage, hasErrorCode } from '../base/index.ts'
 import { unlessLate } from '../server/http/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
@@ -50,11 +50,11 @@ export function respondPlain(response: ServerResponse, status: number, message: 
 export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<void> {
   const { request, response, path } = exchange
   const { live } = app
-  if (live === undefined) return respondPlain(response, 503, 'nothing is deployed here yet')
+  if (live === undefined)
+    return respondPlain(response, 503, 'no deployment is active; see "debros deploy list"')
   if (live.inFlight >= IN_FLIGHT_MAX) return respondPlain(response, 503, 'too many requests are in flight')
   if (request.socket.destroyed) return
-  live.inFlight++
-  response.once('close', () => live.inFlight--)
+  response.once('close', live.beginRequest())
   response.setTimeout(IDLE_MS, () =>
     respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
   )
@@ -85,18 +85,12 @@ async function forward(
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  const upstream = send(
-    { ...process.connection, method: request.method, path: url + request.url, headers },
-    (answer) => {
-      if (response.headersSent) return
-      response.writeHead(
-        answer.statusCode ?? 502,
-        without(answer.headers, (name) => name === 'transfer-encoding'),
-      )
-      if (answer.headers['content-length'] === undefined) response.flushHeaders() // a stream may begin with silence
-      answer.on('error', () => response.destroy()).pipe(response)
-    },
-  )
+  const upstream = send({ ...process.connection, method: request.method, path: url + request.url, headers })
+  upstream.on('response', (answer) => relay(app, answer, response))
+  // The server allows half-closed connections, so nothing else notices a caller that leaves a quiet stream.
+  const onLeft = (): unknown => response.destroy()
+  const { socket } = request
+  socket.once('end', onLeft)
   // Once a response has begun, it reports its own failure: the code may respond without reading the whole body.
   upstream.on('error', async (error: NodeJS.ErrnoException) => {
     // Sockets close before the end of a process is reported. The caller's next request must wait for the new one.
@@ -106,11 +100,28 @@ async function forward(
     else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
   })
   response.once('close', () => {
+    socket.off('end', onLeft)
     upstream.destroy()
     request.unpipe().resume()
   })
   if ((headers['content-length'] ?? headers['transfer-encoding']) === undefined) upstream.end()
   else request.pipe(upstream)
+}
+
+function relay({ log }: HostedApp, answer: IncomingMessage, response: ServerResponse): void {
+  if (response.headersSent) return
+  const length = answer.headers['content-length']
+  const headers = without(answer.headers, (name) => name === 'transfer-encoding' || name === 'content-length')
+  // Last, because Node rejects a non-ASCII Content-Disposition that follows it.
+  if (length !== undefined) headers['content-length'] = length
+  try {
+    response.writeHead(answer.statusCode ?? 502, headers)
+    if (length === undefined) response.write('', 'latin1') // sends the head, because a stream may begin with silence
+    answer.on('error', () => response.destroy()).pipe(response)
+  } catch (error) {
+    log.add(`debros: a response is invalid: ${errorMessage(error)}`)
+    response.destroy()
+  }
 }
 
 /** Undefined for a token that is not ours: the code may have its own. */

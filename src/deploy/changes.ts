@@ -21,7 +21,8 @@ export async function switchTo(
   app: HostedApp,
   change: (state: AppState) => AppState | Promise<AppState>,
 ): Promise<Switched> {
-  const { records, state: before, node, site } = app
+  const { records, node, site } = app
+  const before = withRestored(app)
   const { version } = records.get('state')
   const state = await change(before)
   if (Buffer.byteLength(JSON.stringify(state.secrets)) > DEPLOY_LIMITS.secretsBytes)
@@ -35,6 +36,9 @@ export async function switchTo(
     throw deployFailed(
       `the app did not start on ${failed.member.id}, so nothing was switched: ${failed.error}`,
     )
+  const silent = reachable.filter((one) => !prepared.some(({ member }) => member === one))
+  const [slow] = await callMembers(app, 'ping', null, silent)
+  if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
   if (prepared.length === 0) throw deployFailed('no node is ready to start the app; retry')
   if (!(await records.swap('state', version, state)))
     throw deployFailed('another change of the app came first; retry')
@@ -50,11 +54,28 @@ export async function switchTo(
   return { url: site.url, current: state.current, skipped }
 }
 
+/** The first change in a restored cluster adopts the restored state, stopped, so that later backups have it. */
+function withRestored(app: HostedApp): AppState {
+  const [{ state }, restored] = [app, restoredOf(app)]
+  const generation = Math.max(state.generation, restored?.generation ?? 0)
+  if (restored === undefined || state.versions.length > 0) return { ...state, generation }
+  return {
+    generation,
+    versions: versionsToRestore(restored),
+    secrets: { ...restored.secrets, ...state.secrets },
+  }
+}
+
+/** The one that ran last, if any. */
+function versionsToRestore({ versions, current }: AppState): AppState['versions'] {
+  return versions.filter(({ number }) => number === (current ?? number)).slice(-1)
+}
+
 async function collect(app: HostedApp, states: readonly AppState[]): Promise<void> {
   const used = new Set<string>()
   const restored = restoredOf(app)
-  const manifests = states.flatMap(({ versions }) => versions.map(({ manifest }) => manifest))
-  for (const manifest of manifests.concat((restored && currentManifestOf(restored)) ?? []))
+  const kept = states.flatMap(({ versions }) => versions).concat(restored ? versionsToRestore(restored) : [])
+  for (const { manifest } of kept)
     for (const { chunks } of [manifest, ...deployedContents(await app.contents.manifest(manifest))])
       for (const hash of chunks) used.add(hash)
   await app.node.deployments.collect(app.site.namespace, [...used])
@@ -101,17 +122,17 @@ export function rolledBack(state: AppState, to: number | undefined): AppState {
   )
 }
 
-/** Secrets that this cluster already has stay, because they may have been replaced for a reason. */
+/** This cluster's secrets stay, except for generated ones that could not decrypt the restored data. */
 export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
   const restored = restoredOf(app)
-  const content = restored && currentManifestOf(restored)
+  const content = restored && versionsToRestore(restored)[0]?.manifest
   if (restored && content) {
-    const generation = Math.max(state.generation, restored.generation)
-    return await withVersion(
-      app,
-      { ...state, generation, secrets: { ...restored.secrets, ...state.secrets } },
-      content,
-    )
+    const secrets = { ...restored.secrets, ...state.secrets }
+    for (const name of (await app.contents.manifest(content)).generatedSecrets) {
+      const old = restored.secrets[name]
+      if (old !== undefined && !secrets[name]?.endsWith(old)) secrets[name] = old
+    }
+    return await withVersion(app, { ...state, secrets }, content)
   }
   throw deployFailed(
     restored || app.records.get('restored').version === 0

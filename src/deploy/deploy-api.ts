@@ -46,8 +46,7 @@ const HANDLERS: Handlers = {
       isRestored: current === undefined && app.records.get('restored').version > 0,
     }
   },
-  session: ({ node, site: { namespace } }) =>
-    node.identity.issue({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }, { namespace }),
+  session: (app) => app.issueKey({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }),
   async missing({ node: { deployments }, site }, body) {
     const { hashes } = read(z.object({ hashes: CHUNK_HASHES }), body)
     await deployments.touch(site.namespace, hashes)
@@ -60,15 +59,7 @@ const HANDLERS: Handlers = {
     return {}
   },
   deploy: (app, body) =>
-    switchTo(app, async (state) => {
-      // New generated secrets could not decrypt the restored data.
-      const secrets = { ...(state.current === undefined && restoredOf(app)?.secrets), ...state.secrets }
-      return await withVersion(
-        app,
-        { ...state, secrets },
-        read(z.object({ manifest: CONTENT }), body).manifest,
-      )
-    }),
+    switchTo(app, (state) => withVersion(app, state, read(z.object({ manifest: CONTENT }), body).manifest)),
   rollback: (app, body) =>
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),

@@ -1,8 +1,7 @@
 /** Keeps one app on this node at the version that the cluster's state names. */
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import { json } from 'node:stream/consumers'
-import type { IssuedKey } from '../api/index.ts'
+import type { IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
 import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess } from './app-process.ts'
@@ -15,6 +14,8 @@ import type { AppSite, AppState, HostingNode } from './types.ts'
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
 /** A version that was started, but never switched to, is stopped after this time. */
 const PREPARED_MS = 3 * APP_START_MS
+const PROCESSES_KEPT = 3
+const KEYS_BYTES_MAX = 256 * 1024
 
 export class HostedApp {
   readonly node: HostingNode
@@ -48,6 +49,18 @@ export class HostedApp {
     return this.#live?.release
   }
 
+  get #isDeleted(): boolean {
+    return this.node.namespaceChanges.deletedMs(this.site.namespace) !== undefined
+  }
+
+  /** Issuing a key would reopen a deleted namespace. */
+  async issueKey(init: KeyInit): Promise<IssuedKey> {
+    const { namespace } = this.site
+    if (this.#isDeleted)
+      throw deployFailed(`the namespace ${namespace} was deleted; "debros key issue" reopens it`)
+    return await this.node.identity.issue(init, { namespace })
+  }
+
   /** Other nodes may have switched to it a moment earlier. */
   get upcoming(): Manifest | undefined {
     return this.#prepared?.release.manifest
@@ -68,6 +81,12 @@ export class HostedApp {
 
   async #sync(): Promise<void> {
     await this.records.refresh()
+    if (this.#isDeleted) {
+      void this.live?.stop()
+      this.#live = undefined
+      this.#key = undefined
+      return
+    }
     const { state } = this
     const content = currentManifestOf(state)
     const isRevoked = this.#key !== undefined && 'ended' in this.node.identity.validity(this.#key.id)
@@ -79,9 +98,17 @@ export class HostedApp {
     }
     const prepared = this.#prepared?.id === idOf(state) ? this.#prepared : undefined
     if (prepared !== undefined) this.#prepared = undefined
+    // Quick deployments, as on each save in development, must not pile up processes.
+    for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
+      if (old !== this.live && old.inFlight === 0) void old.stop()
     void this.live?.drain()
     this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
-    this.#useProvider(this.#providerOf(manifest))
+    let provider: ResolvedProvider | undefined
+    try {
+      provider = this.#providerOf(manifest)
+    } finally {
+      this.#useProvider(provider) // the old one's rights must not stay
+    }
     this.node.logger.info({ app: this.site.namespace, version: state.current }, 'serving a deployment')
   }
 
@@ -136,7 +163,7 @@ export class HostedApp {
 
   async #apiKey(): Promise<string> {
     if (this.#key === undefined) {
-      this.#issuing ??= this.#issueKey().finally(() => {
+      this.#issuing ??= this.#replaceKey().finally(() => {
         this.#issuing = undefined
       })
       this.#key = await this.#issuing
@@ -145,13 +172,13 @@ export class HostedApp {
   }
 
   /** The key is never stored, so it replaces that of this node's last run. */
-  async #issueKey(): Promise<IssuedKey> {
+  async #replaceKey(): Promise<IssuedKey> {
     const { identity, selfId } = this.node
     const options = { namespace: this.site.namespace }
     const name = `server code on ${selfId.slice(-80)}`
     for (const key of await identity.list(options))
       if (key.name === name && 'key' in identity.validity(key.id)) await identity.revoke(key.id, options)
-    return await identity.issue({ name }, options)
+    return await this.issueKey({ name })
   }
 
   /** Throws if it is invalid. */
@@ -190,8 +217,12 @@ export class HostedApp {
     const headers = { host: new URL(url).host, 'x-forwarded-for': '127.0.0.1' }
     const request = get({ ...process.connection, path: url, headers, signal }).on('error', () => {}) // reported below
     const response: IncomingMessage = (await once(request, 'response'))[0]
-    if (response.statusCode === 200) return Object(await json(response))
-    response.destroy()
+    let text = ''
+    for await (const part of response.setEncoding('utf8')) {
+      text += part
+      if (text.length > KEYS_BYTES_MAX) throw new Error(`the response of ${url} exceeds 256 KiB`)
+    }
+    if (response.statusCode === 200) return Object(JSON.parse(text))
     throw new Error(`${url} responded with status ${response.statusCode}`)
   }
 

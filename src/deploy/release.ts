@@ -9,7 +9,7 @@ const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
 /** After so long, the next crash is restarted quickly again. */
 const STABLE_MS = 30_000
 /** How long a replaced version keeps running: for work after its last response, and for streams. */
-const DRAIN_MS = { idle: 2_000, max: 5 * 60_000 }
+const DRAIN_MS = { idle: 30_000, check: 1_000, max: 5 * 60_000 }
 
 interface ReleaseInit {
   readonly manifest: Manifest
@@ -25,7 +25,8 @@ export class AppRelease {
   readonly #lifetime = new AbortController()
   #process: Promise<AppProcess> | undefined
   #failedMs = -Infinity
-  inFlight = 0
+  #respondedMs = -Infinity
+  #inFlight = 0
 
   constructor({ manifest, spawn, log }: ReleaseInit) {
     this.manifest = manifest
@@ -48,6 +49,19 @@ export class AppRelease {
     }
   }
 
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
+  /** Call the result when the request has ended. */
+  beginRequest(): () => void {
+    this.#inFlight++
+    return () => {
+      this.#inFlight--
+      this.#respondedMs = performance.now()
+    }
+  }
+
   get hasFailedRecently(): boolean {
     return performance.now() - this.#failedMs < 2 * STABLE_MS
   }
@@ -64,11 +78,8 @@ export class AppRelease {
   /** Stops once the requests in flight have finished. */
   async drain(): Promise<void> {
     const untilMs = performance.now() + DRAIN_MS.max
-    while (
-      (await pause(DRAIN_MS.idle, this.#lifetime.signal)) &&
-      this.inFlight > 0 &&
-      performance.now() < untilMs
-    );
+    const isBusy = (): boolean => this.#inFlight > 0 || performance.now() < this.#respondedMs + DRAIN_MS.idle
+    while (isBusy() && performance.now() < untilMs && (await pause(DRAIN_MS.check, this.#lifetime.signal)));
     await this.stop()
   }
 

@@ -1,11 +1,14 @@
 /** Runs each tick of a schedule at least once, on one node at a time, in a process that is killed if its lock is lost. */
 import { errorMessage } from '../base/index.ts'
+import { pause } from '../base/system/index.ts'
+import type { AppProcess } from './app-process.ts'
 import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { Lockable } from './records.ts'
 
 /** A tick that keeps killing its process must not block all later ones. */
 const CRASHES_MAX = 3
+const START_RETRY_MS = 10_000
 
 interface Progress extends Lockable {
   /** All ticks up to this time are done. */
@@ -60,15 +63,21 @@ export async function runSchedule(
     await app.sync() // the lock's entry may have come after a deployment
     const { live } = app
     if (!live?.spawn || !live.manifest.schedules.some((one) => scheduleName(one) === name)) return progress
-    const process = await live.spawn(signal)
+    let process: AppProcess | undefined
     try {
+      process = await live.spawn(signal)
       return finished(await process.tick({ cron: schedule.cron, scheduledTime }, lock))
     } catch (error) {
       signal.throwIfAborted()
+      if (process === undefined) {
+        // The tick has not run, so it stays due.
+        await pause(START_RETRY_MS, signal)
+        return { ...begun, last: finished(errorMessage(error)).last }
+      }
       const crashes = (progress.crashes ?? 0) + 1
       return crashes < CRASHES_MAX ? { ...begun, crashes } : finished(errorMessage(error))
     } finally {
-      await process.kill()
+      await process?.kill()
     }
   })
 }

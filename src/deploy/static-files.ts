@@ -9,9 +9,9 @@ import type { HostedApp } from './hosted-app.ts'
 
 type StaticFile = Manifest['files'][string]
 
-/** Scripts and styles, and other names with a bundler's hash. Any other file is gone once a deployment omits it. */
+/** Scripts, styles, fonts and images whose names may have a bundler's hash. Any other file is gone once a deployment omits it. */
 const HASHED =
-  /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.](?=[\w-]*[A-Z\d])[\w-]{8,}\.\w+$/
+  /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.][\w-]{8,}\.(?:png|jpe?g|svg|webp|avif|gif|[ot]tf)$/
 
 /** `path` is decoded. Returns false if there is no such file. `isApp`: other pages get `index.html`. */
 export async function serveFile(

@@ -1,5 +1,5 @@
 import type { ClusterService } from '../api/index.ts'
-import type { CatchUp, EndUsers, Identity, Quotas } from '../auth/index.ts'
+import type { CatchUp, EndUsers, Identity, NamespaceChanges, Quotas } from '../auth/index.ts'
 import type { Logger } from '../base/index.ts'
 import type { Consensus } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
@@ -17,6 +17,7 @@ export interface HostingNode {
   readonly rpc: Rpc
   readonly catchUp: CatchUp
   readonly identity: Identity
+  readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs'>
   readonly endUsers: EndUsers
   readonly quotas: Pick<Quotas, 'takeDisk'>
   readonly logger: Logger

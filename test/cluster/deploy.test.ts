@@ -78,11 +78,12 @@ function deploy(version: number, { prelude = '', ...settings } = {}) {
       leak() { for (const kept = []; kept.length < 1000; ) kept.push(Buffer.alloc(1e6, 1)); for (;;); },
     }
     export default {
-      fetch: async (request, env) =>
+      fetch: async (request, env) => request.headers.has('x-from') ? fetch(request.headers.get('x-from')) : request.url.endsWith('/download') ?
+        new Response(Buffer.from('x'), { headers: { 'content-length': '1', 'content-disposition': 'attachment; filename=' + Buffer.from('é日').toString('latin1') } }) :
         Response.json(await routes[request.url.split('/').pop()](request, env), { headers: [['set-cookie', 'a=1'], ['set-cookie', 'b=2']] }),
-      async scheduled({ scheduledTime }, { client }) {
+      async scheduled({ scheduledTime }, { client }, context) {
         await client.database().query('INSERT INTO ticks VALUES (?, ?)', [scheduledTime, process.ppid])
-        await new Promise((resolve) => setTimeout(resolve, 5000))
+        context.waitUntil(new Promise((resolve) => setTimeout(resolve, 5000)))
       },
     }`,
   )
@@ -155,6 +156,10 @@ test('deploy - serves files and code, with trustworthy headers and the verified 
     .setExpirationTime('1h')
   const signedIn = bearer(await token.sign(signing.privateKey))
   expect(await json('/api/notes', signedIn, nodes[1])).toEqual([['shop:ann']])
+  expect(
+    await (await get('/api/proxy', { headers: { 'x-from': nodes[1].site + asset } })).text(),
+  ).toHaveLength(1_500_000)
+  await get('/api/download') // Node would throw on this order of headers
   expect((await get('/api/file')).status).toBe(500)
 
   const issued = await debros(
@@ -232,8 +237,15 @@ test(
     await startNode('new')
     expect(await debros(`restore --from a --api ${nodes[0].url} --user ${OPERATOR}`)).toMatch(/^exit 0/)
     expect(await debros('deploy activate')).toMatch(/^exit 1.*revoked/)
+    expect(await debros('deploy revoke', { generation: 2 })).toMatch(/^exit 0/)
     expect((await get('/api/version')).status).toBe(503)
     expect(await debros('deploy activate', { generation: 2 })).toMatch(/^exit 0/)
     expect(await json('/api/secrets')).toEqual(secrets)
+
+    expect(
+      await debros(`namespace delete shop --yes --peers ${nodes[0].clientAddress} --user ${OPERATOR}`),
+    ).toMatch(/^exit 0/)
+    expect(await debros('deploy', { generation: 2 })).toMatch(/^exit 1.*was deleted/s)
+    expect((await get('/api/version')).status).toBe(503)
   },
 )

@@ -4,7 +4,7 @@ import { DebrosError } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
-import { localOperator } from './open-client.ts'
+import { localOperator, ownsDefaultApi } from './open-client.ts'
 import { createTlsFetch } from './tls-fetch.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts on this machine. A single node has the first. */
@@ -103,5 +103,5 @@ export function connectionInit(
 
 /** The local node's operator is never sent to an address that the user has named. */
 export function defaultUser(api: readonly string[] | undefined, env: Environment): string | undefined {
-  return env.DEBROS_USER ?? (api === LOCAL_API_URLS ? localOperator() : undefined)
+  return env.DEBROS_USER ?? (api === LOCAL_API_URLS && ownsDefaultApi() ? localOperator() : undefined)
 }

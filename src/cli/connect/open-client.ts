@@ -44,6 +44,21 @@ export function localOperator(): string | undefined {
   return (found && contentOf(join(dirname(found.source), OPERATOR_FILE)).trim()) || undefined
 }
 
+/** Next to it: the node's process id, and the address of its HTTP API. */
+export const LISTENER_FILE = 'api.info'
+
+/** Whether that node runs, and is the one on the default HTTP port. HTTP cannot verify that, as libp2p does. */
+export function ownsDefaultApi(): boolean {
+  const found = findLocalPeer()
+  const text = found ? contentOf(join(dirname(found.source), LISTENER_FILE)) : ''
+  const [, pid] = /^(\d+) (?:127\.0\.0\.1|0\.0\.0\.0|localhost|::):5001$/.exec(text) ?? []
+  try {
+    return pid !== undefined && process.kill(Number(pid), 0)
+  } catch {
+    return false
+  }
+}
+
 const ROOTS = ['/opt/debros/data', 'data']
 const DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
 

@@ -45,7 +45,8 @@ export async function packageOf(project: Project): Promise<AppPackage> {
   const files: Manifest['files'] = {}
   for (const { path, file } of found) {
     const data = readFileSync(file)
-    const known: string = mime.getType(path) ?? 'application/octet-stream'
+    const known: string =
+      mime.getType(path.replace(/apple-app-site-association$/, '$&.json')) ?? 'application/octet-stream'
     const type = known
       .replace('application/javascript', 'text/javascript')
       .replace(/^text\/.*/, '$&; charset=utf-8')
@@ -94,7 +95,7 @@ function publicFilesIn(
       if (isHidden(name)) return []
       const [path, file] = [`${folder}/${name}`, join(root, folder, name)]
       if (!existsSync(file) || !isPublic(root, file))
-        throw deployFailed(`${file} is a link that leads to no public file of ${root}`)
+        throw deployFailed(`${file} is a symlink whose target is missing, hidden or outside ${root}`)
       const stats = statSync(file)
       return stats.isDirectory()
         ? publicFilesIn(root, path)

@@ -6,7 +6,7 @@ import { DebrosError } from '../../base/index.ts'
 import { operatorOf } from '../../deploy/format/index.ts'
 import { Hosting } from '../../deploy/index.ts'
 import { createClusterSecret, type NodeConfig, readClusterSecret } from '../../node/config/index.ts'
-import { OPERATOR_FILE } from '../connect/open-client.ts'
+import { LISTENER_FILE, OPERATOR_FILE } from '../connect/open-client.ts'
 import type { ServeNodeInit } from './serve-node.ts'
 
 export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise<ServeNodeInit> {
@@ -15,6 +15,13 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
   const authorizer = init.node.authorizer ?? (await operatorOnly(config, init.node.clusterSecret))
   return {
     ...init,
+    async started(node) {
+      await writeFile(
+        join(config.node.dataDir, LISTENER_FILE),
+        `${process.pid} ${config.http.host}:${config.http.port}`,
+      )
+      await init.started?.(node)
+    },
     node: { ...init.node, authorizer, hosting },
     plainHttp: redirectsHttp ? { headers: {}, answer: (request) => hosting.answerPlain(request) } : undefined,
   }

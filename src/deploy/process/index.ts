@@ -1,2 +1,2 @@
-export { APP_FILES, CALLER_HEADER, type FromApp, type StartApp, type ToApp } from './messages.ts'
+export { APP_FILES, CALLER_HEADER, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 export { runAppProcess } from './run.ts'

@@ -22,7 +22,12 @@ export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
   /** The process ends itself unless it gets another one in time, in case its node is frozen. */
-  | { readonly type: 'lease'; readonly leftMs: number }
+  | { readonly type: 'lease'; readonly untilMs: number }
+
+/** A monotonic clock that both processes share, because a message may wait behind blocking code. */
+export function machineMs(): number {
+  return Number(process.hrtime.bigint() / 1_000_000n)
+}
 
 /** The response to `start` and to `tick`. */
 export interface FromApp {

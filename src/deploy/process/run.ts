@@ -4,9 +4,11 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import type { AppEnv, AppServer } from '../../client/index.ts'
-import { APP_FILES, CALLER_HEADER, type FromApp, type StartApp, type ToApp } from './messages.ts'
+import type { AppContext, AppEnv, AppServer, ScheduledEvent } from '../../client/index.ts'
+import { APP_FILES, CALLER_HEADER, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { startWatchdog } from './watchdog.ts'
+
+const AFTER_RESPONSE: AppContext = { waitUntil: (work) => void Promise.resolve(work).catch(printError) }
 
 /** Never resolves: the node ends the process. */
 export function runAppProcess(): Promise<never> {
@@ -17,7 +19,7 @@ export function runAppProcess(): Promise<never> {
       (error: unknown) => send({ type: 'debros:done', error: inspect(error) }),
     )
   let app: ReturnType<typeof start>
-  let lease: NodeJS.Timeout | undefined
+  let watchdog: ReturnType<typeof startWatchdog>
   process.on('disconnect', () => process.exit())
   // A service manager signals all processes, but the node still needs this one for its last requests.
   process.on('SIGTERM', () => {})
@@ -25,21 +27,18 @@ export function runAppProcess(): Promise<never> {
   process.on('unhandledRejection', printError)
   process.on('message', (message: ToApp) => {
     if (message.type === 'start') {
+      watchdog = startWatchdog(message.memoryMiB)
       app = start(message)
       respond(app)
     } else if (message.type === 'tick')
-      respond(app.then(({ server, env }) => server.scheduled?.(message.event, env)))
-    else {
-      clearTimeout(lease)
-      lease = setTimeout(() => process.kill(process.pid, 'SIGKILL'), message.leftMs)
-    }
+      respond(app.then(({ server, env }) => runTick(server, message.event, env)))
+    else watchdog.postMessage(message.untilMs - machineMs())
   })
   return new Promise(() => {})
 }
 
 async function start(init: StartApp): Promise<{ readonly server: AppServer; readonly env: AppEnv }> {
   const { directory, namespace, url, secrets, apiKey, peers } = init
-  startWatchdog(init.memoryMiB)
   const [{ newClient }, { getRequestListener }] = await Promise.all([
     import('../../client/index.ts'),
     import('@hono/node-server'),
@@ -51,12 +50,13 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
     caller: undefined,
   }
   Object.assign(process.env, secrets)
+  describeDecodedBodies()
   // Before the bundle loads, because this replaces the global Request and Response with faster ones.
   const listener = getRequestListener(
     (request, { incoming }) => {
       const header = incoming.headers[CALLER_HEADER]
       const caller = header && JSON.parse(Buffer.from(String(header), 'base64').toString())
-      return server.fetch(request, caller ? { ...env, caller } : env)
+      return server.fetch(request, caller ? { ...env, caller } : env, AFTER_RESPONSE)
     },
     {
       errorHandler: (error) => {
@@ -75,6 +75,24 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   const http = createServer({ keepAliveTimeout: 0, maxHeaderSize: 64 * 1024 }, listener)
   await once(http.listen({ path: join(directory, APP_FILES.socket), backlog: 4_096 }), 'listening')
   return { server, env }
+}
+
+async function runTick(server: AppServer, event: ScheduledEvent, env: AppEnv): Promise<void> {
+  const pending: Promise<unknown>[] = []
+  await server.scheduled?.(event, env, { waitUntil: (work) => void pending.push(work) })
+  for (const work of pending) await work
+}
+
+/** Node's `fetch` decompresses a body but keeps its headers, so `return fetch(url)` would be unreadable. */
+function describeDecodedBodies(): void {
+  const { fetch } = globalThis
+  globalThis.fetch = async (...call) => {
+    const response = await fetch(...call)
+    if (!/^(?:gzip|deflate|br)$/i.test(response.headers.get('content-encoding') ?? '')) return response
+    const value = new Headers(response.headers)
+    for (const name of ['content-encoding', 'content-length']) value.delete(name)
+    return Object.defineProperty(response, 'headers', { value })
+  }
 }
 
 function printError(error: unknown): void {

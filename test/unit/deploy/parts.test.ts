@@ -37,6 +37,7 @@ test('log - keeps the newest lines, and masks the parts of secrets', () => {
   for (let i = 0; i < 5_000; i++) log.add(`${i}`)
   const { lines, cursor } = log.after(0)
   expect([lines[0].text, lines.length, log.after(cursor).lines]).toEqual(['3000', 2_000, []])
+  expect(maskerOf(['pa"ss\\word'])(JSON.stringify('pa"ss\\word'))).toBe('"[secret]"')
   expect(maskerOf(['smtp://me:letmein@host', '2:second,1:oldest'])('letmein oldest')).toBe(
     '[secret] [secret]',
   )
