@@ -69,6 +69,7 @@ describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unsh
     await expect(node.storage.put(randomBytes(8), randomBytes(100))).rejects.toMatchObject(FULL)
     await retried()
     await expect(node.database.transaction(['UPDATE t SET x = x'])).rejects.toMatchObject(FULL)
+    await expect(node.database.execute(['VACUUM'])).rejects.toMatchObject(FULL)
     expect(await disk.get('/readyz')).toContain('disk full')
     expect(await disk.get('/metrics')).toMatch(/^debros_disk_available_bytes\S* \d+/m)
 

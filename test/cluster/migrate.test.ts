@@ -230,7 +230,7 @@ test.each([
   [`BEGIN\n${LOG} COMMIT`, 2, 'semicolon'],
   [`-- Migrate: down to one table\n${LOG}`, 2, '2.sql:1: reword'],
   [`ROLLBACK; ${LOG}`, 2, 'cannot ROLLBACK'],
-  [Buffer.from("SELECT 'é'", 'latin1'), 2, 'utf-8'],
+  [Buffer.from("SELECT 'é'", 'latin1'), 2, 'not UTF-8'],
 ])('migrate - a bad file changes nothing (%#)', async (sql, code, why) => {
   expect(await migrate({ '1.sql': BLOG, '2.sql': sql })).toMatchObject({
     code,

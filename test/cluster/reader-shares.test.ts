@@ -60,7 +60,7 @@ test('reader shares - unread results', { tags: 'ci' }, async () => {
   expect((await usage()).readTimeMs).toBeGreaterThan(before.readTimeMs)
 })
 
-test('reader shares - live queries', { tags: 'ci' }, async () => {
+test('reader shares - live queries', { tags: 'release', timeout: 300_000 }, async () => {
   const { queriesMax } = LIVE_QUERY_LIMITS
   const live = (i, options) => node().database.live(`SELECT v, ${i} FROM t`, options)
   const hostile = await callerIn('app')

@@ -82,9 +82,12 @@ export class Quotas extends BackgroundJob {
     return this.#components.featureLevel.inForce >= TENANT_LEVEL
   }
 
+  get #watchesDisk(): boolean {
+    return this.#components.featureLevel.inForce >= CLUSTER_LIMITS_LEVEL
+  }
+
   get #diskRoom(): number {
-    const { featureLevel, disk } = this.#components
-    return featureLevel.inForce < CLUSTER_LIMITS_LEVEL ? Infinity : disk.roomBytes
+    return this.#watchesDisk ? this.#components.disk.roomBytes : Infinity
   }
 
   /** For the leader: throws `DISK_FULL` unless its disk has room for these bytes. */
@@ -124,7 +127,8 @@ export class Quotas extends BackgroundJob {
     const tenant = this.#tenantOf(namespace, payer)
     let bytes = writtenBy(command)
     this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
-    if (this.#diskRoom < Infinity) {
+    // Lowering a topic's retention frees space.
+    if (this.#diskRoom < Infinity && command.operations.some(({ kind }) => kind !== 'keep')) {
       const { disk, kv } = this.#components
       const growth =
         bytes <= disk.roomBytes || disk.isBelow(DELETIONS_ONLY) ? bytes : await growthOf(command, kv)
@@ -161,6 +165,11 @@ export class Quotas extends BackgroundJob {
     payer: Payer,
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {
+    const { sql, disk } = this.#components
+    // It copies every page without growing the database, so no limit in the entry would stop it.
+    const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
+    if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
+      return Promise.reject(diskFull())
     const isFree = payer === undefined || this.#diskRoom === Infinity
     return this.#growInQuota(
       request,

@@ -99,8 +99,8 @@ export class Catalog {
   /** Objects whose deletion was denied. Not in the catalog, which would only grow with keys that may not delete. */
   #refused: readonly string[] = []
   #listMisses = 0
-  /** Uploaded, but not known to be in the catalog. */
-  #uncommitted: OffSiteFile[] = []
+  /** Uploaded for a write on condition of `version`, but not known to be in the catalog. */
+  #uncommitted: { readonly name: string; readonly version: string | null | undefined }[] = []
   timelines: readonly Timeline[] = []
 
   constructor(store: ObjectStore) {
@@ -198,7 +198,23 @@ export class Catalog {
   /** The same for a file whose upload has run beside other writes, and has ended. */
   adopt(name: string): void {
     // Bounded, because every failed attempt adds one.
-    this.#uncommitted = [...this.#uncommitted.slice(-255), { name }]
+    this.#uncommitted = [...this.#uncommitted.slice(-255), { name, version: this.#version }]
+  }
+
+  /**
+   * Call this after `read`. Deletes the uploads for writes that another writer has overtaken, and that so can never succeed.
+   * Only this node knows them, and it may not write again, so they would escape expiry and erasure.
+   */
+  async deleteOvertaken(signal: AbortSignal): Promise<void> {
+    const settled = this.#uncommitted.filter(
+      ({ version }) => version !== this.#version && (version || version === null),
+    )
+    if (!this.#version || settled.length === 0) return
+    const named = new Set([...filesOf(this.timelines).flatMap(objectsOf), ...this.objects])
+    for (const file of settled) {
+      if (!named.has(file.name) && !(await this.#store.remove(file.name, signal).catch(() => false))) return // the next write makes it trash
+      this.#uncommitted = this.#uncommitted.filter((one) => one !== file)
+    }
   }
 
   /** Replaces what was read, or rejects with `WriteConflict`. Files that it no longer names become trash. */
@@ -239,7 +255,10 @@ export class Catalog {
     this.timelines = timelines
     // Only now is it certain that no earlier write of this node, whose outcome was unknown, can still succeed.
     const named = new Set([...filesOf(timelines).flatMap(objectsOf), ...this.objects])
-    this.#trash = [...trash, ...this.#uncommitted.splice(0).filter(({ name }) => !named.has(name))]
+    this.#trash = [
+      ...trash,
+      ...this.#uncommitted.splice(0).flatMap(({ name }) => (named.has(name) ? [] : { name })),
+    ]
   }
 
   /** Deletes what was dropped from the catalog. Returns false if the keys may not do that; it is retried with the next trash. */

@@ -247,6 +247,7 @@ export class OffSiteWriter {
     // Nothing is created without an archive, so there is no need to be sure of what is missing.
     const owners = [this.#cluster.id, ...this.#cluster.ancestors, this.#init.takeOver ?? '']
     const isChanged = await this.#catalog.read(signal, 'about' in archive ? owners : undefined)
+    await this.#catalog.deleteOvertaken(signal)
     if (!('about' in archive)) {
       await this.#confirmArchiveOff()
       await this.#expire()

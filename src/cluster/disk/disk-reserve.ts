@@ -110,6 +110,7 @@ export class DiskReserve extends BackgroundJob {
     if (this.isBelow(1) && !wasFull)
       logger.error({ ...this.space }, 'the disk is full, except for its reserve')
     else if (this.isBelow(2) && !wasLow) logger.warn({ ...this.space }, 'the disk is nearly full')
+    else if (wasFull && !this.isBelow(1)) logger.info({ ...this.space }, 'the disk is no longer full')
   }
 
   /** A snapshot stores the unsaved growth, and frees the log and the pages of deleted rows. */

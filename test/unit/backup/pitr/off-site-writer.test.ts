@@ -494,3 +494,10 @@ test('archive copy - a slow base snapshot does not hide a missing file, and is d
   await copy.look()
   expect(filesIn(directory, 'base')).toEqual([])
 })
+
+test('archive copy - nodes that stop together leave no file outside the catalog', async () => {
+  const directory = temporary()
+  await copyOf(nodeWith(entriesFrom(1, 1)), directory).look()
+  await Promise.all([1, 2, 3].map(() => copyOf(nodeWith(entriesFrom(1, 3)), directory).stop()))
+  expect(filesIn(directory, 'log')).toHaveLength(2)
+})
