@@ -1,17 +1,17 @@
 /** What it costs to run a route in the cluster, instead of in a server of its own. */
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildSync } from 'esbuild'
-import { deployKeyOf, operatorOf } from '../../src/deploy/format/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, spawnTracked, temporaryDirectory } from '../../test/processes/children.ts'
-import { ProcessNode } from '../../test/processes/node.ts'
 import { HttpConnection } from '../load/http-connection.ts'
 import type { Findings, Row, Scenario } from '../types.ts'
 import { LIBRARY } from './clients.ts'
 
+const ROOT = join(import.meta.dirname, '../..')
+const PROGRAM = join(ROOT, 'dist/cli/main.js')
 const CLIENTS = 32
 const TURNS = { warmUp: 15, measured: 10 }
 const SECRET = 'the secret of this benchmark'
@@ -30,27 +30,25 @@ export const deployedApp: Scenario = {
 
 async function run(): Promise<Findings> {
   execFileSync('nginx', ['-v'], { stdio: 'ignore' })
+  const { buildSync } = await import('esbuild')
+  const { deployKeyOf, operatorOf } = await import(join(ROOT, 'dist/deploy/format/index.js'))
   const cwd = await temporaryDirectory('deployed-app')
   const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text, { mode: 0o600 })
-  const [http = 0, raft = 0, p2p = 0, gateway, own, proxy] = await freePorts(6)
-  const flags = ['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${gateway}`]
-  const paths = { dataDir: join(cwd, 'node'), secretFile: join(cwd, 'secret') }
-  const node = new ProcessNode({
-    id: 'node',
-    ...paths,
-    secret: SECRET,
-    ports: { http, raft, p2p, ws: 0 },
-    flags,
-  })
+  const [http, raft, p2p, gateway, own, proxy] = await freePorts(6)
+  const flags = [
+    ...['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${gateway}`],
+    ...['--rqlite-http-port', `${http}`, '--rqlite-raft-port', `${raft}`],
+    ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--cluster-secret-file', 'secret'],
+  ]
   write('secret', SECRET)
   write('debros.json', JSON.stringify({ namespace: 'bench', server: 'app.mjs' }))
   buildSync({
-    stdin: { contents: APP, resolveDir: node.root },
+    stdin: { contents: APP, resolveDir: ROOT },
     bundle: true,
     format: 'esm',
     outfile: join(cwd, 'app.mjs'),
   })
-  const config = { appName: 'bench', bootstrapPeers: [node.clientAddress] }
+  const config = { appName: 'bench', bootstrapPeers: [`127.0.0.1:${p2p}`] }
   write(
     'own.mjs',
     `import { serve } from '${import.meta.resolve('@hono/node-server')}'
@@ -68,8 +66,8 @@ async function run(): Promise<Findings> {
       server { listen 127.0.0.1:${proxy};
         location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; } } }`,
   )
-  node.start()
   const servers = [
+    spawnTracked(process.execPath, [PROGRAM, 'node', ...flags], { cwd, stdio: 'ignore' }),
     spawnTracked(process.execPath, ['own.mjs'], { cwd, stdio: 'inherit' }),
     spawnTracked('nginx', ['-p', cwd, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' }),
   ]
@@ -78,7 +76,7 @@ async function run(): Promise<Findings> {
       DEBROS_URL: `http://localhost:${gateway}`,
       DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1),
     }
-    execFileSync(process.execPath, [join(node.root, 'dist/cli/main.js'), 'deploy'], { cwd, env })
+    execFileSync(process.execPath, [PROGRAM, 'deploy'], { cwd, env })
     await sleep(3_000)
     const pairs: (readonly [number, number])[] = []
     for (let turn = 0; turn < TURNS.warmUp + TURNS.measured; turn++)
@@ -96,8 +94,7 @@ async function run(): Promise<Findings> {
     const ratio = { ...rowOf('deployed / behind nginx', '', ([a, b]) => a / b), target }
     return { rows: [rowOf('deployed', '/s', ([a]) => a), rowOf('behind nginx', '/s', ([, b]) => b), ratio] }
   } finally {
-    for (const server of servers) server.kill()
-    await node.stop()
+    await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')))
     await removeDirectory(cwd)
   }
 }

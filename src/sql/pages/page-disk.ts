@@ -12,6 +12,7 @@ import {
   mkdirSync,
   openSync,
   readSync,
+  statfsSync,
   unlinkSync,
   write,
   writeSync,
@@ -31,6 +32,9 @@ const HEADER_BYTES = 4096
 const USES_MAX = 255
 /** The most by which one call shortens the file. */
 const TRUNCATED_BYTES_MAX = 4 * 1024 * 1024
+
+/** Twice the largest disk reserve. */
+const SCARCE_BYTES = 1024 ** 3
 
 /** The descriptor and shared counters through which several threads use the same file. */
 export interface SharedPageFile {
@@ -59,6 +63,8 @@ export interface PageDisk {
   noteDamage?(slot: number): void
   /** Publishes the number of slots freed or written since the last checkpoint. */
   noteStale?(slots: number): void
+  /** Whether the file system has so little room that even a small compaction is worthwhile. */
+  isScarce?(): boolean
   sync?(): Promise<void>
   /** For temporary files of SQLite. @default they are in memory */
   temporary?(): PageDisk
@@ -132,6 +138,15 @@ export class PageFile implements DurableDisk {
 
   temporary(): PageDisk {
     return new TemporaryFile(dirname(this.#path))
+  }
+
+  isScarce(): boolean {
+    try {
+      const { bavail, bsize } = statfsSync(this.#path)
+      return bavail * bsize < SCARCE_BYTES
+    } catch {
+      return false // the open file works without its path
+    }
   }
 
   async writeLater(bytes: Uint8Array, position: number): Promise<void> {

@@ -328,8 +328,10 @@ export class PageStore {
     const isOutgrown = this.#slots - this.#retired.count > 0.9 * this.endSlot
     if (this.#end !== Number.POSITIVE_INFINITY && (slabs <= this.#end || isOutgrown)) {
       this.shrinkTo(Number.POSITIVE_INFINITY)
-    } else if (!this.#retired.hasBacklog && Math.min(slabs, this.#end) > 1.5 * needed + SLACK_SLABS) {
-      this.shrinkTo(Math.ceil(1.25 * needed + SLACK_SLABS / 4))
+    } else if (!this.#retired.hasBacklog) {
+      const planned = Math.min(slabs, this.#end)
+      if (planned > 1.2 * needed + 4 && this.#disk?.isScarce?.()) this.shrinkTo(Math.ceil(1.12 * needed + 1))
+      else if (planned > 1.5 * needed + SLACK_SLABS) this.shrinkTo(Math.ceil(1.25 * needed + SLACK_SLABS / 4))
     }
   }
 
