@@ -64,7 +64,12 @@ test('reader shares - live queries', { tags: 'release', timeout: 300_000 }, asyn
   const { queriesMax } = LIVE_QUERY_LIMITS
   const live = (i, options) => node().database.live(`SELECT v, ${i} FROM t`, options)
   const hostile = await callerIn('app')
-  const feeds = await Promise.allSettled(Array.from({ length: queriesMax }, (_, i) => live(i, hostile)))
+  const feeds = []
+  // In batches, because the queue of reads is shorter.
+  while (feeds.length < queriesMax)
+    feeds.push(
+      ...(await Promise.allSettled(Array.from({ length: 250 }, (_, i) => live(feeds.length + i, hostile)))),
+    )
   expect(feeds.flatMap(({ reason }) => reason?.code ?? [])).toEqual(Array(queriesMax / 2).fill('RPC_BUSY'))
   await live(0, await callerIn('other'))
   await live(0, await callerIn('app'))

@@ -2,5 +2,6 @@
 export const NO_QUOTAS = {
   check: () => undefined,
   store: (_command, _payer, _id, propose) => propose(),
+  takeDisk: () => {},
   grow: (_namespace, _payer, propose) => propose(),
 }

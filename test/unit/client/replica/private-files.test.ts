@@ -11,6 +11,7 @@ async function open(calls: object, errors: string[] = []) {
     return { getSize: () => 10, truncate() {}, close() {}, ...calls }
   }
   const directory = {
+    keys: () => [],
     getDirectoryHandle: async () => directory,
     getFileHandle: async () => ({ createSyncAccessHandle }),
   }

@@ -14,7 +14,13 @@ test('a member - can be updated after another subscription with the same id has 
     pubsub: { subscribe: async () => ({ read: async () => [], close: async () => {}, update: () => {} }) },
   }
   const components = { services } as unknown as MethodComponents // the methods use nothing else
-  const call = { namespace: 'n', signal: new AbortController().signal, may: () => true, check: () => {} }
+  const call = {
+    principal: { kind: 'anonymous' },
+    namespace: 'n',
+    signal: new AbortController().signal,
+    may: () => true,
+    check: () => {},
+  }
   const run = async (name: string, request: Uint8Array) =>
     await PUBSUB_METHODS[name]?.(components, request, call as unknown as ClientCall)
   const subscribe = (member?: string) =>
