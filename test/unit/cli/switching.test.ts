@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { Counters, NEWEST_LEVEL, silentLogger } from '../../../src/base/index.ts'
+import { Counters, silentLogger } from '../../../src/base/index.ts'
 import { createRqliteServer } from '../../../src/server/rqlite/index.ts'
 import { freePorts } from '../../../src/testing/free-ports.ts'
 import { FakeNode, member } from '../server/rqlite/fake-node.ts'
@@ -36,7 +36,6 @@ async function nodeWith(members: FakeNode['members']): Promise<string> {
   await server.start()
   onTestFinished(() => server.stop())
   node.members = members
-  Object.assign(node.cluster, { featureLevel: NEWEST_LEVEL })
   return server.address?.url ?? expect.unreachable('it listens')
 }
 

@@ -21,6 +21,7 @@ import type {
   Transferred,
   WriteQueue,
 } from '../../../../src/api/index.ts'
+import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import type { SqlResult, SqlRows, SqlStatement } from '../../../../src/sql/index.ts'
 
 export interface DatabaseCall {
@@ -166,6 +167,7 @@ export class FakeNode {
         this.asked.push({ remove: id, timeoutMs: options.timeoutMs })
         return this.remove()
       },
+      featureLevel: NEWEST_LEVEL,
       finalize: async (options = {}) => {
         this.asked.push({ finalize: true, timeoutMs: options.timeoutMs })
         return this.finalize()
