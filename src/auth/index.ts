@@ -5,6 +5,7 @@ export { Identity } from './identity.ts'
 export { NamespaceChanges } from './namespace-changes.ts'
 export { EndUsers } from './oidc/end-users.ts'
 export {
+  isProviderName,
   type LoginProvider,
   type ResolvedProvider,
   readLoginProviders,

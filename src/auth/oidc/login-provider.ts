@@ -145,3 +145,7 @@ function describe({ path: [position, ...member], message }: z.core.$ZodIssue): s
   if (position === undefined) return message
   return `entry ${Number(position) + 1}: ${member.length === 0 ? '' : `${member.join('.')} `}${message}`
 }
+
+export function isProviderName(name: string): boolean {
+  return MEMBERS.name.safeParse(name).success
+}
