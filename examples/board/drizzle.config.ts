@@ -2,6 +2,6 @@ import { defineConfig } from 'drizzle-kit'
 
 export default defineConfig({
   dialect: 'sqlite',
-  schema: ['src/schema.ts', 'server/auth-schema.ts'],
+  schema: ['src/schema.ts', 'server/*-schema.ts'],
   out: 'migrations',
 })

@@ -1,10 +1,22 @@
 import react from '@vitejs/plugin-react'
-import { defineConfig } from 'vite'
+import { defineConfig, type UserConfig } from 'vite'
 import { VitePWA } from 'vite-plugin-pwa'
+import project from './debros.json' with { type: 'json' }
 
-const data = `${import.meta.dirname}/data/**`
+const { host, hostname, port } = new URL(process.env.APP_URL || 'http://localhost')
 
-export default defineConfig({
+const gateway = { target: `http://127.0.0.1:${project.devPort + 10}`, ws: true }
+
+const server: UserConfig = {
+  publicDir: false,
+  ssr: { noExternal: true },
+  build: {
+    outDir: 'dist/server',
+    rolldownOptions: { input: 'server/index.ts', output: { codeSplitting: false } },
+  },
+}
+
+const browser: UserConfig = {
   plugins: [
     react(),
     // The service worker caches the built app, so that it opens offline.
@@ -14,18 +26,16 @@ export default defineConfig({
       workbox: { navigateFallbackAllowlist: [/^\/(\?|$)/], maximumFileSizeToCacheInBytes: 5_000_000 },
     }),
   ],
-  // One chunk contains SQLite.
-  build: { chunkSizeWarningLimit: 3_000 },
+  build: { outDir: 'dist/public', chunkSizeWarningLimit: 3_000 }, // one chunk contains SQLite
   server: {
-    port: 5173,
+    port: Number(port) || project.devPort,
     strictPort: true,
-    // Without X-Forwarded-For, the gateway would trust every request as a local one.
-    proxy: {
-      '/v1': { target: 'http://127.0.0.1:6001', ws: true, xfwd: true },
-      '/api/auth': { target: 'http://127.0.0.1:3001', xfwd: true },
-    },
+    allowedHosts: [hostname],
+    proxy: { '/v1': gateway, '/api': { ...gateway, headers: { host } } }, // the Host selects the app
     // The database and its secrets are in data/.
-    fs: { allow: ['index.html', 'src', 'node_modules'] },
-    watch: { ignored: [data] },
+    fs: { allow: ['index.html', 'debros.json', 'src', 'node_modules'] },
+    watch: { ignored: [`${import.meta.dirname}/data/**`] },
   },
-})
+}
+
+export default defineConfig(({ isSsrBuild }) => (isSsrBuild ? server : browser))

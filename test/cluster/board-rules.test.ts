@@ -33,7 +33,7 @@ beforeAll(async () => {
     dataDir: new MemoryDataDir(),
     listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
     loginProviders: [
-      { ...JSON.parse(template.get('logins.json')!)[0], ...provider.settings('board', 'board') },
+      { ...JSON.parse(template.get('debros.json')!).login, ...provider.settings('board', 'board') },
     ],
   })
   bootstrapPeers = node.multiaddrs

@@ -14,7 +14,7 @@ export const BOARD: readonly Bug[] = [
       },
       {
         what: 'an unverified address receives invitations',
-        edits: [edit('examples/board/logins.json', '"email_verified": true', '')],
+        edits: [edit('examples/board/debros.json', '"email_verified": true', '')],
         caughtBy: [unit(TESTS, 'board - an unverified address grants nothing')],
       },
     ],

@@ -1,27 +1,27 @@
 /**
- * Runs the commands of docs/tutorial.md as they stand, and does in Chromium what its text says. Needs a package registry,
- * nginx and the default ports. SCREENSHOTS=DIR saves pictures, including the manual's board.png.
+ * Runs the commands of docs/tutorial.md as they stand, and does in Chromium what its text says. The tests build on each other.
+ * Needs a package registry, root, ip, nft and Pebble. SCREENSHOTS=DIR saves pictures, including the manual's board.png.
+ * INSTALLED=DIR copies an installed project instead of creating one, to save time while you work on this test.
  */
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { createHmac } from 'node:crypto'
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import chromium from '@sparticuz/chromium'
 import { type Browser, type Page, chromium as playwright } from 'playwright-core'
-import { beforeAll, expect, onTestFailed, test } from 'vitest'
-import { isFree } from '../../src/cli/dev/dev-plan.ts'
-import { isRunning, removeDirectory, spawnTracked, temporaryDirectory } from '../processes/children.ts'
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import { commandLine } from '../../src/cli/dev/dev-plan.ts'
+import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { waitFor } from '../processes/wait.ts'
 import { ROOT, samplesOf } from '../samples/pages.ts'
+import { cutOff, DEV_HOST, DOMAIN, type Machine, startNetwork } from './tutorial/network.ts'
+import { Terminal } from './tutorial/terminal.ts'
 
-const TIMEOUT_MS = 1_800_000
-const PORTS = [
-  3001,
-  5173,
-  8443,
-  ...[4000, 5000, 6000, 7000].flatMap((base) => [base + 1, base + 2, base + 3]),
-]
-const DEV = 'http://localhost:5173'
-const SITE = 'https://localhost:8443'
+vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 })
+
+const MINUTE_MS = 60_000
+const SITE = `https://${DOMAIN}`
+const PASSWORD = 'correct horse'
+const WEBHOOK_SECRET = 'shared-with-the-sender'
 const DESKTOP = { viewport: { width: 1360, height: 680 } }
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true }
 const LANDSCAPE = `<body style="margin:0"><svg viewBox="0 0 300 200" width="900">
@@ -33,67 +33,71 @@ const LANDSCAPE = `<body style="margin:0"><svg viewBox="0 0 300 200" width="900"
 
 const blocks = samplesOf('docs/tutorial.md').filter(({ language }) => language === 'sh')
 const terminals: Terminal[] = []
+const unused = new Set(blocks)
+const nodes: Terminal[] = []
 let directory: string
-let tarball: string
+let network: Awaited<ReturnType<typeof startNetwork>>
+let laptop: Terminal
 let browser: Browser
-let transcript = ''
 
-/** A shell that ends at the first failure. Its process group includes its background jobs. */
-class Terminal {
-  readonly #shell
-
-  constructor(cwd: string) {
-    const own = Object.entries(process.env).filter(
-      ([name]) => !/^(NODE_ENV|TEST|VITEST.*|BASE_URL)$/.test(name),
-    )
-    const env = { ...Object.fromEntries(own), DEBROS_TARBALL: tarball }
-    this.#shell = spawnTracked('bash', ['-euo', 'pipefail'], { cwd, env, detached: true })
-    for (const stream of [this.#shell.stdout!, this.#shell.stderr!]) {
-      stream.on('data', (chunk) => {
-        transcript += chunk
-      })
-    }
-    terminals.push(this)
-  }
-
-  /** Runs the page's next block, until it ends or prints `until`. */
-  async next(containing: string, until?: string) {
-    const { text, line } = blocks.shift()!
-    expect(text).toContain(containing)
-    const done = `[line ${line} done]`
-    this.#shell.stdin!.write(`{\n${text}} < /dev/null\necho '${done}'\n`)
-    const look = async () =>
-      transcript.includes(until ?? done) || (!isRunning(this.#shell) && expect.fail(text))
-    await waitFor(text, look, { servers: [], timeoutMs: TIMEOUT_MS / 2 })
-  }
-
-  signal(name: NodeJS.Signals) {
-    try {
-      process.kill(-this.#shell.pid!, name)
-    } catch {
-      // All of its processes have ended.
-    }
-  }
+function block(containing: string) {
+  const found = blocks.find(({ text }) => text.includes(containing))!
+  unused.delete(found)
+  return found.text
 }
 
-const busyPorts = async () =>
-  (await Promise.all(PORTS.map(async (port) => ((await isFree(port)) ? [] : port)))).flat()
+/** Only a terminal without a machine reaches the package registry. */
+function terminal(folder: string, machine?: Machine) {
+  const env = machine
+    ? {
+        ...network.env,
+        HOME: directory,
+        PATH: `${directory}/board/node_modules/.bin:${process.env.PATH}`,
+        npm_config_update_notifier: 'false',
+      }
+    : process.env
+  terminals.push(new Terminal(join(directory, folder), env, machine))
+  return terminals.at(-1)!
+}
+
+function edit(path: string, from: string | RegExp, to: string) {
+  const text = readFileSync(join(directory, path), 'utf8')
+  expect(text).toMatch(from)
+  writeFileSync(join(directory, path), text.replace(from, to))
+}
 
 beforeAll(async () => {
-  expect(await busyPorts()).toEqual([])
   directory = await temporaryDirectory('tutorial')
-  execFileSync('npm', ['pack', '--silent', '--pack-destination', directory], { cwd: ROOT })
-  tarball = join(directory, readdirSync(directory)[0]!)
-  mkdirSync(join(directory, 'empty'))
-  const args = ['--no-sandbox', '--ignore-certificate-errors']
-  browser = await playwright.launch({ args, executablePath: await chromium.executablePath() })
-  return async () => {
-    await browser.close()
-    for (const terminal of terminals) terminal.signal('SIGTERM')
-    await waitFor('the servers to end', async () => (await busyPorts()).length === 0, { servers: [] })
-    await removeDirectory(directory)
+  network = await startNetwork(directory)
+  const install = `(cd '${ROOT}'; npm pack --silent --pack-destination '${directory}')
+    DEBROS_TARBALL=$(echo "$PWD"/*.tgz)\n${block('debros init')}`
+  await terminal('.').run(process.env.INSTALLED ? 'cp -a "$INSTALLED" board' : install)
+  laptop = terminal('board', network.laptop)
+  const executablePath = join(directory, 'chromium')
+  const command = commandLine([...network.laptop.enter, await chromium.executablePath()])
+  writeFileSync(executablePath, `#!/bin/sh\nexec ${command} "$@"`, { mode: 0o755 })
+  // Chromium has a trust store of its own. The deploy command and curl verify the certificate.
+  browser = await playwright.launch({
+    executablePath,
+    args: ['--no-sandbox', '--no-proxy-server', '--ignore-certificate-errors'],
+  })
+})
+
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail') {
+    for (const { output } of terminals) console.log(output.slice(-4_000))
+    for (const page of browser.contexts().flatMap((context) => context.pages()))
+      console.log(await page.innerText('body', { timeout: 2_000 }).catch(String))
   }
-}, TIMEOUT_MS)
+  for (const context of browser.contexts()) await context.close()
+})
+
+afterAll(async () => {
+  await browser?.close()
+  for (const one of terminals) one.signal(nodes.includes(one) ? 'SIGKILL' : 'SIGTERM')
+  await network?.stop()
+  await removeDirectory(directory)
+})
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 const card = (page: Page, title: string) => page.getByRole('article').filter({ hasText: title })
@@ -113,18 +117,79 @@ async function enter(within: Pick<Page, 'getByLabel'>, label: string, text: stri
   await input.press('Enter')
 }
 
-async function signUp(url: string, name: string, device = DESKTOP) {
+async function newPage(device = DESKTOP) {
   const page = await browser.newPage(device)
-  page.setDefaultTimeout(90_000)
-  page.on('dialog', (dialog) => dialog.accept())
+  page.setDefaultTimeout(MINUTE_MS)
+  return page.on('dialog', (dialog) => dialog.accept())
+}
+
+async function visit(url: string, device = DESKTOP) {
+  const page = await newPage(device)
   await page.goto(url)
+  return page
+}
+
+/** Reads the code from a terminal that shows the app's log. */
+async function withCode(page: Page, mode: string, name: string, password?: string) {
+  const sinceMs = Math.floor(Date.now() / 1_000) * 1_000
+  await button(page, mode).click()
   await enter(page, 'Email', `${name}@example.org`)
-  await page.getByText('Check your inbox').waitFor()
-  await screenshot(page, 'sign-in')
-  const mail = readFileSync(join(directory, 'empty/board/data/mail.txt'), 'utf8')
-  await enter(page, 'Code', mail.trim().split(' ').at(-1)!)
+  const mail = new RegExp(`(\\S+) \\S+ Mail to ${name}@example.org: Your code is (\\d{10})`, 'g')
+  const look = async () =>
+    terminals
+      .flatMap(({ output }) => [...output.matchAll(mail)])
+      .findLast(([, time]) => Date.parse(time!) >= sinceMs)?.[2]
+  if (password) await page.getByLabel('New password').fill(password)
+  await screenshot(page, 'code')
+  await enter(page, 'Code', await waitFor(`the mail to ${name}`, look, { servers: [] }))
   await hasStatus(page, 'Synced')
   return page
+}
+
+const signUp = async (url: string, name: string, device = DESKTOP) =>
+  withCode(await visit(url, device), 'Create account', name, PASSWORD)
+
+async function signIn(page: Page, name: string) {
+  await page.getByLabel('Email').fill(`${name}@example.org`)
+  await enter(page, 'Password', PASSWORD)
+  await hasStatus(page, 'Synced')
+  return page
+}
+
+/** Returns the status. */
+function post(path: string, body: unknown, headers: string[] = []) {
+  const args = ['content-type: application/json', ...headers].flatMap((header) => ['-H', header])
+  const request = commandLine([...args, '-d', JSON.stringify(body), SITE + path])
+  return Number(
+    network.laptop.run(
+      `curl -sS -m 60 --noproxy '*' --cacert root.pem -o /dev/null -w '%{http_code}' ${request}`,
+    ),
+  )
+}
+
+function webhook(task: unknown, { secret = WEBHOOK_SECRET, time = Math.floor(Date.now() / 1_000) } = {}) {
+  const signature = createHmac('sha256', secret)
+    .update(`${time}.${JSON.stringify(task)}`)
+    .digest('hex')
+  return post('/api/tasks', task, [`x-timestamp: ${time}`, `x-signature: ${signature}`])
+}
+
+async function startNode(i: number) {
+  cpSync(join(directory, 'board/cluster.secret'), join(directory, `host${i}/cluster.secret`))
+  nodes[i] = terminal(`host${i}`, network.hosts[i])
+  await nodes[i].run(block('debros node'), '')
+}
+
+async function untilServing({ address }: Machine) {
+  await terminal('.', network.laptop).run(
+    `curl -fsS -m 20 --retry 30 --retry-delay 2 --retry-all-errors --cacert root.pem --resolve ${DOMAIN}:443:${address} ${SITE}/api/auth/jwks`,
+  )
+}
+
+async function measure(what: string, work: Promise<unknown>) {
+  const sinceMs = performance.now()
+  await work
+  console.log(`${what}: ${Math.round(performance.now() - sinceMs)} ms`)
 }
 
 async function addTask(page: Page, title: string, name = 'To do') {
@@ -145,38 +210,69 @@ function query(page: Page, sql: string, hasToken = true) {
   )
 }
 
-test('tutorial - from an empty folder to a deployed app', { timeout: TIMEOUT_MS }, async () => {
-  onTestFailed(async () => {
-    console.log(transcript)
-    for (const page of browser.contexts().flatMap((context) => context.pages()))
-      console.log(await page.innerText('body'))
-  })
-  const terminal = new Terminal(join(directory, 'empty'))
-  await terminal.next('debros init')
+const valuesOf = async (page: Page, sql: string) => (await query(page, sql)).rows?.flat()
 
-  const dev = new Terminal(join(directory, 'empty/board'))
-  await dev.next('npm run dev', `Open ${DEV}`)
-  const developer = await signUp(DEV, 'dev')
+test('tutorial - takes at most eight commands plus one per machine, with five flags each', () => {
+  const commands = blocks.slice(0, -1).flatMap(({ text }) => text.replaceAll('\\\n', '').trim().split('\n'))
+  expect(commands.length).toBeLessThanOrEqual(8 + 1)
+  for (const command of commands) expect(command.split(/ --?\w/).length - 1).toBeLessThanOrEqual(5)
+})
+
+test('tutorial - two projects in development, side by side', async () => {
+  const listeners = () => network.laptop.run('ss -Hltn').split('\n').length
+  const before = listeners()
+  await terminal('.', network.laptop).run('debros init shop; cp -al board/node_modules shop')
+  const [board, shop, other] = [
+    terminal('board', network.laptop),
+    terminal('shop', network.laptop),
+    terminal('shop', network.laptop),
+  ]
+  const [, url = ''] = /live at (\S+)/.exec(await board.run(block('npm run dev'), 'is live at'))!
+  const developer = await signUp(url, 'dev')
   await enter(developer, 'New team', 'Trial')
   await addTask(developer, 'Try it')
-  await expect.poll(() => query(developer, 'SELECT title FROM tasks')).toMatchObject({ rows: [['Try it']] })
-  expect((await fetch(`${DEV}/data/mail.txt`)).status).toBe(403)
-  await button(developer, 'Sign out').click()
+  await expect.poll(() => valuesOf(developer, 'SELECT title FROM tasks')).toEqual(['Try it'])
+  for (const file of ['data/dev/cluster.secret', 'dist/server/index.js'])
+    expect(await developer.evaluate(`fetch('/${file}').then(({ status }) => status)`)).toBe(403)
+
+  await shop.run(`APP_URL=http://${DEV_HOST}:8080 npm run dev`, 'is live at')
+  const keeper = await withCode(await visit(`http://${DEV_HOST}:8080`), 'Use a code', 'keeper')
+  expect(await valuesOf(keeper, 'SELECT caller()')).toEqual([expect.stringMatching(/^shop:/)])
+  edit('shop/server/webhook.ts', 'is not set', 'was reloaded')
+  await expect
+    .poll(() => keeper.evaluate("fetch('/api/tasks').then((one) => one.text())"))
+    .toContain('was reloaded')
+  await other.run(`npm run db:generate -- --custom --name price
+    echo 'ALTER TABLE tasks ADD price;' > migrations/0002_price.sql; npm run db:migrate`)
+  expect(await valuesOf(keeper, 'SELECT count(price) FROM tasks')).toEqual([0])
+  expect((await query(developer, 'SELECT price FROM tasks')).error).toContain('no such column')
+
   // A code that cannot be delivered is not reported as sent.
-  const mail = join(directory, 'empty/board/data/mail.txt')
-  rmSync(mail)
-  mkdirSync(mail)
-  await enter(developer, 'Email', 'dev@example.org')
-  await developer.getByText('could not be sent').waitFor()
-  rmSync(mail, { recursive: true })
-  await developer.close()
-  dev.signal('SIGINT')
-  await expect.poll(busyPorts).toEqual([])
+  await other.run('echo smtp://127.0.0.1:25 | debros deploy secret set SMTP_URL --dev')
+  await button(keeper, 'Sign out').click()
+  await button(keeper, 'Reset password').click()
+  await enter(keeper, 'Email', 'keeper@example.org')
+  await keeper.getByText('could not be sent').waitFor()
+  for (const one of [board, shop]) one.signal('SIGINT')
+  await expect.poll(listeners).toBe(before)
+})
 
-  await terminal.next('npm run build')
-  await terminal.next('debros node')
-  await terminal.next('nginx')
+test('tutorial - deploys on three hosts, with a certificate', async () => {
+  await laptop.run(block('openssl'))
+  for (const i of network.hosts.keys()) await startNode(i)
+  await laptop.run(block('DEBROS_DEPLOY_KEY'))
+  await laptop.run(block('npm run logs'))
+  for (const host of network.hosts) await untilServing(host)
+  const ca = readFileSync(join(directory, 'pebble.log'), 'utf8')
+  expect(ca).toContain(`validate w/ HTTP: http://${DOMAIN}:80/`)
+  expect(ca.match(/Issued certificate/g)).toHaveLength(1)
+  await laptop.run(`test "$(curl -sw '%{redirect_url}' http://${DOMAIN}/a)" = ${SITE}/a`)
+  const page = await visit(SITE)
+  await button(page, 'Continue').waitFor()
+  await screenshot(page, 'sign-in')
+})
 
+test('tutorial - users work together, offline and through a migration', async () => {
   // Two users work together.
   const anna = await signUp(SITE, 'anna')
   for (const name of ['Website', 'Mountain retreat']) await enter(anna, 'New team', name)
@@ -213,12 +309,12 @@ test('tutorial - from an empty folder to a deployed app', { timeout: TIMEOUT_MS 
   await ben.context().setOffline(false)
   await hasPhoto(anna)
 
-  await terminal.next('db:generate')
+  edit('board/src/schema.ts', 'title: text().notNull(),', '$& notes: text(),')
+  await laptop.run(block('db:generate'))
   expect(await query(anna, 'SELECT DISTINCT notes FROM tasks')).toMatchObject({ rows: [[null]] })
   await addTask(ben, 'Ask everyone about allergies')
   await card(anna, 'allergies').waitFor()
 
-  await terminal.next('kill -9')
   await addTask(anna, 'Plan the roadmap workshop for Friday morning')
   await addTask(anna, 'Get the budget approved', 'Done')
   await addTask(ben, 'Buy train tickets')
@@ -252,7 +348,7 @@ test('tutorial - from an empty folder to a deployed app', { timeout: TIMEOUT_MS 
   expect((await query(cleo, 'SELECT * FROM auth_session')).error).toMatch(/rule/)
   expect(await query(cleo, 'SELECT 1', false)).toMatchObject({ status: 401 })
   await button(cleo, 'Sign out').click()
-  await button(cleo, 'Send code').waitFor()
+  await button(cleo, 'Create account').waitFor()
 
   // A removed member learns that his pending write was rejected.
   await ben.context().setOffline(true)
@@ -273,9 +369,103 @@ test('tutorial - from an empty folder to a deployed app', { timeout: TIMEOUT_MS 
   // An expired session leads back to the sign-in form.
   await ben.context().clearCookies()
   await ben.reload({ waitUntil: 'commit' })
-  await button(ben, 'Send code').waitFor()
-
-  await terminal.next('wait')
-  expect(await busyPorts()).toEqual([])
-  expect(blocks).toEqual([])
+  await button(ben, 'Create account').waitFor()
 })
+
+test('tutorial - only the owner of an address gets an account, and a rotation only signs out', async () => {
+  const dora = { email: 'dora@example.org', name: 'Dora', password: 'chosen by another' }
+  expect(post('/api/auth/sign-up/email', dora)).toBe(400)
+  expect(post('/api/auth/email-otp/reset-password', { ...dora, otp: '0000000000' })).toBe(400)
+  const page = await signUp(SITE, 'dora')
+  expect(post('/api/auth/sign-in/email', dora)).toBe(401)
+  await laptop.run('debros deploy secret rotate BETTER_AUTH_SECRETS')
+  await page.reload({ waitUntil: 'commit' })
+  await signIn(page, 'dora')
+
+  // The nodes share one limit, which spares the reads.
+  const statuses = Array.from({ length: 11 }, (_, i) => {
+    network.resolveFirst(i)
+    return post('/api/auth/sign-in/email-otp', { ...dora, otp: '0' })
+  })
+  expect(statuses.at(-1)).toBe(429)
+  for (let i = 0; i < 110; i++) expect(await valuesOf(page, 'SELECT 1')).toEqual([1])
+})
+
+test('tutorial - the webhook and the schedule', async () => {
+  expect(webhook({})).toBe(404)
+  // From here on, the digest is sent every minute, and a trigger records each tick.
+  edit('board/debros.json', '0 7 * * *', '* * * * *')
+  await laptop.run('npm run db:generate -- --custom --name ticks')
+  writeFileSync(
+    globSync(join(directory, 'board/migrations/*_ticks.sql'))[0]!,
+    `CREATE TABLE ticks (time INTEGER);
+     CREATE TRIGGER tick AFTER INSERT ON digests BEGIN INSERT INTO ticks VALUES (new.sent); END;
+     INSERT INTO debros_rules (on_table, action, allow) VALUES ('ticks', 'read', '1');`,
+  )
+  await laptop.run(`debros deploy; echo ${WEBHOOK_SECRET} | debros deploy secret set WEBHOOK_SECRET`)
+  const anna = await signIn(await visit(SITE), 'anna')
+  const [team, otherTeam] = await valuesOf(anna, 'SELECT id FROM teams ORDER BY name')
+  const task = { id: 'first', team, title: 'From outside' }
+  expect([webhook(task, { secret: 'wrong' }), webhook(task, { time: 1 }), post('/api/tasks', task)]).toEqual([
+    401, 401, 401,
+  ])
+  expect(
+    [null, 'x'.repeat(5_000), { ...task, team: 'none' }, task, task, { ...task, team: otherTeam }].map(
+      (body) => webhook(body),
+    ),
+  ).toEqual([400, 413, 422, 200, 200, 422])
+  await card(anna, 'From outside').waitFor()
+})
+
+const FAULTS = ['killed', 'cut off'].flatMap((fault) => [0, 1, 2].map((i) => [i, fault] as const))
+
+test.each(FAULTS)('tutorial - the app works while host %i is %s', async (i, fault) => {
+  const [host, name, isKilled] = [network.hosts[i]!, `${fault.replace(' ', '-')}-${i}`, fault === 'killed']
+  // Everyone tries a killed host first. A silent one comes last, as with health-checked DNS; the next test has it first.
+  network.resolveFirst(isKilled ? i : i + 1)
+  await laptop.run('debros logs --follow & logs=$!')
+  const anna = await signIn(await visit(SITE), 'anna')
+  await anna.waitForFunction('navigator.serviceWorker.controller')
+  await anna.context().setOffline(true)
+  await anna.reload()
+  await addTask(anna, `Offline ${name}`)
+  await hasStatus(anna, 'Offline · 1 pending')
+  const page = await newPage()
+
+  if (isKilled) nodes[i]!.signal('SIGKILL')
+  const heal = isKilled ? () => startNode(i) : cutOff(host)
+  const tickMs = Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS
+  await measure(`${name}: first response`, page.goto(SITE, { waitUntil: 'commit' }))
+  await withCode(page, 'Create account', name, PASSWORD)
+  await withCode(await visit(SITE), 'Reset password', 'ben', `password ${name}`)
+  await anna.context().setOffline(false)
+  await hasStatus(anna, 'Synced')
+  const teams = await valuesOf(anna, `SELECT team FROM tasks WHERE title = 'Offline ${name}'`)
+  expect(teams).toHaveLength(1)
+  expect(webhook({ id: name, team: teams[0], title: `Webhook ${name}` })).toBe(200)
+  await card(anna, `Webhook ${name}`).waitFor()
+  const ticks = (): Promise<number[]> => valuesOf(anna, 'SELECT time FROM ticks ORDER BY time')
+  await expect.poll(ticks, { timeout: 2 * MINUTE_MS, interval: 1_000 }).toContain(tickMs)
+  const times = await ticks()
+  expect(times).toEqual(times.map((_, n) => times[0]! + n * MINUTE_MS))
+  await laptop.run('kill $logs')
+  await heal()
+  await untilServing(host)
+})
+
+test('tutorial - browsers eventually leave an address whose packets vanish', async () => {
+  network.resolveFirst(0)
+  const [open, fresh] = [await signUp(SITE, 'emil'), await newPage()]
+  await enter(open, 'New team', 'Patience')
+  await expect.poll(() => valuesOf(open, 'SELECT name FROM teams')).toEqual(['Patience'])
+  for (const page of [open, fresh]) page.setDefaultTimeout(6 * MINUTE_MS)
+  cutOff(network.hosts[0]!)
+  await addTask(open, 'Wait')
+  await open.getByRole('status').getByText('Synced').waitFor({ state: 'detached' })
+  await Promise.all([
+    measure('vanished: first response', fresh.goto(SITE, { waitUntil: 'commit' })),
+    measure('vanished: an open tab has synced', hasStatus(open, 'Synced')),
+  ])
+})
+
+test('tutorial - every block has run', () => expect([...unused]).toEqual([]))

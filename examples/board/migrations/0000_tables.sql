@@ -51,6 +51,14 @@ CREATE TABLE `auth_jwks` (
 	`crv` text
 );
 --> statement-breakpoint
+CREATE TABLE `auth_rate_limit` (
+	`id` text PRIMARY KEY NOT NULL,
+	`key` text NOT NULL,
+	`count` integer NOT NULL,
+	`lastRequest` integer NOT NULL
+);
+--> statement-breakpoint
+CREATE UNIQUE INDEX `auth_rate_limit_key_unique` ON `auth_rate_limit` (`key`);--> statement-breakpoint
 CREATE TABLE `auth_session` (
 	`id` text PRIMARY KEY NOT NULL,
 	`createdAt` integer NOT NULL,
@@ -84,4 +92,8 @@ CREATE TABLE `auth_verification` (
 	`expiresAt` integer NOT NULL
 );
 --> statement-breakpoint
-CREATE INDEX `auth_verification_identifier` ON `auth_verification` (`identifier`);
+CREATE INDEX `auth_verification_identifier` ON `auth_verification` (`identifier`);--> statement-breakpoint
+CREATE TABLE `digests` (
+	`email` text PRIMARY KEY NOT NULL,
+	`sent` integer NOT NULL
+);

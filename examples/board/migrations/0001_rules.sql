@@ -2,7 +2,7 @@
 PRAGMA debros_foreign_keys = ON;
 
 -- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
--- claim('email') is a verified address: logins.json rejects other tokens.
+-- claim('email') is a verified address: debros.json rejects other tokens.
 -- Rules also check types and sizes, because rows sync to other people's devices. length() would stop at a NUL.
 INSERT INTO debros_rules (on_table, action, allow) VALUES
   ('teams', 'read', 'id IN (SELECT team FROM members WHERE email = claim(''email''))'),

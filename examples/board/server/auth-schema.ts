@@ -63,3 +63,10 @@ export const jwks = sqliteTable('auth_jwks', {
   alg: text(),
   crv: text(),
 })
+
+export const rateLimit = sqliteTable('auth_rate_limit', {
+  id: text().primaryKey(),
+  key: text().notNull().unique(),
+  count: integer().notNull(),
+  lastRequest: integer().notNull(),
+})

@@ -4,15 +4,15 @@ import { drizzle } from 'debros/drizzle'
 import { useFile, useLive, useReplica, useSyncStatus } from 'debros/react'
 import { and, eq, getTableColumns } from 'drizzle-orm'
 import { useEffect, useState } from 'react'
+import { namespace } from '../debros.json'
 import { members, tasks, teams } from './schema.ts'
 import { getAccessToken, type User } from './session.ts'
 
 export type Data = ReturnType<typeof useData>
 export type Task = typeof tasks.$inferInsert
 
-const client = newClient({ appName: 'board', url: location.origin, getAccessToken })
-// Photos are fetched when they are shown, and then cached.
-const { photo, ...synced } = getTableColumns(tasks)
+const client = newClient({ appName: namespace, url: location.origin, getAccessToken })
+const { photo, ...synced } = getTableColumns(tasks) // photos are fetched when shown, and then cached
 const tables = ['teams', 'members', { name: 'tasks', columns: Object.values(synced).map(({ name }) => name) }]
 
 export const useLocal = (user: User) => useReplica(client, { tables, owner: user.id })

@@ -1,15 +1,15 @@
 import { emailOTPClient, jwtClient } from 'better-auth/client/plugins'
 import { createAuthClient } from 'better-auth/react'
+import { namespace } from '../debros.json'
 
 export type User = { id: string; email: string }
-
 export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()] })
 /** Remembered so that the app opens offline. The credential is an HttpOnly cookie. */
 export const user: User | null = JSON.parse(localStorage.getItem('user') ?? 'null')
 addEventListener('storage', ({ key }) => key === 'user' && location.reload())
 
 export function setUser(next: User | null): void {
-  localStorage.setItem('user', JSON.stringify(next && { id: `board:${next.id}`, email: next.email }))
+  localStorage.setItem('user', JSON.stringify(next && { id: `${namespace}:${next.id}`, email: next.email }))
   location.reload()
 }
 

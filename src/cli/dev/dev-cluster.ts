@@ -56,7 +56,7 @@ export class DevCluster {
     const { dataDir } = this.#init
     const secretFile = join(dataDir, 'cluster.secret')
     const nodes = planDevCluster(this.#init, secretFile, existsSync)
-    await checkPorts(nodes)
+    await checkPorts(nodes, this.#init.app && '"devPort" in debros.json')
     await createClusterSecret(secretFile)
 
     const width = Math.max(...nodes.map(({ name }) => name.length))

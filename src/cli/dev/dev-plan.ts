@@ -100,7 +100,7 @@ export function commandLine(words: readonly string[]): string {
 }
 
 /** Checks the ports before anything is started. Error `PORT_IN_USE`, naming all ports that are taken. */
-export async function checkPorts(nodes: readonly DevNode[]): Promise<void> {
+export async function checkPorts(nodes: readonly DevNode[], setting?: string): Promise<void> {
   const uses = nodes.flatMap(({ name, httpPort, raftPort, p2pPort, gatewayPort, wsPort }) => [
     { port: httpPort, what: `HTTP API of ${name}`, option: '--http-port' },
     { port: raftPort, what: `node-to-node listener of ${name}`, option: '--raft-port' },
@@ -121,7 +121,7 @@ export async function checkPorts(nodes: readonly DevNode[]): Promise<void> {
   const free = await Promise.all(uses.map(({ port }) => isFree(port)))
   const taken = uses.filter((_, i) => !free[i])
   if (taken.length === 0) return
-  const lines = taken.map(({ port, what, option }) => `  ${port}, for the ${what} (${option})`)
+  const lines = taken.map(({ port, what, option }) => `  ${port}, for the ${what} (${setting ?? option})`)
   throw new DebrosError(
     'PORT_IN_USE',
     `these ports are in use by other programs:\n${lines.join('\n')}\nStop those programs, or choose other ports.`,

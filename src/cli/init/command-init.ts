@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { commandLine } from '../dev/dev-plan.ts'
+import { projectFiles } from './project-files.ts'
 import { ownTarball, readTarball } from './tarball.ts'
-import { readTemplate } from './template.ts'
 
 const HELP = `
 Examples:
@@ -26,7 +26,7 @@ export function addInitCommand({ program, io }: CommandContext): void {
       if (dir === '' || (existsSync(dir) && !(statSync(dir).isDirectory() && isEmpty())))
         throw new DebrosError('INPUT_INVALID', `"${dir}" is not an empty directory; choose a new name`)
       const tarball = await (options.package === undefined ? ownTarball() : readTarball(options.package))
-      writeAll(dir, [...readTemplate(), ['vendor/debros.tgz', tarball]])
+      writeAll(dir, [...(await projectFiles(dir)), ['vendor/debros.tgz', tarball]])
       io.out(`Created a task board. Start it with Node 22.12 or newer:\n\n  ${commandLine(['cd', dir])}`)
       io.out('  npm install\n  npm run dev')
     })

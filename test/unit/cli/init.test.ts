@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
@@ -34,6 +34,31 @@ test('init - writes a project that depends on its own tarball, even into a new r
   expect(JSON.parse(read('package.json')).dependencies.debros).toBe('file:vendor/debros.tgz')
   expect(read('vendor/debros.tgz')).toBe(readFileSync(tarball, 'latin1'))
   expect(read('.gitignore')).toContain('/data/')
+})
+
+async function projectIn(dir: string) {
+  await debros(['init', dir, '--package', await tarballOf('debros')])
+  return JSON.parse(readFileSync(join(dir, 'debros.json'), 'utf8'))
+}
+
+test.each([
+  ['shop', 'shop'],
+  ['My Café.v2', 'my-cafe-v2'],
+  ['2048', 'app-2048'],
+  ['default', 'app-default'],
+  ['wallet', 'app-wallet'],
+  ['_system', 'app-_system'],
+  ['商店', 'app'],
+  ['x'.repeat(40), 'x'.repeat(32)],
+])('init - the folder %s gets the namespace %s', async (folder, namespace) => {
+  expect(await projectIn(join(temporaryDirectory(), folder))).toMatchObject({ namespace })
+})
+
+test("init - avoids a neighbour's ports, although it is not running", async () => {
+  const dir = join(temporaryDirectory(), 'shop')
+  const { devPort } = await projectIn(dir)
+  renameSync(dir, `${dir}-old`)
+  expect(Math.abs((await projectIn(dir)).devPort - devPort)).toBeGreaterThanOrEqual(50)
 })
 
 test('init - leaves existing files alone', async () => {
@@ -75,6 +100,6 @@ test.each([
   expect(setUser).toHaveBeenCalledTimes(signOuts)
 })
 
-test.each(['server/auth.ts', 'logins.json'])('init - the Better Auth recipe shows the tested %s', (path) => {
+test.each(['server/auth.ts', 'debros.json'])('init - the Better Auth recipe shows the tested %s', (path) => {
   expect(documentText('docs/auth.md')).toContain(template.get(path))
 })

@@ -1,0 +1,16 @@
+/** Runs on every node. Its SQL bypasses row-level security. */
+import type { AppServer } from 'debros/client'
+import { createAuth } from './auth.ts'
+import { sendDigests } from './digest.ts'
+import { receiveTask } from './webhook.ts'
+
+let auth: ReturnType<typeof createAuth> | undefined
+
+export default {
+  fetch(request, env) {
+    if (new URL(request.url).pathname === '/api/tasks') return receiveTask(request, env)
+    auth ??= createAuth(env)
+    return auth.handler(request)
+  },
+  scheduled: sendDigests,
+} satisfies AppServer
