@@ -90,6 +90,7 @@ afterEach(async ({ task }) => {
       console.log(await page.innerText('body', { timeout: 2_000 }).catch(String))
   }
   for (const context of browser.contexts()) await context.close()
+  network.changeClientAddress()
 })
 
 afterAll(async () => {
@@ -102,7 +103,7 @@ afterAll(async () => {
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 const card = (page: Page, title: string) => page.getByRole('article').filter({ hasText: title })
 const column = (page: Page, name: string) => page.getByRole('region', { name })
-const hasStatus = (page: Page, text: string) => page.getByRole('status').getByText(text).waitFor()
+const hasStatus = (page: Page, text: string | RegExp) => page.getByRole('status').getByText(text).waitFor()
 const hasPhoto = (page: Page) =>
   page.waitForFunction('document.querySelector("img.photo")?.naturalWidth === 900')
 
@@ -149,9 +150,9 @@ async function withCode(page: Page, mode: string, name: string, password?: strin
 const signUp = async (url: string, name: string, device = DESKTOP) =>
   withCode(await visit(url, device), 'Create account', name, PASSWORD)
 
-async function signIn(page: Page, name: string) {
+async function signIn(page: Page, name: string, password = PASSWORD) {
   await page.getByLabel('Email').fill(`${name}@example.org`)
-  await enter(page, 'Password', PASSWORD)
+  await enter(page, 'Password', password)
   await hasStatus(page, 'Synced')
   return page
 }
@@ -162,7 +163,7 @@ function post(path: string, body: unknown, headers: string[] = []) {
   const request = commandLine([...args, '-d', JSON.stringify(body), SITE + path])
   return Number(
     network.laptop.run(
-      `curl -sS -m 60 --noproxy '*' --cacert root.pem -o /dev/null -w '%{http_code}' ${request}`,
+      `curl -sS -m 60 --connect-timeout 8 --noproxy '*' --cacert root.pem -o /dev/null -w '%{http_code}' ${request}`,
     ),
   )
 }
@@ -232,6 +233,7 @@ test('tutorial - two projects in development, side by side', async () => {
   await enter(developer, 'New team', 'Trial')
   await addTask(developer, 'Try it')
   await expect.poll(() => valuesOf(developer, 'SELECT title FROM tasks')).toEqual(['Try it'])
+  expect(await query(developer, 'SELECT 1', false)).toMatchObject({ status: 401 })
   for (const file of ['data/dev/cluster.secret', 'dist/server/index.js'])
     expect(await developer.evaluate(`fetch('/${file}').then(({ status }) => status)`)).toBe(403)
 
@@ -301,7 +303,7 @@ test('tutorial - users work together, offline and through a migration', async ()
   await column(ben, 'In progress').getByLabel('Attach a photo').setInputFiles(photo)
   await addTask(ben, 'Scout the sunrise hike', 'In progress')
   await ben.reload()
-  await hasStatus(ben, 'Offline · 1 pending')
+  await hasStatus(ben, /Offline · \d pending/) // a reload may forget the latest confirmations
   await hasPhoto(ben)
   expect(await ben.getByRole('alert').allInnerTexts()).toEqual([])
   await screenshot(ben, 'phone')
@@ -378,9 +380,13 @@ test('tutorial - only the owner of an address gets an account, and a rotation on
   expect(post('/api/auth/email-otp/reset-password', { ...dora, otp: '0000000000' })).toBe(400)
   const page = await signUp(SITE, 'dora')
   expect(post('/api/auth/sign-in/email', dora)).toBe(401)
+  const second = await withCode(await visit(SITE), 'Reset password', 'dora', `new ${PASSWORD}`)
+  expect(await query(page, 'SELECT 1')).toMatchObject({ status: 401 })
+  network.changeClientAddress()
+  expect(post('/api/auth/sign-in/email', { ...dora, password: PASSWORD })).toBe(401)
   await laptop.run('debros deploy secret rotate BETTER_AUTH_SECRETS')
-  await page.reload({ waitUntil: 'commit' })
-  await signIn(page, 'dora')
+  expect(await query(second, 'SELECT 1')).toMatchObject({ status: 401 })
+  const third = await signIn(await visit(SITE), 'dora', `new ${PASSWORD}`)
 
   // The nodes share one limit, which spares the reads.
   const statuses = Array.from({ length: 11 }, (_, i) => {
@@ -388,7 +394,7 @@ test('tutorial - only the owner of an address gets an account, and a rotation on
     return post('/api/auth/sign-in/email-otp', { ...dora, otp: '0' })
   })
   expect(statuses.at(-1)).toBe(429)
-  for (let i = 0; i < 110; i++) expect(await valuesOf(page, 'SELECT 1')).toEqual([1])
+  for (let i = 0; i < 110; i++) expect(await valuesOf(third, 'SELECT 1')).toEqual([1])
 })
 
 test('tutorial - the webhook and the schedule', async () => {
@@ -421,10 +427,10 @@ const FAULTS = ['killed', 'cut off'].flatMap((fault) => [0, 1, 2].map((i) => [i,
 
 test.each(FAULTS)('tutorial - the app works while host %i is %s', async (i, fault) => {
   const [host, name, isKilled] = [network.hosts[i]!, `${fault.replace(' ', '-')}-${i}`, fault === 'killed']
-  // Everyone tries a killed host first. A silent one comes last, as with health-checked DNS; the next test has it first.
-  network.resolveFirst(isKilled ? i : i + 1)
-  await laptop.run('debros logs --follow & logs=$!')
-  const anna = await signIn(await visit(SITE), 'anna')
+  network.resolveFirst(i)
+  const anna = await newPage()
+  expect(await (await anna.goto(SITE))?.serverAddr()).toMatchObject({ ipAddress: host.address })
+  await signIn(anna, 'anna')
   await anna.waitForFunction('navigator.serviceWorker.controller')
   await anna.context().setOffline(true)
   await anna.reload()
@@ -436,15 +442,17 @@ test.each(FAULTS)('tutorial - the app works while host %i is %s', async (i, faul
   const heal = isKilled ? () => startNode(i) : cutOff(host)
   const tickMs = Math.ceil(Date.now() / MINUTE_MS) * MINUTE_MS
   await measure(`${name}: first response`, page.goto(SITE, { waitUntil: 'commit' }))
+  await laptop.run('debros logs --follow & logs=$!') // the first one may be waiting for the silent host
   await withCode(page, 'Create account', name, PASSWORD)
-  await withCode(await visit(SITE), 'Reset password', 'ben', `password ${name}`)
   await anna.context().setOffline(false)
-  await hasStatus(anna, 'Synced')
-  const teams = await valuesOf(anna, `SELECT team FROM tasks WHERE title = 'Offline ${name}'`)
+  anna.setDefaultTimeout(2 * MINUTE_MS)
+  await measure(`${name}: offline write synced`, hasStatus(anna, 'Synced'))
+  const other = await withCode(await visit(SITE), 'Reset password', 'anna', PASSWORD)
+  const teams = await valuesOf(other, `SELECT team FROM tasks WHERE title = 'Offline ${name}'`)
   expect(teams).toHaveLength(1)
   expect(webhook({ id: name, team: teams[0], title: `Webhook ${name}` })).toBe(200)
-  await card(anna, `Webhook ${name}`).waitFor()
-  const ticks = (): Promise<number[]> => valuesOf(anna, 'SELECT time FROM ticks ORDER BY time')
+  await card(other, `Webhook ${name}`).waitFor()
+  const ticks = (): Promise<number[]> => valuesOf(other, 'SELECT time FROM ticks ORDER BY time')
   await expect.poll(ticks, { timeout: 2 * MINUTE_MS, interval: 1_000 }).toContain(tickMs)
   const times = await ticks()
   expect(times).toEqual(times.map((_, n) => times[0]! + n * MINUTE_MS))
@@ -453,12 +461,11 @@ test.each(FAULTS)('tutorial - the app works while host %i is %s', async (i, faul
   await untilServing(host)
 })
 
-test('tutorial - browsers eventually leave an address whose packets vanish', async () => {
+test('tutorial - browsers leave an address whose packets vanish', async () => {
   network.resolveFirst(0)
   const [open, fresh] = [await signUp(SITE, 'emil'), await newPage()]
   await enter(open, 'New team', 'Patience')
   await expect.poll(() => valuesOf(open, 'SELECT name FROM teams')).toEqual(['Patience'])
-  for (const page of [open, fresh]) page.setDefaultTimeout(6 * MINUTE_MS)
   cutOff(network.hosts[0]!)
   await addTask(open, 'Wait')
   await open.getByRole('status').getByText('Synced').waitFor({ state: 'detached' })

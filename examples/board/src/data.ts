@@ -10,7 +10,6 @@ import { getAccessToken, type User } from './session.ts'
 
 export type Data = ReturnType<typeof useData>
 export type Task = typeof tasks.$inferInsert
-
 const client = newClient({ appName: namespace, url: location.origin, getAccessToken })
 const { photo, ...synced } = getTableColumns(tasks) // photos are fetched when shown, and then cached
 const tables = ['teams', 'members', { name: 'tasks', columns: Object.values(synced).map(({ name }) => name) }]

@@ -3,7 +3,8 @@ import { createAuthClient } from 'better-auth/react'
 import { namespace } from '../debros.json'
 
 export type User = { id: string; email: string }
-export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()] })
+const timeout = 10_000 // on a connection to a lost machine, a request would wait for minutes
+export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()], fetchOptions: { timeout } })
 /** Remembered so that the app opens offline. The credential is an HttpOnly cookie. */
 export const user: User | null = JSON.parse(localStorage.getItem('user') ?? 'null')
 addEventListener('storage', ({ key }) => key === 'user' && location.reload())

@@ -78,6 +78,10 @@ export async function startNetwork(directory: string) {
     `-d '${JSON.stringify({ host: DOMAIN, addresses: hosts.map(({ address }) => address) })}' ${LAPTOP}:8055/add-a`,
   )
 
+  // Added in advance, because Chromium aborts its requests when it sees a new address.
+  const spare = Array.from({ length: 30 }, (_, i) => `10.0.0.${101 + i}`)
+  laptop.run(spare.map((address) => `ip addr add ${address}/24 dev lan`).join(';'))
+
   return {
     laptop,
     hosts,
@@ -91,6 +95,8 @@ export async function startNetwork(directory: string) {
       for (const call of ['clear-a', 'add-a'])
         curl(`-d '${JSON.stringify({ host: DOMAIN, addresses })}' ${LAPTOP}:8055/${call}`)
     },
+    /** Sign-in attempts are limited per address. */
+    changeClientAddress: () => laptop.run(`ip route replace 10.0.0.0/29 dev lan src ${spare.shift()}`),
     stop: () => Promise.all(children.map((child) => endProcess(child, 'SIGKILL'))),
   }
 }
