@@ -124,9 +124,13 @@ async function newPage(device = DESKTOP) {
   return page.on('dialog', (dialog) => dialog.accept())
 }
 
+/** Wait for this before signing in: a service worker can miss a page that reloads while it activates. */
+const isCached = (page: Page) => page.waitForFunction('navigator.serviceWorker.controller')
+
 async function visit(url: string, device = DESKTOP) {
   const page = await newPage(device)
   await page.goto(url)
+  if (url === SITE) await isCached(page)
   return page
 }
 
@@ -297,7 +301,6 @@ test('tutorial - users work together, offline and through a migration', async ()
   const camera = await browser.newPage()
   await camera.setContent(LANDSCAPE)
   const photo = { name: 'ridge.png', mimeType: 'image/png', buffer: await camera.locator('svg').screenshot() }
-  await ben.waitForFunction('navigator.serviceWorker.controller')
   await ben.context().setOffline(true)
   await ben.reload()
   await column(ben, 'In progress').getByLabel('Attach a photo').setInputFiles(photo)
@@ -430,8 +433,8 @@ test.each(FAULTS)('tutorial - the app works while host %i is %s', async (i, faul
   network.resolveFirst(i)
   const anna = await newPage()
   expect(await (await anna.goto(SITE))?.serverAddr()).toMatchObject({ ipAddress: host.address })
+  await isCached(anna)
   await signIn(anna, 'anna')
-  await anna.waitForFunction('navigator.serviceWorker.controller')
   await anna.context().setOffline(true)
   await anna.reload()
   await addTask(anna, `Offline ${name}`)
