@@ -58,7 +58,9 @@ export async function renewCertificate(
       const hasOtherCa = issued !== undefined && issued.directoryUrl !== directoryUrl
       return { issued: next, retryMs: Date.now() + (hasOtherCa ? 48 * 60 : 1) * MINUTE_MS }
     } catch (error) {
-      const problem = errorMessage(error)
+      // The library loses the cause if there was no response.
+      const problem =
+        error instanceof TypeError ? `no valid response from ${directoryUrl}` : errorMessage(error)
       logger.error(
         { host, error: problem },
         'ordering a TLS certificate failed; check DNS and port 80. It will be retried',
@@ -82,7 +84,8 @@ async function order(
   if (account.value === undefined) await records.swap('acme account', account.version, accountKey)
   const key = await newKey()
   const [, csr] = await acme.crypto.createCsr({ altNames: [host] }, key)
-  acme.axios.defaults.timeout = MINUTE_MS
+  // The library's retries would outlive the lock, and hide a rate limit behind a timeout.
+  Object.assign(acme.axios.defaults, { timeout: MINUTE_MS, acmeSettings: { retryMaxAttempts: 0 } })
   const cert = await new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 }).auto({
     csr,
     termsOfServiceAgreed: true,

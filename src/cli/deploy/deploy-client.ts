@@ -12,6 +12,7 @@ const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
 /** Starting the new version on all nodes takes the longest. */
 const CALL_MS = 120_000
+const READ_MS = 20_000
 /** Repeating these could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set(['deploy', 'rollback', 'activate', 'secret'])
 
@@ -93,7 +94,7 @@ export class DeployClient {
         headers: { authorization: `Bearer ${this.#key}` },
         body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),
         redirect: 'manual',
-        signal: AbortSignal.timeout(CALL_MS),
+        signal: AbortSignal.timeout(name === 'logs' || name === 'list' ? READ_MS : CALL_MS),
       })
       const body = response.json()
       return { status: response.status, body: Object(await (response.ok ? body : body.catch(() => ({})))) }
