@@ -14,6 +14,7 @@ import { freePorts } from './free-ports.ts'
 
 /** The options that differ between nodes. */
 type OwnOption =
+  | 'hosting'
   | 'clusterSecret'
   | 'counters'
   | 'dataDir'
