@@ -128,10 +128,9 @@ test('recovery - one survivor leads alone with all it has; the others join it ag
   expect([await exists(file), await exists(file.replace('.json', '.info'))]).toEqual([false, true])
   await write(alone, 20)
 
-  // The old members return, which once were a majority.
-  await cluster.restart(1)
-  await cluster.restart(2)
+  // The old members return, which once were a majority. Together, they could elect a leader before the survivor responds.
   for (const position of [1, 2]) {
+    await cluster.restart(position)
     const { cluster: service, apiUrl } = nodeAt(cluster, position)
     await expect.poll(() => service.detached?.reason, WAIT).toBe('superseded')
     expect(service.detached?.message).toContain(`recovered by hand as cluster ${status.clusterId}`)
