@@ -101,6 +101,9 @@ export class Hosting extends BackgroundJob implements HttpFront {
     this.#jobs.add(name)
     const failed = async (error: unknown): Promise<void> => {
       app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
+      // Without a certificate, nobody can read the app's log.
+      if (job === 'certificate')
+        app.node.logger.warn({ error: errorMessage(error) }, 'cannot order a TLS certificate yet')
       await pause(JOB_RETRY_MS, this.signal)
     }
     void work()
