@@ -79,6 +79,7 @@ export {
   missing as readSync,
   missing as runInNewContext,
   missing as setFlagsFromString,
+  missing as statfsSync,
   missing as unlinkSync,
   missing as write,
   missing as writeSync,
