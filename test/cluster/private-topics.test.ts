@@ -91,7 +91,9 @@ test('private topics - the outbox needs both the rule for the rows and that for 
   expect((await eve.pubsub().history('team/2')).messages).toHaveLength(1)
 })
 
-test('private topics - a removed member gets nothing that is published a second later', async () => {
+test('private topics - a removed member gets nothing that is published a second later', {
+  tags: 'ci',
+}, async () => {
   const heard = collect(await (await user('cy')).pubsub().subscribe('team/1'))
   await admin.pubsub().publish('team/1', 'before')
   await expect.poll(heard.texts).toEqual(['before'])
@@ -129,7 +131,9 @@ async function shopper(shop: number) {
   return { client, replica, renew }
 }
 
-test('a new token - everything open follows its claims, and a routine renewal resets nothing', async () => {
+test('a new token - everything open follows its claims, and a routine renewal resets nothing', {
+  tags: 'ci',
+}, async () => {
   const { client, replica, renew } = await shopper(1)
   const topic = collect(await client.pubsub().subscribe('shop/1'))
   const feeds = [
@@ -202,7 +206,9 @@ test.each(['returns a token', 'throws'])(
   },
 )
 
-test('private topics - a member keeps her subscription when the right is withdrawn', async () => {
+test('private topics - a member keeps her subscription when the right is withdrawn', {
+  tags: 'ci',
+}, async () => {
   await admin.logins().grant('acme:bob', ['rows', 'subscribe'])
   await cluster.converged()
   const heard = collect(await (await user('bob')).pubsub().subscribe('team/1'))
@@ -220,7 +226,7 @@ test('private topics - a rule that fails denies only that name, and a broken one
   await admin.database().query('CREATE TABLE members AS SELECT * FROM kept')
 })
 
-test('private topics - a node that is cut off admits nobody', async () => {
+test('private topics - a node that is cut off admits nobody', { tags: 'ci' }, async () => {
   const position = ((await cluster.leader()) + 1) % 3
   const { identity, pubsub } = cluster.nodes[position].node
   const text = await provider.token('ann', namespace, { shop: 1 })

@@ -36,7 +36,7 @@ async function device(tables) {
   return { network, local: await client.replica({ tables, inMemory: true }) }
 }
 
-test('a first sync - is compressed, and retried after a read timeout', async () => {
+test('a first sync - is compressed, and retried after a read timeout', { tags: 'ci' }, async () => {
   vi.spyOn(Copies.prototype, 'follow').mockRejectedValueOnce(readTooLong(1))
   const { local, network } = await device(['big'])
   expect((await local.query('SELECT sum(length(text)) FROM big')).values).toEqual([[500_000]])
@@ -79,7 +79,9 @@ test('a write - takes parameters, and gets its outcome while another table is st
     })
 })
 
-test("offline - the replica backs off, and an end user's queued writes later share entries", async () => {
+test("offline - the replica backs off, and an end user's queued writes later share entries", {
+  tags: 'ci',
+}, async () => {
   const { local, network } = await device(['notes'])
   const index = async () => (await node.database.execute(['DELETE FROM notes WHERE 0'])).raftIndex
   network.quality = 'off'
