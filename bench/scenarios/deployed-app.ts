@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deployKeyOf, operatorOf } from '../../src/deploy/format/keys.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, spawnTracked, temporaryDirectory } from '../../test/processes/children.ts'
 import { HttpConnection } from '../load/http-connection.ts'
@@ -31,7 +32,6 @@ export const deployedApp: Scenario = {
 async function run(): Promise<Findings> {
   execFileSync('nginx', ['-v'], { stdio: 'ignore' })
   const { buildSync } = await import('esbuild')
-  const { deployKeyOf, operatorOf } = await import(join(ROOT, 'dist/deploy/format/index.js'))
   const cwd = await temporaryDirectory('deployed-app')
   const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text, { mode: 0o600 })
   const [http, raft, p2p, gateway, own, proxy] = await freePorts(6)

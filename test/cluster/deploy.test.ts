@@ -10,6 +10,7 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { STEADY_LEADER } from '../processes/cluster.ts'
 import { ProcessNode } from '../processes/node.ts'
+import { ethereumWallet } from '../wallets.ts'
 
 const SECRET = 'the secret of this test cluster'
 const ORIGIN = 'http://localhost'
@@ -167,8 +168,20 @@ test('deploy - serves files and code, with trustworthy headers and the verified 
   )
   const admin = bearer(/ak_\w+:shop/.exec(issued)[0])
   const otherApp = bearer(deployKeyOf(SECRET, 'other', 1))
-  for (const caller of [{}, signedIn, admin, asOperator, otherApp])
-    expect((await get('/v1/deploy/shop/list', { ...caller, method: 'POST' })).status).toBe(401)
+  const { address, sign } = ethereumWallet()
+  const post = (path: string, body: object) =>
+    json(path, { method: 'POST', body: JSON.stringify({ wallet: address, namespace: 'shop', ...body }) })
+  const grant = { method: 'POST', body: JSON.stringify({ wallet: address, rights: ['admin'] }), ...admin }
+  expect((await fetch(`${nodes[0].url}/console/api/grant`, grant)).status).toBe(200)
+  const { nonce } = await post('/v1/auth/challenge', {})
+  const wallet = bearer((await post('/v1/auth/verify', { nonce, signature: sign(nonce) })).api_key)
+  expect((await get('/v1/auth/whoami', wallet)).status).toBe(200)
+  // A browser may add the operator's cached password to a page's request.
+  const page = { headers: { ...asOperator.headers, origin: ORIGIN } }
+  for (const caller of [{}, signedIn, admin, wallet, asOperator, page, otherApp])
+    for (const call of ['list', 'deploy', 'secret', 'activate'])
+      expect((await get(`/v1/deploy/shop/${call}`, { ...caller, method: 'POST' })).status).toBe(401)
+  expect((await fetch(`${nodes[0].url}/console/api/session`, { ...page, method: 'POST' })).status).toBe(403)
   expect((await fetch(`${nodes[0].url}/db/backup`)).status).toBe(401)
   expect((await fetch(`${nodes[0].url}/db/query?q=SELECT+1&namespace=_deployments`, asOperator)).status).toBe(
     400,
