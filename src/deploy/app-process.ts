@@ -3,9 +3,9 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
 import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
-import { Agent, type RequestOptions } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Pool } from 'undici'
 import { isSingleExecutable } from '../base/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
@@ -29,7 +29,7 @@ export interface AppProcessInit {
 export class AppProcess {
   readonly #child: ChildProcess
   readonly #mask: (text: string) => string
-  readonly connection: Pick<RequestOptions, 'agent' | 'socketPath'>
+  readonly connections: Pool
   /** Resolves with the reason. */
   readonly ended: Promise<string>
 
@@ -69,10 +69,14 @@ export class AppProcess {
       detached: true, // so that Ctrl-C reaches only the node, which first finishes its requests
     })
     const aborting = addAbortListener(signal, () => void this.kill())
-    const agent = new Agent({ keepAlive: true })
     this.#child = child
     this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
-    this.connection = { agent, socketPath: join(directory, APP_FILES.socket) }
+    this.connections = new Pool('http://app', {
+      socketPath: join(directory, APP_FILES.socket),
+      // Each request has its own timeout.
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    })
     let lastOutput = ''
     const print = (line: string): void => {
       const text = this.#mask(line)
@@ -88,7 +92,7 @@ export class AppProcess {
       )
     }).finally(() => {
       aborting[Symbol.dispose]()
-      agent.destroy()
+      void this.connections.destroy()
       return removeDirectory(directory)
     })
   }

@@ -1,14 +1,12 @@
 /** Routes a request for an app's host to its files or its server code. A request is never sent twice. */
-import {
-  type IncomingHttpHeaders,
-  type IncomingMessage,
-  type ServerResponse,
-  request as send,
-} from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { unescape as decodePath } from 'node:querystring'
+import { PassThrough } from 'node:stream'
+import type { Dispatcher } from 'undici'
 import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { errorMessage, hasErrorCode } from '../base/index.ts'
 import { unlessLate } from '../server/http/index.ts'
+import type { AppProcess } from './app-process.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
 import type { AppRelease } from './release.ts'
@@ -24,6 +22,7 @@ const HOP_BY_HOP = new Set([
   'proxy-connection',
   'te',
   'trailer',
+  'transfer-encoding',
   'upgrade',
   'expect',
 ])
@@ -85,42 +84,70 @@ async function forward(
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  const upstream = send({ ...process.connection, method: request.method, path: url + request.url, headers })
-  upstream.on('response', (answer) => relay(app, answer, response))
   // The server allows half-closed connections, so nothing else notices a caller that leaves a quiet stream.
   const onLeft = (): unknown => response.destroy()
-  const { socket } = request
+  const { socket, method = 'GET' } = request
   socket.once('end', onLeft)
-  // Once a response has begun, it reports its own failure: the code may respond without reading the whole body.
-  upstream.on('error', async (error: NodeJS.ErrnoException) => {
-    // Sockets close before the end of a process is reported. The caller's next request must wait for the new one.
-    await unlessLate(process.ended, DYING_MS)
-    if (response.headersSent) return
-    if (error.syscall === 'connect') respondPlain(response, 503, 'the app is restarting')
-    else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
-  })
   response.once('close', () => {
     socket.off('end', onLeft)
-    upstream.destroy()
     request.unpipe().resume()
   })
-  if ((headers['content-length'] ?? headers['transfer-encoding']) === undefined) upstream.end()
-  else request.pipe(upstream)
+  const hasBody = (headers['content-length'] ?? request.headers['transfer-encoding']) !== undefined
+  // undici destroys a body that the code does not read, which must not close the caller's connection.
+  const body = hasBody ? request.pipe(new PassThrough()) : null
+  process.connections.dispatch(
+    { method, path: url + request.url, headers, body, idempotent: false },
+    relayTo(response, app, process),
+  )
 }
 
-function relay({ log }: HostedApp, answer: IncomingMessage, response: ServerResponse): void {
-  if (response.headersSent) return
-  const length = answer.headers['content-length']
-  const headers = without(answer.headers, (name) => name === 'transfer-encoding' || name === 'content-length')
-  // Last, because Node rejects a non-ASCII Content-Disposition that follows it.
-  if (length !== undefined) headers['content-length'] = length
-  try {
-    response.writeHead(answer.statusCode ?? 502, headers)
-    if (length === undefined) response.write('', 'latin1') // sends the head, because a stream may begin with silence
-    answer.on('error', () => response.destroy()).pipe(response)
-  } catch (error) {
-    log.add(`debros: a response is invalid: ${errorMessage(error)}`)
-    response.destroy()
+function relayTo(
+  response: ServerResponse,
+  { log }: HostedApp,
+  { ended }: AppProcess,
+): Dispatcher.DispatchHandler {
+  let phase: 'unsent' | 'sent' | 'responding' | 'done' = 'unsent'
+  return {
+    onRequestStart(upstream) {
+      phase = 'sent'
+      const abort = (): void => {
+        if (phase !== 'done') upstream.abort(new Error('the caller has disconnected'))
+      }
+      if (response.destroyed || response.headersSent) abort()
+      else response.once('close', abort)
+    },
+    onResponseStart(upstream, status, given) {
+      if (response.headersSent) return upstream.abort(new Error('the request has timed out'))
+      phase = 'responding'
+      const length = given['content-length']
+      const headers = without(given, (name) => name === 'content-length')
+      // Last, because Node rejects a non-ASCII Content-Disposition that follows it.
+      if (length !== undefined) headers['content-length'] = String(length)
+      response.writeHead(status, headers)
+      // These may state a length without having a body, which undici reports as an error.
+      if (status === 204 || status === 304) response.end()
+      else if (length === undefined) response.write('', 'latin1') // sends the head, because a stream may begin with silence
+    },
+    onResponseData(upstream, chunk) {
+      if (response.write(chunk)) return
+      upstream.pause()
+      response.once('drain', () => upstream.resume())
+    },
+    onResponseEnd() {
+      phase = 'done'
+      response.end()
+    },
+    async onResponseError(_, error) {
+      if (response.destroyed || response.writableEnded) return
+      if (phase === 'responding') {
+        log.add(`debros: a response is invalid or incomplete: ${errorMessage(error)}`)
+        return void response.destroy()
+      }
+      // Sockets close before the end of a process is reported. The caller's next request must wait for the new one.
+      await unlessLate(ended, DYING_MS)
+      if (phase === 'unsent') respondPlain(response, 503, 'the app is restarting')
+      else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
+    },
   }
 }
 

@@ -1,6 +1,3 @@
-/** Keeps one app on this node at the version that the cluster's state names. */
-import { once } from 'node:events'
-import { get, type IncomingMessage } from 'node:http'
 import type { IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
 import { AppLog } from './app-log.ts'
@@ -215,11 +212,11 @@ export class HostedApp {
     const process = await this.live?.process()
     if (process === undefined) throw new Error('the app has no server code')
     const headers = { host: new URL(url).host, 'x-forwarded-for': '127.0.0.1' }
-    const request = get({ ...process.connection, path: url, headers, signal }).on('error', () => {}) // reported below
-    const response: IncomingMessage = (await once(request, 'response'))[0]
+    const response = await process.connections.request({ method: 'GET', path: url, headers, signal })
+    const decoder = new TextDecoder()
     let text = ''
-    for await (const part of response.setEncoding('utf8')) {
-      text += part
+    for await (const part of response.body) {
+      text += decoder.decode(part, { stream: true })
       if (text.length > KEYS_BYTES_MAX) throw new Error(`the response of ${url} exceeds 256 KiB`)
     }
     if (response.statusCode === 200) return Object(JSON.parse(text))

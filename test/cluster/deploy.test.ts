@@ -78,8 +78,14 @@ function deploy(version: number, { prelude = '', ...settings } = {}) {
       loop() { for (;;); },
       leak() { for (const kept = []; kept.length < 1000; ) kept.push(Buffer.alloc(1e6, 1)); for (;;); },
     }
+    const raw = {
+      large: () => new Response(Buffer.alloc(20e6), { headers: { connection: 'close' } }),
+      unchanged: () => new Response(null, { status: 304, headers: { 'content-length': '5' } }),
+      mirror: ({ body }) => new Response(body),
+      early: () => new Response('too large', { status: 413 }),
+    }
     export default {
-      fetch: async (request, env) => request.headers.has('x-from') ? fetch(request.headers.get('x-from')) : request.url.endsWith('/download') ?
+      fetch: async (request, env) => request.url.includes('/raw/') ? raw[request.url.split('/').pop()](request) : request.headers.has('x-from') ? fetch(request.headers.get('x-from')) : request.url.endsWith('/download') ?
         new Response(Buffer.from('x'), { headers: { 'content-length': '1', 'content-disposition': 'attachment; filename=' + Buffer.from('é日').toString('latin1') } }) :
         Response.json(await routes[request.url.split('/').pop()](request, env), { headers: [['set-cookie', 'a=1'], ['set-cookie', 'b=2']] }),
       async scheduled({ scheduledTime }, { client }, context) {
@@ -186,6 +192,17 @@ test('deploy - serves files and code, with trustworthy headers and the verified 
   expect((await fetch(`${nodes[0].url}/db/query?q=SELECT+1&namespace=_deployments`, asOperator)).status).toBe(
     400,
   )
+})
+
+test('deploy - relays streams, slow downloads, and responses that come before the body', async () => {
+  const large = await get('/api/raw/large')
+  await (await get('/api/raw/large')).body.cancel()
+  expect((await get('/api/raw/unchanged')).status).toBe(304)
+  expect((await get('/api/raw/large', { method: 'HEAD' })).status).toBe(200)
+  const upload = () => ({ method: 'POST', duplex: 'half', body: new Blob([Buffer.alloc(5e6)]).stream() })
+  expect((await (await get('/api/raw/mirror', upload())).bytes()).length).toBe(5e6)
+  expect(await (await get('/api/raw/early', upload())).text()).toBe('too large')
+  expect((await large.bytes()).length).toBe(20e6)
 })
 
 test('deploy - a switch loses no request, and code that throws is not switched to', async () => {
