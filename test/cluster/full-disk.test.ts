@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, rmSync, statfsSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
-import { diagnose } from '../../src/server/console/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 
 const MIB = 2 ** 20

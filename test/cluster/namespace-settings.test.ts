@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { diagnose } from '../../src/server/console/index.ts'
+import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'

@@ -1,10 +1,11 @@
 /** What apps and operators get from rules besides rows: expiry, codes of errors, and findings. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { checkRules } from '../../src/auth/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
+import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { DatabaseCheckups } from '../../src/node/status/database-checkups.ts'
-import { checkRules, diagnose } from '../../src/server/console/index.ts'
 import { compileSqlite, RULED_QUESTIONS, tablesRead } from '../../src/sql/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
 import { TestEngine } from '../unit/sql/support.ts'

@@ -38,6 +38,7 @@ const SEPARATE = [
   'kv/operations',
   'api/access',
   'api/namespaces',
+  'cluster/doctor',
   'backup/format',
   'server/http',
   'server/rqlite',

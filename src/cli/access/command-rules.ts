@@ -1,5 +1,5 @@
 /** `debros rules`: checks row-level security for a caller. */
-import type { TableAccess } from '../../server/console/index.ts'
+import type { TableAccess } from '../../auth/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO } from '../exit-codes.ts'
@@ -36,7 +36,7 @@ export function addRulesCommand(context: CommandContext): void {
     .option('--claim <name=value...>', "claims from the end user's sign-in")
   onCluster(check, context, async (call: CommandCall<CheckOptions>, id?: string) => {
     // Imported here, so that help and invalid command lines do not wait for the servers.
-    const { checkRules, readClaim } = await import('../../server/console/index.ts')
+    const { checkRules, readClaim } = await import('../../auth/index.ts')
     const caller = { id: id ?? '', claims: Object.assign({}, ...(call.options.claim ?? []).map(readClaim)) }
     const checked = await checkRules(call.client.services().database, caller)
     if (call.json) call.io.out(prettyJson(checked))

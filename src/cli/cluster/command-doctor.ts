@@ -10,6 +10,7 @@ import {
   tcpMultiaddr,
 } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
+import type { Finding } from '../../cluster/doctor/index.ts'
 import {
   ConfigError,
   type ConfiguredSecret,
@@ -18,7 +19,6 @@ import {
   readClusterSecret,
   readConfig,
 } from '../../node/config/index.ts'
-import type { Finding } from '../../server/console/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
 import { openClient, reachable } from '../connect/open-client.ts'
@@ -69,7 +69,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   // Without a file, they may be meant for clients alone, which take addresses that nodes reject.
   if (isWrong && options.config !== undefined) return { findings: [settings] }
   // Imported here, so that help and invalid command lines do not wait for the servers.
-  const { backupNotes, diagnose, leftOutOfBackups } = await import('../../server/console/index.ts')
+  const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
   const given = clientConfig(options, io)
   // Without --peers, the file determines which node to examine.
   const asksFile = !isWrong && options.config !== undefined && (options.peers ?? given.url) === undefined

@@ -18,12 +18,13 @@ import type {
   SlowStatement,
   TopicEvent,
 } from '../../api/index.ts'
+import type { TableAccess } from '../../auth/index.ts'
 import type { SqlFailure } from '../../base/index.ts'
 import type { ApplyingEntry } from '../../sql/index.ts'
 import type { Cell } from '../gateway/index.ts'
 import type { OpenConnection } from '../http/index.ts'
 
-export type { Cell }
+export type { Cell, TableAccess }
 
 export type Allowed = true | string
 
@@ -142,21 +143,6 @@ export interface Access {
   readonly providers?: readonly ProviderSummary[]
   /** The audit log. Pages of released versions know it by this name. */
   readonly deeds: readonly AuditEntry[]
-}
-
-/** A restricted caller's access to the rows of a table. */
-export interface TableAccess {
-  readonly table: string
-  /** How many rows the caller sees, of how many. */
-  readonly sees: number
-  readonly rows: number
-  readonly may: readonly string[]
-  /** Rules that are wrong. */
-  readonly problems: readonly string[]
-  /** Rules that scan a table, with the missing indexes. Absent if there are none. */
-  readonly scans?: readonly string[]
-  /** The rules as they were written, by action. */
-  readonly rules: Readonly<Record<string, string>>
 }
 
 export interface RulesAnswer {

@@ -14,6 +14,7 @@ import {
   type TopicEvent,
   toStatement,
 } from '../../api/index.ts'
+import { checkRules, readClaim } from '../../auth/index.ts'
 import { DebrosError, type Events } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvExpectation } from '../../kv/operations/index.ts'
@@ -23,7 +24,6 @@ import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, rawCall } from './call.ts'
-import { checkRules, readClaim } from './check-rules.ts'
 import type { ChangedRow, Result, RulesAnswer, SqlAnswer, TopicLine } from './contract.ts'
 
 /** Statements in one request. */

@@ -1,6 +1,3 @@
-export { backupNotes } from './backup-notes.ts'
-export { checkRules, readClaim } from './check-rules.ts'
 export { type ConsoleInit, createConsole } from './console.ts'
-export type { Result, TableAccess, TransactionAnswer, TransactionRequest } from './contract.ts'
-export { diagnose, type Finding, leftOutOfBackups } from './diagnose.ts'
+export type { Result, TransactionAnswer, TransactionRequest } from './contract.ts'
 export { createSignpost } from './signpost.ts'

@@ -4,11 +4,10 @@ import { z } from 'zod'
 import type { ArchiveService, Checkup } from '../../api/index.ts'
 import { checkNotFuture } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, describeFeatureLevel } from '../../base/index.ts'
+import { backupNotes, diagnose } from '../../cluster/doctor/index.ts'
 import type { HttpReply } from '../http/index.ts'
-import { backupNotes } from './backup-notes.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, check, rawCall } from './call.ts'
 import type { Health, NodeActivity, NodeHistory } from './contract.ts'
-import { diagnose } from './diagnose.ts'
 
 const DATE_MS_MAX = 8.64e15
 

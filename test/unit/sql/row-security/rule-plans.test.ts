@@ -8,7 +8,7 @@ import {
   setUpShapes,
   UNDO_INSERT,
 } from '../../../../bench/rule-shapes.ts'
-import { checkRules } from '../../../../src/server/console/index.ts'
+import { checkRules } from '../../../../src/auth/index.ts'
 import { TestEngine } from '../support.ts'
 
 let db: TestEngine

@@ -1,11 +1,25 @@
 /** Reports what row-level security lets a caller see and do. Read-only. */
-import type { Claims } from '../../api/access/index.ts'
-import type { DatabaseService, ReadOptions } from '../../api/index.ts'
-import { parseWallet } from '../../auth/index.ts'
-import { sqlFailed } from '../../base/index.ts'
-import type { SqlResult } from '../../sql/index.ts'
-import { quoteIdentifier, type RowCaller, stringExpression, tryRules } from '../../sql/portable/index.ts'
-import type { TableAccess } from './contract.ts'
+import type { Claims } from '../api/access/index.ts'
+import type { DatabaseService, ReadOptions } from '../api/index.ts'
+import { sqlFailed } from '../base/index.ts'
+import type { SqlResult } from '../sql/index.ts'
+import { quoteIdentifier, type RowCaller, stringExpression, tryRules } from '../sql/portable/index.ts'
+import { parseWallet } from './wallets/wallet.ts'
+
+/** A restricted caller's access to the rows of a table. */
+export interface TableAccess {
+  readonly table: string
+  /** How many rows the caller sees, of how many. */
+  readonly sees: number
+  readonly rows: number
+  readonly may: readonly string[]
+  /** Rules that are wrong. */
+  readonly problems: readonly string[]
+  /** Rules that scan a table, with the missing indexes. Absent if there are none. */
+  readonly scans?: readonly string[]
+  /** The rules as they were written, by action. */
+  readonly rules: Readonly<Record<string, string>>
+}
 
 const TABLES = `SELECT name FROM pragma_table_list
   WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE 'debros\\_%' ESCAPE '\\'`

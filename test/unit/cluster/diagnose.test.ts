@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupNotes } from '../../../../src/server/console/backup-notes.ts'
-import { diagnose } from '../../../../src/server/console/diagnose.ts'
+import { backupNotes, diagnose } from '../../../src/cluster/doctor/index.ts'
 
 const FOUND = {
   ...{ version: '1', ready: true, clockAheadMs: 0, clockErrorMs: 1, diskMs: 1, behind: 0, answerMs: 5 },

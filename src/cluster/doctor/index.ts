@@ -1,0 +1,2 @@
+export { backupNotes } from './backup-notes.ts'
+export { diagnose, type Finding, leftOutOfBackups } from './diagnose.ts'
