@@ -131,6 +131,8 @@ export interface ProviderSummary {
   /** The accepted values of `audience` and `azp`. */
   readonly apps: readonly string[]
   readonly rights: readonly Right[]
+  /** The names of the claims that SQL can read. */
+  readonly claims?: readonly string[] | undefined
   /** Whether the last request for its signing keys failed. */
   readonly isUnreachable: boolean
 }

@@ -1,5 +1,6 @@
 /** What nodes report to operators: their status, the checkups of all members, and their current work. */
 import type { ApplyingEntry } from '../sql/index.ts'
+import type { InspectionService } from './inspection.ts'
 import type { NamespaceUsage } from './namespaces/index.ts'
 
 /** Why a running node is no longer part of its cluster. */
@@ -296,6 +297,7 @@ export interface ActivityService {
   /** The latest slow statements, newest first: reads that ran on this node, and writes that it accepted. */
   slow(): readonly SlowStatement[]
   pulse(): Pulse
+  readonly inspection: InspectionService
 }
 
 /** The file system of a node's data directory. */

@@ -3,7 +3,13 @@ import type { Claims } from '../api/access/index.ts'
 import type { DatabaseService, ReadOptions } from '../api/index.ts'
 import { sqlFailed } from '../base/index.ts'
 import type { SqlResult } from '../sql/index.ts'
-import { quoteIdentifier, type RowCaller, stringExpression, tryRules } from '../sql/portable/index.ts'
+import {
+  quoteIdentifier,
+  type RowCaller,
+  stringExpression,
+  tryRules,
+  VISITOR,
+} from '../sql/portable/index.ts'
 import { parseWallet } from './wallets/wallet.ts'
 
 /** A restricted caller's access to the rows of a table. */
@@ -106,8 +112,9 @@ export function readClaim(text: string): Claims {
   return { [name]: isPlain ? JSON.parse(value) : value }
 }
 
-/** Rules see the address of a wallet in one spelling, however it was entered. */
-function asLoggedIn(caller: RowCaller): RowCaller {
+/** Rules see the address of a wallet in one spelling, however it was entered, and no name for a visitor. */
+export function asLoggedIn(caller: RowCaller): RowCaller {
+  if (caller.id === VISITOR) return { id: undefined }
   return caller.id !== undefined && ETHEREUM.test(caller.id)
     ? { ...caller, id: parseWallet(caller.id).address }
     : caller

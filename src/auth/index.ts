@@ -1,5 +1,5 @@
 export { AccessCopy, type AccessRow, isAccessTable } from './access-copy.ts'
-export { checkRules, readClaim, type TableAccess } from './check-rules.ts'
+export { asLoggedIn, checkRules, readClaim, type TableAccess } from './check-rules.ts'
 export { enforce } from './errors.ts'
 export { CatchUp, CREDENTIALS } from './freshness.ts'
 export { Identity } from './identity.ts'

@@ -42,7 +42,7 @@ export const NEWEST_LEVEL = 6
  * A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
  * revision, so no build ever applies entries of another one.
  */
-export const REVISION = 7
+export const REVISION = 8
 
 /** By level. Nodes of 0.2.0 only accept level 5 with its last revision, and earlier levels had none. */
 const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }

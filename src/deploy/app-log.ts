@@ -1,4 +1,4 @@
-/** The recent output of an app on this node. It stays in memory, and only a deploy key reads it. */
+/** The recent output of an app on this node. It stays in memory, for deploy keys and the namespace's administrators. */
 import type { Readable } from 'node:stream'
 import { inspect } from 'node:util'
 import type { AppLogLine } from './format/index.ts'

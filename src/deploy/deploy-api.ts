@@ -2,7 +2,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
-import { certificateOf } from './certificates.ts'
 import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
 import {
   CHUNK_HASHES,
@@ -15,8 +14,7 @@ import {
   SECRET_NAME,
 } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
-import { callMembers } from './members.ts'
-import { lastRunOf } from './schedules.ts'
+import { monitorOf } from './monitor.ts'
 
 const SESSION_MS = 60 * 60_000
 const SECRET_CHANGE = z.object({
@@ -34,18 +32,7 @@ type Handlers = {
 }
 
 const HANDLERS: Handlers = {
-  async list(app) {
-    const { current, versions, secrets } = app.state
-    return {
-      url: app.site.url,
-      current,
-      versions: versions.map(({ number, timeMs }) => ({ number, timeMs })),
-      secrets: Object.keys(secrets).sort(),
-      schedules: (app.live?.manifest.schedules ?? []).map((one) => ({ ...one, last: lastRunOf(app, one) })),
-      certificateExpiresMs: certificateOf(app, new URL(app.site.url).hostname).issued?.expiresMs,
-      isRestored: current === undefined && app.records.get('restored').version > 0,
-    }
-  },
+  list: async (app) => monitorOf(app).overview(),
   session: (app) => app.issueKey({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }),
   async missing({ node: { deployments }, site }, body) {
     const { hashes } = read(z.object({ hashes: CHUNK_HASHES }), body)
@@ -70,12 +57,7 @@ const HANDLERS: Handlers = {
   },
   async logs(app, body) {
     const { cursors } = read(z.object({ cursors: z.record(z.string(), z.number()) }), body)
-    const responses = await callMembers(app, 'logs', cursors)
-    for (const { member, result } of responses) if (result) cursors[member.id] = result.cursor
-    return {
-      cursors,
-      lines: responses.flatMap(({ result }) => result?.lines ?? []).sort((a, b) => a.timeMs - b.timeMs),
-    }
+    return await monitorOf(app).logs(cursors)
   },
 }
 

@@ -2,6 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import type { AppMonitor } from '../api/index.ts'
 import { errorMessage } from '../base/index.ts'
 import { BackgroundJob, pause, repeat } from '../base/system/index.ts'
 import { ClientAddresses } from '../server/gateway/index.ts'
@@ -20,6 +21,7 @@ import { serveDeployCall } from './deploy-api.ts'
 import { RESERVED_PATH } from './format/index.ts'
 import { HostedApp } from './hosted-app.ts'
 import { serveMembers } from './members.ts'
+import { monitorOf } from './monitor.ts'
 import { runSchedule, scheduleName } from './schedules.ts'
 import type { AppSite, HostingNode } from './types.ts'
 
@@ -118,6 +120,12 @@ export class Hosting extends BackgroundJob implements HttpFront {
   async #untilStarted(): Promise<void> {
     if (!this.#hasStarted && !(await unlessLate(this.#started.promise, STARTING_MS)))
       throw new Error('the node is starting')
+  }
+
+  /** Undefined if this node hosts no app for the namespace. */
+  readonly monitorOf = (namespace: string): AppMonitor | undefined => {
+    const app = this.#apps.get(namespace)
+    return app && monitorOf(app)
   }
 
   /** Also for the host of its console. */

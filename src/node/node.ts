@@ -23,6 +23,7 @@ import {
 import type { Member, NodeIdentity } from '../raft/index.ts'
 import { ClientServer, clientsMax, StorageProtocol } from '../server/client-protocol/index.ts'
 import { clientsCallable } from '../server/workers/bridge/index.ts'
+import { loggedServices } from '../services/index.ts'
 import { askToJoin, enterCluster } from './enter-cluster.ts'
 import { type NodeInit, type ResolvedNodeInit, resolveNodeInit } from './init.ts'
 import { Cleanup, type CreateServer, Servers } from './lifecycle.ts'
@@ -227,7 +228,12 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const names = { id: nodeId, peerId, raftAddress: address, multiaddrs: network.host.multiaddrs() }
     const parts = { ...services, ...names, counters: init.counters }
     const openTunnel: OpenTunnel = async (caller) => (this.#clients as ClientServer).openTunnel(caller)
-    this.#parts = { ...parts, openTunnel, own: { ...parts, ...embedded } }
+    this.#parts = {
+      ...parts,
+      ...loggedServices(parts, parts.requestLog),
+      openTunnel,
+      own: { ...parts, ...embedded },
+    }
     init.hosting?.attach({ ...parts, secret: () => secret.required() })
     cleanup.add('apps', async () => await init.hosting?.stop())
 

@@ -51,10 +51,12 @@ import {
   embeddedBatches,
   embeddedQueue,
   embeddedStorage,
+  Inspection,
   KvService,
   Lookups,
   Namespaces,
   QueuedWrites,
+  RequestLog,
   SqlService,
   TimeLimits,
 } from '../services/index.ts'
@@ -226,8 +228,9 @@ function createData(
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
   const messages = new TransactionMessages({ ...core, durable, access })
+  const requestLog = new RequestLog(selfId)
   const database = new SqlService(
-    { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages },
+    { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages, requestLog },
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
@@ -244,7 +247,20 @@ function createData(
   const topics = new Topics({ ...network, identity: dataDir.identity })
   const pubsub = new PubSub({ ...core, topics, durable, access })
   const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
-  return { ...forCallers, embedded, servedBy, feeds, tableHistories, keyFeeds, topics, durable }
+  const inspection = new Inspection({ ...core, database, requestLog, timeLimits })
+  const activity = new Activity({ ...core, host: network.host, inspection }, selfId)
+  return {
+    ...forCallers,
+    activity,
+    requestLog,
+    embedded,
+    servedBy,
+    feeds,
+    tableHistories,
+    keyFeeds,
+    topics,
+    durable,
+  }
 }
 
 /** The cluster and its members, and what the leader does for all of them. */
@@ -403,11 +419,11 @@ function createCluster(
   }
 }
 
-/** Peer discovery, and this node's activity. */
+/** Peer discovery. */
 function createPeers(
-  { dataDir, network, raft, clusterSecret }: OpenServicesComponents,
+  { dataDir, network, clusterSecret }: OpenServicesComponents,
   { authorizer, bootstrapPeers, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
-  { self: { id: selfId, address }, clusterId, seeds }: OpenServicesInit,
+  { self: { address }, clusterId, seeds }: OpenServicesInit,
 ) {
   // Members know each other by their keys, also without it.
   const secret = clusterSecret.value ?? randomUUID()
@@ -417,7 +433,7 @@ function createPeers(
     { address, clusterId, secret, bootstrapPeers, seeds, intervalMs },
   )
   const peers = new Peers({ ...network, discovery, authorizer })
-  return { discovery, peers, activity: new Activity({ ...network, ...raft }, selfId) }
+  return { discovery, peers }
 }
 
 /** In this order. They are stopped in reverse. */

@@ -40,7 +40,13 @@ export { monotonicMs } from './sqlite/execution-guard.ts'
 export { DEVICE_SEED_BYTES } from './sqlite/random.ts'
 export { compileSqlite } from './sqlite/sqlite-binary.ts'
 export type { CopyDevice, CopyPiece, RefusalRecord, TableDigests } from './sync/copy-read.ts'
-export { type DeviceProblem, deviceAnswerOf, deviceWritesMax, SHARE_WORK_MIN } from './sync/device-writes.ts'
+export {
+  type DeviceProblem,
+  deviceAnswerOf,
+  deviceWritesMax,
+  rejectedWritesOf,
+  SHARE_WORK_MIN,
+} from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
 export type { TablePart, WriteEffects } from './sync/write-run.ts'
 export {

@@ -6,6 +6,11 @@ export const CONSOLE: readonly Bug[] = [
     title: 'the console exceeds the rights of its user',
     mutants: [
       {
+        what: "the right to write also shows other callers' failed requests",
+        edits: [edit('src/services/inspection/inspection.ts', "'admin'", "'write'")],
+        caughtBy: [unit('cluster/inspection', "inspection - is only for the namespace's administrators")],
+      },
+      {
         what: 'the permission to load a file also allows point-in-time recovery',
         edits: [
           edit('src/server/console/call.ts', "pitr: { permission: 'all'", "pitr: { permission: 'load'"),

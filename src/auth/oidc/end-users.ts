@@ -82,8 +82,15 @@ export class EndUsers {
 
   summaries(namespace: string): readonly ProviderSummary[] {
     const own = this.#providers.filter((provider) => provider.namespace === namespace)
-    return own.map(({ name, issuer, audience = [], azp = [], rights, keys }) => {
-      return { name, issuer, apps: [...audience, ...azp], rights, isUnreachable: keys.problem !== undefined }
+    return own.map(({ name, issuer, audience = [], azp = [], rights, claims, keys }) => {
+      return {
+        name,
+        issuer,
+        apps: [...audience, ...azp],
+        rights,
+        claims,
+        isUnreachable: keys.problem !== undefined,
+      }
     })
   }
 

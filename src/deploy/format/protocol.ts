@@ -1,28 +1,9 @@
 /** The calls of `debros deploy`: `POST /v1/deploy/APP/CALL`, with a deploy key as the bearer token. */
-import type { AppSchedule, Content } from './manifest.ts'
 
-export interface AppLogLine {
-  readonly timeMs: number
-  readonly node: string
-  readonly text: string
-}
+import type { AppLogLine, AppLogPage, AppOverview, ScheduleRun } from '../../api/index.ts'
+import type { Content } from './manifest.ts'
 
-export interface ScheduleRun {
-  readonly scheduledTime: number
-  readonly node: string
-  readonly error?: string | undefined
-}
-
-export interface AppOverview {
-  readonly url: string
-  readonly current: number | undefined
-  readonly versions: readonly { readonly number: number; readonly timeMs: number }[]
-  readonly secrets: readonly string[]
-  readonly schedules: readonly (AppSchedule & { readonly last?: ScheduleRun | undefined })[]
-  readonly certificateExpiresMs: number | undefined
-  /** Whether a restored deployment awaits activation. */
-  readonly isRestored: boolean
-}
+export type { AppLogLine, AppOverview, ScheduleRun }
 
 export interface Switched {
   readonly url: string
@@ -48,9 +29,5 @@ export interface DeployCalls {
     Switched,
   ]
   revoke: [Nothing, { readonly generation: number }]
-  /** Cursors are by node. */
-  logs: [
-    { readonly cursors: Readonly<Record<string, number>> },
-    { readonly cursors: Readonly<Record<string, number>>; readonly lines: readonly AppLogLine[] },
-  ]
+  logs: [Pick<AppLogPage, 'cursors'>, AppLogPage]
 }

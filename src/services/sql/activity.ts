@@ -1,4 +1,10 @@
-import type { ActivityService, Pulse, RunningStatement, SlowStatement } from '../../api/index.ts'
+import type {
+  ActivityService,
+  InspectionService,
+  Pulse,
+  RunningStatement,
+  SlowStatement,
+} from '../../api/index.ts'
 import type { Consensus } from '../../cluster/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
 import type { ApplyingEntry, SqlMachine } from '../../sql/index.ts'
@@ -6,6 +12,7 @@ import type { ApplyingEntry, SqlMachine } from '../../sql/index.ts'
 interface ActivityComponents {
   readonly sql: Pick<SqlMachine, 'activity' | 'applying'>
   readonly consensus: Consensus
+  readonly inspection: InspectionService
   readonly host: Pick<PeerHost, 'connection'>
 }
 
@@ -16,6 +23,10 @@ export class Activity implements ActivityService {
   constructor(components: ActivityComponents, selfId: string) {
     this.#components = components
     this.#selfId = selfId
+  }
+
+  get inspection(): InspectionService {
+    return this.#components.inspection
   }
 
   running(): readonly RunningStatement[] {

@@ -82,8 +82,9 @@ import { LargeRequests } from '../imports/large-requests.ts'
 import { LoadSteps } from '../imports/load-steps.ts'
 import { Loads } from '../imports/loads.ts'
 import { Scratches } from '../imports/scratches.ts'
+import type { RequestLog } from '../inspection/request-log.ts'
 import { Backups } from './backups.ts'
-import { decidedBy, prepareDeviceWrites } from './device-writes.ts'
+import { decidedBy, prepareDeviceWrites, rejectionsIn } from './device-writes.ts'
 import { readFile } from './files.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
@@ -104,6 +105,7 @@ interface SqlServiceComponents extends SqlLeaderComponents {
   readonly kv: LeftOutComponents['kv']
   readonly stateMachine: NodeStateMachine
   readonly counters: Counters
+  readonly requestLog: Pick<RequestLog, 'add'>
   readonly followed: DatabaseFeeds
   readonly messages: Pick<TransactionMessages, 'prepare' | 'stamp'>
 }
@@ -307,7 +309,7 @@ export class SqlService implements GuardedDatabase {
   writeFromDevice: GuardedDatabase['writeFromDevice'] = async (writes, given) => {
     const options = { ...given, caller: callerFor(this.#authorize('execute', given), given) }
     const remaining = countdown(limitsOf(options))
-    const { featureLevel } = this.#components
+    const { featureLevel, requestLog } = this.#components
     const first = classified(this.#components, prepareDeviceWrites(writes, options))
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
@@ -317,7 +319,10 @@ export class SqlService implements GuardedDatabase {
         this.#components,
         prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, count) }, options),
       )
-      const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => decidedBy(results, rest))
+      const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => {
+        for (const rejection of rejectionsIn(results, rest)) requestLog.add({ ...rejection, options: given })
+        return decidedBy(results, rest)
+      })
       const decided = await deciding.catch((cause: unknown) => {
         if (rest === writes || !(cause instanceof DebrosError)) throw cause
         // Otherwise the client would take the writes of earlier entries for those of a clone.

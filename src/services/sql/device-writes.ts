@@ -19,9 +19,11 @@ import {
   type DeviceBatch,
   type DeviceProblem,
   deviceAnswerOf,
+  rejectedWritesOf,
   type SqlResult,
 } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
+import type { ObservedRequest } from '../inspection/request-log.ts'
 
 const DEVICE_ID = /^[0-9a-f]{32}$/
 
@@ -86,6 +88,19 @@ export function decidedBy([result]: readonly SqlResult[], { writes }: DeviceWrit
   const { problem, last } = answer
   if (problem === undefined) return last
   throw errorFor(problem, { last, isPartial: last >= (writes[0]?.number ?? 0) })
+}
+
+/** A rejected write does not fail its request, so it is logged separately. */
+export function rejectionsIn(
+  [result]: readonly SqlResult[],
+  { writes }: DeviceWrites,
+): Omit<ObservedRequest, 'options'>[] {
+  return rejectedWritesOf(result).map(({ number, at, code, message, extendedCode, reason }) => ({
+    operation: 'offline write',
+    sql: writes.find((write) => write.number === number)?.statements[at]?.sql ?? '',
+    tookMs: 0,
+    failure: { code, message, details: { extendedCode, reason, keptChanges: false } },
+  }))
 }
 
 function errorFor(

@@ -42,7 +42,7 @@ export function draftConflict(reason: string): DebrosError {
   return new DebrosError('SQLITE_BUSY', message, { retryable: true, ...undone('conflict') })
 }
 
-function tooLarge(limit: string, reason?: SqlReason): DebrosError {
+export function tooLarge(limit: string, reason?: SqlReason): DebrosError {
   const message = `the transaction exceeds the limit of ${limit}, and was rolled back; split it into smaller ones`
   return new DebrosError('SQL_TOO_LARGE', message, reason && undone(reason))
 }

@@ -1,6 +1,7 @@
 /** SQL text, CSV and row formats without SQLite, shared by nodes, clients and browsers. */
 export * from './batch.ts'
 export * from './csv-import.ts'
+export * from './denials.ts'
 export * from './foreign-keys.ts'
 export * from './quote.ts'
 export * from './raw-text.ts'

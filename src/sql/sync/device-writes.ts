@@ -66,7 +66,13 @@ type Write = DeviceBatch['writes'][number]
 /** Why a write is rejected. */
 interface Problem extends Omit<RefusalRecord, 'number'> {
   readonly details?: SqlErrorDetails
+  /** The position of the statement that failed. */
+  readonly at?: number
 }
+
+/** Only for the request log. The client learns of rejections from its row in `debros_devices`. */
+type RejectedWrite = RefusalRecord & Pick<SqlErrorDetails, 'reason'> & { readonly at: number }
+const REPORTED_MAX = 5
 
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
 const MARK_BYTES = 8
@@ -101,10 +107,12 @@ export function applyDeviceWrites(
   recorder: ChangeRecorder | undefined,
 ): SqlResult[] | undefined {
   try {
-    const answer = new DeviceWrites(target, command, recorder).apply()
+    const writes = new DeviceWrites(target, command, recorder)
+    const answer = writes.apply()
     // A stopped trial must leave no trace, so one that has decided some writes responds.
     const isUndecided = answer.problem === undefined && answer.last < (command.device.writes[0]?.number ?? 0)
-    return command.isTrial === true && isUndecided ? undefined : [resultOf(answer)]
+    const rejected = (command.featureLevel ?? 0) >= FAILURES_LEVEL ? writes.rejected : []
+    return command.isTrial === true && isUndecided ? undefined : [resultOf(answer, rejected)]
   } catch (error) {
     // Somebody has changed the table.
     if (error instanceof StatementError) return [resultOfError(error)]
@@ -120,6 +128,7 @@ class DeviceWrites {
   /** Whether the entry's feature level has effects of writes, and writes that a restore undid. */
   readonly #isChecked: boolean
   #sharesLeft: number
+  readonly rejected: RejectedWrite[] = []
   readonly #columns = new Map<string, readonly string[]>()
 
   constructor(
@@ -247,6 +256,7 @@ class DeviceWrites {
       lost: hadKeys ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
     }
     this.#must({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
+    if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...refusal, at: problem.at ?? 0 })
     return refused
   }
 
@@ -316,11 +326,17 @@ class DeviceWrites {
   }
 
   #run(command: SqlCommand): Problem | undefined {
-    const last = this.#target.apply({ ...command, isTrial: false }, this.#recorder).at(-1)
+    const results = this.#target.apply({ ...command, isTrial: false }, this.#recorder)
+    const last = results.at(-1)
     if (last?.kind !== 'error') return undefined
     const details = replicatedDetails(last, command)
     const isConflict = this.#isChecked && details.reason === 'write-conflict'
-    return { code: isConflict ? 'WRITE_CONFLICT' : 'SQL_FAILED', message: last.message, details }
+    return {
+      code: isConflict ? 'WRITE_CONFLICT' : 'SQL_FAILED',
+      message: last.message,
+      details,
+      at: Math.min(results.length, command.statements.length) - 1,
+    }
   }
 
   #must(command: SqlCommand): void {
@@ -354,8 +370,14 @@ function markOf({ seed }: Write): string {
 
 const COLUMNS = { columns: ['last', 'problem'], types: ['integer', 'text'] }
 
-function resultOf({ last, problem }: DeviceAnswer): SqlResult {
-  return { kind: 'rows', ...COLUMNS, values: [[last, problem ?? '']], time: 0 }
+function resultOf({ last, problem }: DeviceAnswer, rejected: readonly RejectedWrite[]): SqlResult {
+  const reports = rejected.map((one) => [one.number, JSON.stringify(one)])
+  return { kind: 'rows', ...COLUMNS, values: [[last, problem ?? ''], ...reports], time: 0 }
+}
+
+/** The first few rejections in the result of a batch. Empty before feature level 6. */
+export function rejectedWritesOf(result: SqlResult | undefined): RejectedWrite[] {
+  return result?.kind === 'rows' ? result.values.slice(1).map(([, json]) => JSON.parse(String(json))) : []
 }
 
 const PROBLEMS: ReadonlySet<unknown> = new Set<DeviceProblem>(['unknown', 'taken', 'gap', 'full'])

@@ -89,6 +89,8 @@ export class DraftPool {
       },
       describe: async (sql) =>
         (await this.#call(draft, (connection) => connection.call('describe', sql))).found,
+      dryRun: async (commands) =>
+        (await this.#call(draft, (connection) => connection.call('dryRun', commands))).results,
       rebase: () => this.#rebase(draft),
       close: () => this.#close(draft, CLOSED),
     }

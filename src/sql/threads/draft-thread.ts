@@ -2,6 +2,8 @@
 import type { Worker } from 'node:worker_threads'
 import type { Remote } from '../../base/index.ts'
 import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
+import { dryRun } from '../drafts/dry-run.ts'
+import type { DryRunCommand } from '../drafts/types.ts'
 import type { Publication } from '../engine/publication.ts'
 import { notRunning, readAbandoned, readFailed, readTooLong } from '../errors.ts'
 import type { FileChange } from '../pages/block-file.ts'
@@ -35,6 +37,10 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
       return {
         close: () => draft.close(),
         describe: (sql: string) => ({ found: draft.describe(sql), heldBytes: draft.heldBytes }),
+        dryRun: (commands: readonly DryRunCommand[]) => ({
+          results: dryRun(components, view, commands),
+          heldBytes: 0,
+        }),
         run(args: Parameters<DraftSession['run']>) {
           const known = draft.recorded.length
           const outcome = draft.run(...args)

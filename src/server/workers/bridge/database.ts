@@ -117,7 +117,11 @@ export class WorkerDatabase {
     if (options.byPermissions !== true) {
       const decider =
         callers.cachedDecider(principal, namespace) ?? (await callers.deciderFor(principal, namespace))
-      access = authorizeSql(decider, mode, options, namespace)
+      try {
+        access = authorizeSql(decider, mode, options, namespace)
+      } catch {
+        return {} // the main thread denies it too, and logs the denial
+      }
     } else if (!(await callers.permits(principal, mode))) return {}
     const caller = typeof access === 'string' ? options.caller : access
     if (caller !== undefined && JSON.stringify(caller).length > CALLER_LENGTH_MAX) return {}

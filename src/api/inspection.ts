@@ -1,0 +1,48 @@
+/** Debugging tools for the administrators of a namespace. The console uses them. */
+import type { SqlResult } from '../sql/index.ts'
+import type { RowCaller } from '../sql/portable/index.ts'
+import type { Authenticated } from './access/index.ts'
+import type { GuardedDatabase, StatementInput } from './database.ts'
+import type { CallOptions } from './options.ts'
+
+/** Identical requests share one record, which has the time and duration of the last. */
+export interface LoggedRequest {
+  readonly kind: 'denied' | 'failed' | 'slow'
+  readonly timeMs: number
+  readonly tookMs: number
+  readonly count: number
+  readonly node: string
+  readonly caller: string
+  /** Such as `database.query`. */
+  readonly operation: string
+  /** Without literals and comments. Empty if the operation has no SQL. */
+  readonly sql: string
+  readonly reason: string
+}
+
+export interface RecentRequests {
+  /** Newest first. */
+  readonly requests: readonly LoggedRequest[]
+  /** Members that did not respond. */
+  readonly missing: readonly string[]
+}
+
+export interface DryRunTransaction {
+  readonly statements: readonly StatementInput[]
+  readonly caller?: RowCaller | undefined
+}
+
+export interface InspectionService {
+  /** The denied, failed and slow requests on all members. Needs the right `admin`. */
+  requests(options: CallOptions & Authenticated): Promise<RecentRequests>
+  /**
+   * Runs transactions in order on a private copy of the database, and discards it. Returns the results of the last one,
+   * or of the first that fails. Needs the right `admin`.
+   */
+  dryRun(
+    transactions: readonly DryRunTransaction[],
+    options: CallOptions & Authenticated,
+  ): Promise<readonly SqlResult[]>
+  /** For reads that are expected to fail, and would clutter `requests`. */
+  readonly unlogged: Pick<GuardedDatabase, 'query'>
+}

@@ -1,0 +1,118 @@
+import { type Authenticated, checkRight, type Decider, requirePrincipal } from '../../api/access/index.ts'
+import {
+  type CallOptions,
+  type InspectionService,
+  type LoggedRequest,
+  toStatements,
+} from '../../api/index.ts'
+import type { Quotas } from '../../auth/index.ts'
+import { BATCH_LEVEL, DEFAULT_NAMESPACE, decodeText } from '../../base/index.ts'
+import {
+  type Consensus,
+  checkRestricted,
+  type FeatureLevel,
+  limitsOf,
+  NODE_INFO_TIMEOUT_MS,
+} from '../../cluster/index.ts'
+import type { Rpc } from '../../p2p/index.ts'
+import { type SqlMachine, withOwnCounts } from '../../sql/index.ts'
+import { NEW_SESSION, namesIn } from '../../sql/portable/index.ts'
+import type { SqlService } from '../sql/database-service.ts'
+import type { TimeLimits } from '../sql/time-limits.ts'
+import { redactUnknownNames } from './redact.ts'
+import type { RequestLog } from './request-log.ts'
+
+/** The request is a namespace, and the response its records as JSON. */
+const METHOD = 'namespaces/requests'
+
+interface InspectionComponents {
+  readonly consensus: Consensus
+  readonly database: SqlService
+  readonly featureLevel: FeatureLevel
+  readonly identity: Decider
+  readonly quotas: Quotas
+  readonly requestLog: RequestLog
+  readonly rpc: Rpc
+  readonly selfId: string
+  readonly sql: SqlMachine
+  readonly timeLimits: TimeLimits
+}
+
+export class Inspection implements InspectionService {
+  readonly #components: InspectionComponents
+  readonly unlogged: InspectionService['unlogged']
+
+  constructor(components: InspectionComponents) {
+    const { rpc, database } = components
+    this.#components = components
+    this.unlogged = database
+    rpc.handle(METHOD, 'member', async (name) =>
+      Buffer.from(JSON.stringify(await this.#ownRequests(decodeText(name)))),
+    )
+  }
+
+  requests: InspectionService['requests'] = async (options) => {
+    const { consensus, rpc, selfId } = this.#components
+    const namespace = this.#authorize(options)
+    const { members } = consensus.config
+    const responses = await Promise.allSettled(
+      members.map(async (member): Promise<readonly LoggedRequest[]> => {
+        if (member.id === selfId) return await this.#ownRequests(namespace)
+        const limits = { timeoutMs: NODE_INFO_TIMEOUT_MS }
+        return JSON.parse(decodeText(await rpc.call(member, METHOD, Buffer.from(namespace), limits)))
+      }),
+    )
+    const requests = responses.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
+    return {
+      requests: requests.sort((a, b) => b.timeMs - a.timeMs),
+      missing: members.filter((_, i) => responses[i]?.status === 'rejected').map(({ id }) => id),
+    }
+  }
+
+  async #ownRequests(namespace: string): Promise<readonly LoggedRequest[]> {
+    const { requestLog, sql } = this.#components
+    const requests = requestLog.of(namespace)
+    if (!requests.some((one) => one.sql.includes('"'))) return requests
+    const [schema] = await sql.query(namespace, toStatements(['SELECT sql FROM sqlite_schema']))
+    const names = namesIn(schema?.kind === 'rows' ? schema.values.join('\n') : '')
+    return requests.map((one) => ({ ...one, sql: redactUnknownNames(one.sql, names) }))
+  }
+
+  dryRun: InspectionService['dryRun'] = async (transactions, options) => {
+    const { database, featureLevel, quotas, sql, timeLimits } = this.#components
+    const namespace = this.#authorize(options)
+    const databaseBytesMax = await quotas.databaseBytesMax(namespace)
+    const commands = transactions.map(({ caller, statements: inputs }) => {
+      database.authorizeBatch(inputs, { ...options, caller, allRows: true, mustWrite: true })
+      const statements = toStatements(inputs)
+      if (caller !== undefined) checkRestricted(caller, statements)
+      return {
+        namespace,
+        statements,
+        caller,
+        databaseBytesMax,
+        ...timeLimits.ofWrite({ namespace, mode: 'request', caller }),
+      }
+    })
+    await featureLevel.require(BATCH_LEVEL, limitsOf(options))
+    await database.readIndex(namespace, limitsOf(options))
+    const draft = await sql.draft(namespace, { state: NEW_SESSION, limits: {} })
+    options.signal?.addEventListener('abort', draft.close)
+    try {
+      return withOwnCounts(commands.at(-1)?.statements ?? [], await draft.dryRun(commands))
+    } finally {
+      options.signal?.removeEventListener('abort', draft.close)
+      draft.close()
+    }
+  }
+
+  /** Returns the namespace. */
+  #authorize(options: CallOptions & Authenticated): string {
+    const { namespace = DEFAULT_NAMESPACE } = options
+    checkRight(this.#components.identity, requirePrincipal(options), 'admin', {
+      kind: 'namespace',
+      namespace,
+    })
+    return namespace
+  }
+}

@@ -1,0 +1,82 @@
+/** Wraps the services that all servers call, so that every protocol's failed requests reach the request log. */
+import type { NodeServices } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
+import type { ObservedRequest, RequestLog } from './request-log.ts'
+
+const SLOW_MS = 250
+
+/** Each returns a promise or a generator, and takes its options last. */
+const METHODS = {
+  database: ['query', 'execute', 'request', 'parts', 'live', 'changes', 'readFile', 'writeFromDevice'],
+  batches: ['run'],
+  queuedWrites: ['enqueue'],
+  copies: ['follow'],
+  storage: ['get', 'exists', 'list', 'put', 'delete', 'compareAndSwap', 'batch', 'watch'],
+  pubsub: ['publish', 'publishAll', 'subscribe', 'history', 'keep', 'presence'],
+} as const satisfies { readonly [Name in keyof NodeServices]?: readonly (keyof NodeServices[Name])[] }
+
+type LoggedServices = Pick<NodeServices, keyof typeof METHODS>
+type Method = (...args: unknown[]) => unknown
+/** `at`: the position of the statement that failed. */
+type Report = (failure?: ObservedRequest['failure'], at?: number) => void
+
+export function loggedServices(services: LoggedServices, log: RequestLog): LoggedServices {
+  const entries = Object.entries(METHODS).map(([name, methods]) => {
+    const service = Reflect.get(services, name)
+    const hasSql = name !== 'pubsub' && name !== 'storage'
+    const wrap =
+      (method: string): Method =>
+      (...args) => {
+        const startMs = performance.now()
+        const report: Report = (failure, at = 0) => {
+          const tookMs = performance.now() - startMs
+          if (failure === undefined && tookMs < SLOW_MS) return
+          const sql = hasSql ? sqlOf(args[0], at) : ''
+          log.add({ operation: `${name}.${method}`, options: Object(args.at(-1)), sql, tookMs, failure })
+        }
+        const result = service[method](...args)
+        return method === 'parts' ? observeStream(result, report) : observe(result, report)
+      }
+    const wrapped = new Map<PropertyKey, Method>(methods.map((method) => [method, wrap(method)]))
+    // Methods with private fields need the service itself as `this`.
+    const get = (_: object, key: PropertyKey): unknown =>
+      wrapped.get(key) ?? (typeof service[key] === 'function' ? service[key].bind(service) : service[key])
+    return [name, new Proxy(service, { get })]
+  })
+  return Object.fromEntries(entries)
+}
+
+function observe(response: Promise<unknown>, report: Report): Promise<unknown> {
+  return response.then(
+    (value) => {
+      const { results = [] } = Object(value)
+      const at = results.findIndex(({ kind }: { readonly kind: string }) => kind === 'error')
+      if (at < 0) report()
+      else report(results[at], at)
+      return value
+    },
+    (error) => rethrow(error, report),
+  )
+}
+
+/** A stream is never reported as slow, because its reader sets the pace. */
+async function* observeStream(items: AsyncIterable<unknown>, report: Report): AsyncGenerator<unknown> {
+  try {
+    yield* items
+  } catch (error) {
+    rethrow(error, report)
+  }
+}
+
+function rethrow(error: unknown, report: Report): never {
+  if (error instanceof DebrosError) report(error.code === 'CALL_ABORTED' ? undefined : error)
+  throw error
+}
+
+/** `input` is a statement, a list of them, or a batch. It may be invalid. */
+function sqlOf(input: unknown, at: number): string {
+  const list = Object(input).steps ?? input
+  const statement = Array.isArray(list) ? list[at] : list
+  const sql = statement?.sql ?? statement
+  return typeof sql === 'string' ? sql : ''
+}

@@ -1,0 +1,76 @@
+/** The recent denied, failed and slow requests that this node received, by namespace. */
+import { isBound, ownerName } from '../../api/access/index.ts'
+import type { CallOptions, LoggedRequest, RowSecurityOptions } from '../../api/index.ts'
+import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
+import { VISITOR } from '../../sql/portable/index.ts'
+import { redactReason, redactSql } from './redact.ts'
+
+/** For each kind, so that a burst of slow requests does not evict the denials. */
+const RECORDS_MAX = 50
+const NAMESPACES_MAX = 64
+const TEXT_CHARS_MAX = 300
+
+export interface ObservedRequest {
+  readonly operation: string
+  readonly options: CallOptions & RowSecurityOptions
+  readonly sql: string
+  readonly tookMs: number
+  /** Undefined if it was only slow. */
+  readonly failure: (SqlFailure & { readonly code?: string }) | undefined
+}
+
+export class RequestLog {
+  readonly #node: string
+  /** The least recently used namespace comes first. */
+  readonly #records = new Map<string, LoggedRequest[]>()
+
+  constructor(node: string) {
+    this.#node = node
+  }
+
+  add({ operation, options, failure, tookMs, sql: text }: ObservedRequest): void {
+    const { principal, namespace: requested = DEFAULT_NAMESPACE } = options
+    // A tenant must not write to the log of another by asking for its namespace.
+    const namespace = bounded(principal && isBound(principal) ? principal.namespace : requested)
+    const why = failure && detailsOf(failure).reason
+    const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'
+    const kind = failure === undefined ? 'slow' : isDenied ? 'denied' : 'failed'
+    const sql = structuredClone(redactSql(text, why === 'syntax'))
+    const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
+    const caller = bounded(callerOf(options))
+    const records = this.of(namespace)
+    const sameKind = records.filter((one) => one.kind === kind)
+    const same = sameKind.find(
+      (one) =>
+        one.sql === sql && one.caller === caller && one.reason === reason && one.operation === operation,
+    )
+    const evicted = same ?? sameKind[RECORDS_MAX - 1]
+    const count = (same?.count ?? 0) + 1
+    this.forget(namespace)
+    this.#records.set(namespace, [
+      { kind, timeMs: Date.now(), tookMs, count, node: this.#node, caller, operation, sql, reason },
+      ...records.filter((one) => one !== evicted),
+    ])
+    const [oldest = ''] = this.#records.keys()
+    if (this.#records.size > NAMESPACES_MAX) this.forget(oldest)
+  }
+
+  /** Newest first. */
+  of(namespace: string): readonly LoggedRequest[] {
+    return this.#records.get(namespace) ?? []
+  }
+
+  forget(namespace: string): void {
+    this.#records.delete(namespace)
+  }
+}
+
+function callerOf({ principal, caller }: ObservedRequest['options']): string {
+  const name = (principal && ownerName(principal)) ?? VISITOR
+  return caller ? `${name} as ${caller.id ?? VISITOR}` : name
+}
+
+/** A copy, because a slice would keep the whole string in memory. */
+function bounded(text: string): string {
+  return structuredClone(String(text).slice(0, TEXT_CHARS_MAX))
+}
