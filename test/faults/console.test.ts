@@ -449,30 +449,33 @@ test('console - rules: shows what a person can see and do, and warns of tables w
   )
   await execute(`ALTER TABLE ${table} DROP COLUMN until`) // the last rule is wrong from now on
   const page = await open('rules')
-  const row = page.getByRole('row').filter({ hasText: MARKUP })
-  await row.waitFor()
-  expect(await page.getByRole('list', { name: 'Tables without rules' }).innerText()).toBe('items')
+  const card = page.getByRole('region', { name: `Rules of ${MARKUP}` })
+  await card.waitFor()
+  expect(await page.locator('details h2').textContent()).toBe('items')
   expect(await page.getByRole('alert').innerText()).toContain('no such column: until')
-  const check = async (person: string, claims: string): Promise<readonly string[]> => {
-    await page.getByRole('textbox', { name: 'Caller' }).fill(person)
-    await page.getByRole('textbox', { name: 'Claims' }).fill(claims)
-    await page.getByRole('button', { name: 'Check' }).click()
-    await page.getByRole('heading', { name: `Effective access of ${person}` }).waitFor()
-    return await row.getByRole('cell').allInnerTexts()
-  }
-  const rules = [
+  expect(await card.locator('dd').allInnerTexts()).toEqual([
     expect.stringMatching(/^owner = caller\(\) AND level/),
     'denied',
     'owner = caller()',
     'denied',
-  ]
-  expect(await check(MARKUP, '')).toEqual([MARKUP, '1 of 3 rows', ...rules])
+  ])
+  const actAs = async (user: string, claims = '') => {
+    await page.getByRole('button', { name: /Act as a user|Change user/ }).click()
+    await page.getByRole('textbox', { name: 'Caller' }).fill(user)
+    await page.getByRole('textbox', { name: 'Claims' }).fill(claims)
+    await page.getByRole('button', { name: 'Act as this user' }).click()
+  }
+  for (const [seen, user, claims] of [
+    [1, MARKUP],
+    [0, 'nobody'],
+    [1, wallet],
+    [2, MARKUP, 'role=007\nlevel=2'],
+  ]) {
+    await actAs(user, claims)
+    await card.getByText(`Sees ${seen} of 3 rows`).waitFor()
+  }
   expect(await obstacles(page)).toEqual([])
-  expect((await check(wallet, ''))[1]).toBe('1 of 3 rows')
-  expect((await check('nobody', ''))[1]).toBe('0 of 3 rows')
-  expect((await check(MARKUP, 'role=007, level=2'))[1]).toBe('2 of 3 rows')
-  await page.getByRole('textbox', { name: 'Claims' }).fill('clerk')
-  await page.getByRole('button', { name: 'Check' }).click()
+  await actAs('nobody', 'clerk')
   await page.getByRole('alert').filter({ hasText: 'write claims as name=value' }).waitFor()
   await execute(`DROP TABLE ${table}`, 'CREATE TABLE other (a)', 'DROP TABLE debros_rules')
   await page.reload()

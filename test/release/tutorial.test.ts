@@ -20,6 +20,7 @@ vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 })
 
 const MINUTE_MS = 60_000
 const SITE = `https://${DOMAIN}`
+const CONSOLE = `https://console.${DOMAIN}/console/`
 const PASSWORD = 'correct horse'
 const WEBHOOK_SECRET = 'shared-with-the-sender'
 const DESKTOP = { viewport: { width: 1360, height: 680 } }
@@ -269,9 +270,12 @@ test('tutorial - deploys on three hosts, with a certificate', async () => {
   await laptop.run(block('DEBROS_DEPLOY_KEY'))
   await laptop.run(block('npm run logs'))
   for (const host of network.hosts) await untilServing(host)
+  await laptop.run(
+    `curl -fs --retry 30 --retry-delay 2 --retry-all-errors --cacert ../root.pem -o /dev/null ${CONSOLE}`,
+  )
   const ca = readFileSync(join(directory, 'pebble.log'), 'utf8')
   expect(ca).toContain(`validate w/ HTTP: http://${DOMAIN}:80/`)
-  expect(ca.match(/Issued certificate/g)).toHaveLength(1)
+  expect(ca.match(/Issued certificate/g)).toHaveLength(2)
   await laptop.run(`test "$(curl -sw '%{redirect_url}' http://${DOMAIN}/a)" = ${SITE}/a`)
   const page = await visit(SITE)
   await button(page, 'Continue').waitFor()
@@ -424,6 +428,22 @@ test('tutorial - the webhook and the schedule', async () => {
     ),
   ).toEqual([400, 413, 422, 200, 200, 422])
   await card(anna, 'From outside').waitFor()
+})
+
+test('tutorial - the console acts as a real user, and shows the certificate', async () => {
+  const [file] = globSync(join(directory, '*/data/**/operator.user'))
+  const key = network.hosts[0].run(
+    `curl -fsS --noproxy '*' -u "$(cat ${file})" -H 'X-Namespace: board' -d '{"name":"console","rights":["admin"]}' --cacert trusted.pem ${CONSOLE}api/key-issue`,
+  )
+  const page = await newPage()
+  await page.goto(`${CONSOLE}#/deployments`)
+  await page.getByRole('textbox', { name: 'API key' }).fill(JSON.parse(key).text)
+  await button(page, 'Log in').click()
+  await page.getByText('Valid until').waitFor()
+  await page.getByRole('link', { name: 'Users' }).click()
+  await page.getByRole('button', { name: /^Act as anna/ }).click()
+  await button(page, 'tasks').click()
+  await page.getByRole('cell', { name: 'From outside' }).waitFor()
 })
 
 const FAULTS = ['killed', 'cut off'].flatMap((fault) => [0, 1, 2].map((i) => [i, fault] as const))

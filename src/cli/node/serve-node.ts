@@ -56,7 +56,10 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     node: Parameters<CreateServer>[0],
     own: Pick<ConsoleInit, 'isGateway' | 'requireAuth'> = {},
   ): ReturnType<typeof createConsole> =>
-    createConsole({ node, logger: httpLogger }, { ...http, version: http.build?.version ?? '', ...own })
+    createConsole(
+      { node, logger: httpLogger },
+      { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
+    )
   const api: CreateServer = (node) =>
     createRqliteServer({ node, logger: httpLogger, counters, workers }, { ...http, console: consoleOf(node) })
   const apps: CreateServer | undefined =

@@ -5,6 +5,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { ALLOW_ALL, type Authorizer, isProxiedAddress } from '../../api/access/index.ts'
+import type { AppMonitor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { readConsolePage } from '../console-page.ts'
 import { callerOptionsOf, json, rightsOf } from '../gateway/index.ts'
@@ -22,6 +23,7 @@ import {
 import { type ConsoleRoute, identify, STRANGER } from './call.ts'
 import type { Failure } from './contract.ts'
 import { DATA_CALLS } from './data.ts'
+import { INSPECTION_CALLS } from './inspection.ts'
 import { OPERATION_CALLS } from './operations.ts'
 import { isOwnPage, MemberAddresses, refuseOrigin } from './origins.ts'
 import { type ConsoleComponents, RecentMetrics } from './recent-metrics.ts'
@@ -31,7 +33,13 @@ const PATH = '/console'
 const API = `${PATH}/api/`
 
 export const CALLS: ReadonlyMap<string, ConsoleRoute> = new Map(
-  Object.entries({ ...SESSION_CALLS, ...ACCESS_CALLS, ...DATA_CALLS, ...OPERATION_CALLS }),
+  Object.entries({
+    ...SESSION_CALLS,
+    ...ACCESS_CALLS,
+    ...DATA_CALLS,
+    ...INSPECTION_CALLS,
+    ...OPERATION_CALLS,
+  }),
 )
 
 export interface ConsoleInit {
@@ -40,6 +48,7 @@ export interface ConsoleInit {
   /** Origin of another page that may call, `*` for any. @default none */
   readonly allowOrigin?: string | undefined
   readonly version?: string
+  readonly appOf?: ConsoleState['appOf'] | undefined
   /** Whether the server is a gateway. @default false */
   readonly isGateway?: boolean
   /** Whether even local callers need a credential. @default only if there are users */
@@ -52,6 +61,7 @@ export interface ConsoleState {
   readonly version: string
   readonly isGateway: boolean
   readonly recent: RecentMetrics
+  readonly appOf: (namespace: string) => AppMonitor | undefined
 }
 
 export function createConsole(components: ConsoleComponents, init: ConsoleInit = {}): HttpPart {
@@ -71,6 +81,7 @@ class Console implements HttpPart {
       members: new MemberAddresses(),
       version: init.version ?? '',
       isGateway: init.isGateway ?? false,
+      appOf: init.appOf ?? (() => undefined),
       recent: new RecentMetrics(components),
     }
   }
@@ -111,7 +122,7 @@ class Console implements HttpPart {
     const secured = pageHeaders([
       `script-src ${page.scriptSource}`,
       `style-src ${page.styleSource}`,
-      'img-src data:', // icons of wallets
+      'img-src data:', // wallet icons and image previews
       `connect-src 'self' ${members.map(({ url }) => url).join(' ')}`,
       "form-action 'none'",
     ])

@@ -145,6 +145,14 @@ export interface Access {
   readonly deeds: readonly AuditEntry[]
 }
 
+/** The restricted caller whom the console impersonates. */
+export interface ActingUser {
+  /** The result of `caller()`, or `anonymous` for a visitor. */
+  readonly caller: string
+  /** Each is `name=value`. */
+  readonly claims: readonly string[]
+}
+
 export interface RulesAnswer {
   readonly tables: readonly TableAccess[]
 }

@@ -14,7 +14,6 @@ import {
   type TopicEvent,
   toStatement,
 } from '../../api/index.ts'
-import { checkRules, readClaim } from '../../auth/index.ts'
 import { DebrosError, type Events } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvExpectation } from '../../kv/operations/index.ts'
@@ -24,11 +23,11 @@ import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, rawCall } from './call.ts'
-import type { ChangedRow, Result, RulesAnswer, SqlAnswer, TopicLine } from './contract.ts'
+import type { ChangedRow, Result, SqlAnswer, TopicLine } from './contract.ts'
 
 /** Statements in one request. */
 const STATEMENTS_MAX = 1_000
-const SQL_TIMEOUT_MS = 300_000
+export const SQL_TIMEOUT_MS = 300_000
 /** Keys per page, and how many bytes of each value the list shows. */
 const KEYS_MAX = 1_000
 const LISTED_VALUE_BYTES = 400
@@ -47,11 +46,18 @@ const CELL: z.ZodType<Cell> = z.union([
   z.object({ bytes: z.base64() }),
 ])
 
-const SQL = z.object({
-  statements: z.array(z.object({ sql: z.string(), args: z.array(CELL).optional() })).max(STATEMENTS_MAX),
+export const STATEMENTS = z
+  .array(z.object({ sql: z.string(), args: z.array(CELL).default([]) }))
+  .max(STATEMENTS_MAX)
+  .transform((all) => all.map(({ sql, args }) => ({ sql, positional: args.map(fromCell) })))
+
+export const SQL = z.object({
+  statements: STATEMENTS,
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('weak'),
   transaction: z.boolean().default(false),
   cutAt: z.int().positive().optional(),
+  /** This many leading columns are never truncated, because paging continues from their values. */
+  keyColumns: z.int().optional(),
 })
 
 const TRANSACTION = z.object({
@@ -59,9 +65,6 @@ const TRANSACTION = z.object({
   transaction: z.string().optional(),
   ends: z.boolean().default(false),
 })
-
-/** `caller`: the result of `caller()`, empty for an anonymous one. `claims`: those of its login, as `name=value`. */
-const RULES = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
 
 const BYTES = z.base64().transform((text) => Buffer.from(text, 'base64'))
 const LIST = z.object({ prefix: BYTES, limit: z.int().positive().max(KEYS_MAX), cursor: BYTES.optional() })
@@ -78,9 +81,8 @@ const CHANGES = z.object({ tables: z.array(z.string()).optional(), from: z.strin
 const TOPIC = z.object({ topic: z.string() })
 
 export const DATA_CALLS: ConsoleRoutes = {
-  sql: rawCall(SQL, async ({ node, body: { statements, level, transaction, cutAt }, options }) => {
+  sql: rawCall(SQL, async ({ node, body: { statements, level, transaction, ...truncation }, options }) => {
     const began = performance.now()
-    const inputs = statements.map(({ sql, args = [] }) => ({ sql, positional: args.map(fromCell) }))
     const asked = {
       ...options,
       level,
@@ -89,22 +91,12 @@ export const DATA_CALLS: ConsoleRoutes = {
       ownCounts: true,
       allRows: true,
     }
-    const { results, servedBy, raftIndex } = await node.database.request(inputs, asked)
-    const shown = results.map((result) => toResult(result, cutAt))
+    const { results, servedBy, raftIndex } = await node.database.request(statements, asked)
+    const shown = results.map((result) => toResult(result, truncation))
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
     return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
   }),
   transaction: rawCall(TRANSACTION, runInTransaction),
-  /** Shows what row-level security lets a given end user see and do. */
-  rules: call(RULES, async ({ node, body, options, check }): Promise<RulesAnswer> => {
-    check('read', { kind: 'database' })
-    const wrong = body.claims.find((claim) => !/^[^=]+=/.test(claim))
-    if (wrong !== undefined) {
-      throw new DebrosError('REQUEST_INVALID', `write claims as name=value, not as "${wrong}"`)
-    }
-    const caller = { id: body.caller, claims: Object.assign({}, ...body.claims.map(readClaim)) }
-    return { tables: await checkRules(node.database, caller, { ...options, timeoutMs: SQL_TIMEOUT_MS }) }
-  }),
   keys: call(LIST, async ({ node, body, options }) => {
     const { entries, cursor } = await node.storage.list({ ...options, ...body })
     const shown = entries.map((entry) => toEntry(entry, LISTED_VALUE_BYTES))
@@ -167,7 +159,7 @@ async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>)
   const isOver = response.transaction === COMMIT_FAILED || (!transaction && ran.at(-1)?.kind === 'error')
   if (isOver && response.transaction) await batches.abandon(response.transaction, options)
   const results = ran.map((result, i) => sqlResultOf(result, statements[i] ?? '', ms / 1_000))
-  const answer: SqlAnswer = { results: results.map((one) => toResult(one, undefined)), servedBy: id, ms }
+  const answer: SqlAnswer = { results: results.map((one) => toResult(one, {})), servedBy: id, ms }
   const reply = json({ ...answer, transaction: isOver ? undefined : response.transaction })
   return { ...reply, heldBytes: resultBytes(results), mustBeSent: true }
 }
@@ -180,11 +172,16 @@ function sqlResultOf(result: Exclude<StepResult, { kind: 'skipped' }>, sql: stri
   return countsRows(sql) ? { kind: 'write', rowsAffected, lastInsertId, time } : { kind: 'empty', time }
 }
 
-function toResult(result: SqlResult, cutAt: number | undefined): Result {
+export function toResult(
+  result: SqlResult,
+  { cutAt, keyColumns = 0 }: Pick<z.output<typeof SQL>, 'cutAt' | 'keyColumns'>,
+): Result {
   switch (result.kind) {
     case 'rows': {
       const { columns, types, values, time } = result
-      const rows = values.map((row) => row.map((value) => toCell(value, cutAt)))
+      const rows = values.map((row) =>
+        row.map((value, i) => toCell(value, i < keyColumns ? undefined : cutAt)),
+      )
       return { kind: 'rows', columns, types, rows, ms: time * 1_000 }
     }
     case 'write': {

@@ -74,9 +74,10 @@ export async function startNetwork(directory: string) {
   )
   curl(`--cacert pebble.pem https://${LAPTOP}:445/roots/0 -o root.pem`)
   laptop.run('cat pebble.pem root.pem > trusted.pem')
-  curl(
-    `-d '${JSON.stringify({ host: DOMAIN, addresses: hosts.map(({ address }) => address) })}' ${LAPTOP}:8055/add-a`,
-  )
+  for (const host of [DOMAIN, `console.${DOMAIN}`])
+    curl(
+      `-d '${JSON.stringify({ host, addresses: hosts.map(({ address }) => address) })}' ${LAPTOP}:8055/add-a`,
+    )
 
   // Added in advance, because Chromium aborts its requests when it sees a new address.
   const spare = Array.from({ length: 30 }, (_, i) => `10.0.0.${101 + i}`)

@@ -2,22 +2,26 @@
 
 import type { ComponentChildren, JSX } from 'preact'
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
-import type { Ability, Health, Session } from '../contract.ts'
+import type { Ability, ActingUser, Health, Session } from '../contract.ts'
 import { Access } from './access.tsx'
+import { ActingContext } from './acting.tsx'
 import { Activity } from './activity.tsx'
 import { Backups } from './backups.tsx'
 import { Changes } from './changes.tsx'
 import { CallFailed, Connection } from './connection.ts'
+import { Deployments } from './deployments.tsx'
 import { Keys } from './keys.tsx'
 import { Login } from './login.tsx'
 import { Namespaces } from './namespaces.tsx'
 import { Overview } from './overview.tsx'
-import { Locked } from './parts.tsx'
+import { countText, Locked } from './parts.tsx'
+import { Requests } from './requests.tsx'
 import { Rules } from './rules.tsx'
 import { Sql } from './sql.tsx'
 import { HealthContext, SharedContext, textOf, useAnswer, useHealth, useShared } from './state.tsx'
 import { Tables } from './tables.tsx'
 import { Topics } from './topics.tsx'
+import { Users } from './users.tsx'
 
 interface ViewInit {
   readonly path: string
@@ -28,20 +32,29 @@ interface ViewInit {
 }
 
 const READS = ['read', 'read this database'] as const
+const ADMINISTERS = ['admin', 'administer this namespace'] as const
 
-const VIEWS: readonly ViewInit[] = [
-  { path: 'overview', name: 'Overview', View: Overview },
-  { path: 'sql', name: 'SQL', View: Sql, needs: READS },
-  { path: 'tables', name: 'Tables', View: Tables, needs: READS },
-  { path: 'keys', name: 'Keys', View: Keys, needs: ['read', 'read these keys'] },
-  { path: 'topics', name: 'Topics', View: Topics, needs: ['subscribe', 'subscribe to topics'] },
-  { path: 'changes', name: 'Changes', View: Changes, needs: READS },
-  { path: 'activity', name: 'Activity', View: Activity, needs: ['end', 'view cluster activity'] },
-  { path: 'namespaces', name: 'Namespaces', View: Namespaces, needs: ['admin', 'administer namespaces'] },
-  { path: 'backup', name: 'Backup', View: Backups },
-  { path: 'access', name: 'Access', View: Access, needs: ['admin', 'administer this namespace'] },
-  { path: 'rules', name: 'Row-level security', View: Rules, needs: READS },
-]
+const GROUPS: Readonly<Record<string, readonly ViewInit[]>> = {
+  App: [
+    { path: 'tables', name: 'Tables', View: Tables, needs: READS },
+    { path: 'sql', name: 'SQL', View: Sql, needs: READS },
+    { path: 'rules', name: 'Row-level security', View: Rules, needs: READS },
+    { path: 'users', name: 'Users', View: Users, needs: ADMINISTERS },
+    { path: 'requests', name: 'Failed requests', View: Requests, needs: ADMINISTERS },
+    { path: 'deployments', name: 'Deployments', View: Deployments, needs: ADMINISTERS },
+    { path: 'keys', name: 'Keys', View: Keys, needs: ['read', 'read these keys'] },
+    { path: 'topics', name: 'Topics', View: Topics, needs: ['subscribe', 'subscribe to topics'] },
+    { path: 'changes', name: 'Changes', View: Changes, needs: READS },
+    { path: 'access', name: 'Access', View: Access, needs: ADMINISTERS },
+  ],
+  Cluster: [
+    { path: 'overview', name: 'Overview', View: Overview },
+    { path: 'activity', name: 'Activity', View: Activity, needs: ['end', 'view cluster activity'] },
+    { path: 'namespaces', name: 'Namespaces', View: Namespaces, needs: ['admin', 'administer namespaces'] },
+    { path: 'backup', name: 'Backup', View: Backups },
+  ],
+}
+const VIEWS = Object.values(GROUPS).flat()
 
 export function App(): JSX.Element {
   const connection = useMemo(() => {
@@ -154,7 +167,8 @@ function Frame({
     addEventListener('hashchange', follow)
     return () => removeEventListener('hashchange', follow)
   }, [])
-  const view = VIEWS.find(({ path }) => path === place) ?? VIEWS[0]
+  const home = session.kind === 'key' ? 'tables' : 'overview'
+  const view = VIEWS.find(({ path }) => path === (place || home)) ?? VIEWS[0]
   if (view === undefined) throw new Error('no views')
   useEffect(() => {
     document.title = `${view.name} · debros`
@@ -201,14 +215,21 @@ function Frame({
         </div>
       </header>
       <nav aria-label="Console">
-        {VIEWS.map(({ path, name }) => (
-          <a key={path} href={`#/${path}`} aria-current={path === view.path ? 'page' : undefined}>
-            {name}
-          </a>
+        {Object.entries(GROUPS).map(([group, views]) => (
+          <section key={group} aria-label={group}>
+            <b>{group}</b>
+            {views.map(({ path, name }) => (
+              <a key={path} href={`#/${path}`} aria-current={path === view.path ? 'page' : undefined}>
+                {name}
+              </a>
+            ))}
+          </section>
         ))}
       </nav>
       <main id="content" tabIndex={-1} key={session.namespace}>
-        {needs && typeof allowed === 'string' ? <Locked what={needs[1]} reason={allowed} /> : <View />}
+        <WithActing>
+          {needs && typeof allowed === 'string' ? <Locked what={needs[1]} reason={allowed} /> : <View />}
+        </WithActing>
       </main>
     </div>
   )
@@ -219,8 +240,7 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
   const health = useHealth()
   if (health === undefined) return <span class="pulse" />
   const { data, error } = health
-  const [worst] = data?.findings ?? []
-  const text = worst === undefined || data?.state === 'down' ? data?.summary : `${worst.problem}.`
+  const text = data && headlineOf(data)
   return (
     <a
       class="pulse"
@@ -232,6 +252,21 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
       {!isDetailed && <span>{error ?? text ?? 'Loading…'}</span>}
     </a>
   )
+}
+
+/** The chosen user lasts across views, until the namespace changes. */
+function WithActing({ children }: { readonly children: ComponentChildren }): JSX.Element {
+  const [user, actAs] = useState<ActingUser>()
+  return <ActingContext.Provider value={{ user, actAs }}>{children}</ActingContext.Provider>
+}
+
+function headlineOf({ members, state, summary, findings }: Health): string {
+  const down = members.filter(({ version }) => version === undefined).length
+  const outage = state === 'down' ? ', and writes are unavailable' : ''
+  if (down > 0) return `${down} of ${members.length} nodes ${down === 1 ? 'is' : 'are'} down${outage}`
+  if (state === 'down') return summary
+  const up = members.length === 1 ? 'The node is up' : `All ${members.length} nodes are up`
+  return findings.length === 0 ? up : `${up}, with ${countText(findings.length, 'warning')}`
 }
 
 function WithHealth({ children }: { readonly children: ComponentChildren }): JSX.Element {

@@ -17,7 +17,7 @@ const SILENT = 'CALL_TIMEOUT'
 const UNREADABLE = 'REQUEST_INVALID'
 /** Calls that change no data, so a lost attempt leaves no doubt about their outcome. */
 const READS = new Set(
-  'access archive backup challenge changes health key keys log-in refresh restore-point rules session subscribe topics'.split(
+  'access app app-logs archive backup challenge changes dry-run health key keys log-in refresh requests restore-point rules session subscribe topics'.split(
     ' ',
   ),
 )
@@ -126,7 +126,8 @@ export class Connection {
         if (request.status === 200) resolve(JSON.parse(request.responseText))
         else reject(new CallFailed(failureIn(request.responseText, request.status)))
       }
-      request.onerror = () => reject(new Error('the connection was lost; check the data before you retry'))
+      request.onerror = () =>
+        reject(new CallFailed({ error: 'the connection was lost', code: SILENT, outcome: 'unknown' }))
       signal.addEventListener('abort', () => {
         request.abort()
         reject(signal.reason)

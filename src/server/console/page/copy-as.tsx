@@ -1,6 +1,7 @@
 /** Offers the last action as a command or as code. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { useActing } from './acting.tsx'
 import { type Action, snippetsOf } from './snippets.ts'
 import { useShared } from './state.tsx'
 
@@ -10,7 +11,9 @@ interface CopyAsInit {
   readonly url?: string
 }
 
-export function CopyAs(init: CopyAsInit): JSX.Element {
+export function CopyAs(init: CopyAsInit): JSX.Element | null {
+  // The copied command would really run, and without the user's rules.
+  if (useActing().user && init.what.kind === 'sql') return null
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset would be in the way of its form
     <span class="copy-as" role="group" aria-label="Copy as">

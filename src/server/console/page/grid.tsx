@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Result } from '../contract.ts'
 import { Scroll } from './parts.tsx'
+import type { Sort } from './table-sql.ts'
 import { isNumeric, Text, Value } from './values.tsx'
 
 const STEP = 200
@@ -13,12 +14,19 @@ export function Grid({
   result: { columns, types, rows },
   label,
   edit,
+  sort,
+  sortBy,
+  renderCell,
 }: {
   readonly result: Rows
   readonly label: string
   readonly edit?: ((row: number) => void) | undefined
+  readonly sort?: Sort | undefined
+  readonly sortBy?: (column: string) => void
+  readonly renderCell?: (row: Rows['rows'][number], column: number) => JSX.Element
 }): JSX.Element {
   const [shown, setShown] = useState(STEP)
+  const direction = sort?.isDescending ? 'descending' : 'ascending'
   const first = rows.slice(0, STEP)
   const isNumber = columns.map((_, i) => {
     const cells = first.map((row) => row[i] ?? null).filter((cell) => cell !== null)
@@ -36,8 +44,24 @@ export function Grid({
                 </th>
               )}
               {columns.map((name, i) => (
-                <th scope="col" key={i} class={isNumber[i] ? 'number' : undefined}>
-                  <Text text={name} />
+                <th
+                  scope="col"
+                  key={i}
+                  class={isNumber[i] ? 'number' : undefined}
+                  aria-sort={sort?.column === name ? direction : undefined}
+                >
+                  {sortBy && types[i] !== 'blob' ? (
+                    <button
+                      type="button"
+                      class="plain"
+                      aria-label={`Sort by ${name}`}
+                      onClick={() => sortBy(name)}
+                    >
+                      <Text text={name} />
+                    </button>
+                  ) : (
+                    <Text text={name} />
+                  )}
                   {types[i] && (
                     <small>
                       <Text text={types[i]} />
@@ -64,7 +88,7 @@ export function Grid({
                 )}
                 {row.map((cell, i) => (
                   <td key={i} class={isNumeric(cell) ? 'number' : undefined}>
-                    <Value cell={cell} />
+                    {renderCell?.(row, i) ?? <Value cell={cell} />}
                   </td>
                 ))}
               </tr>

@@ -17,6 +17,8 @@ import {
   readImport,
   separatorOf,
 } from '../../../sql/portable/index.ts'
+import { importInBatches } from './batch-import.ts'
+import { CallFailed, type Connection } from './connection.ts'
 import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
@@ -39,7 +41,8 @@ interface ImportInit {
 
 export function ImportButton(init: ImportInit): JSX.Element {
   const [isOpen, setOpen] = useState(false)
-  const reason = useReason('load')
+  const [cannotLoad, cannotWrite] = [useReason('load'), useReason('write')]
+  const reason = cannotLoad && cannotWrite
   return (
     <>
       <button type="button" disabled={reason !== undefined} title={reason} onClick={() => setOpen(true)}>
@@ -51,12 +54,13 @@ export function ImportButton(init: ImportInit): JSX.Element {
 }
 
 function ImportDialog({ tables, done, close }: ImportInit & { readonly close: () => void }): JSX.Element {
-  const { connection, say } = useShared()
+  const { connection, session, say } = useShared()
   const [file, setFile] = useState<File>()
   const [name, setName] = useState('')
   const [skip, setSkip] = useState('')
   const [nulls, setNulls] = useState('Empty numbers')
   const [problem, setProblem] = useState<string>()
+  const [progress, setProgress] = useState<number>()
   const [isBusy, act] = useAction()
   const existing = tables.find((one) => one.name.toLowerCase() === name.trim().toLowerCase())
 
@@ -77,18 +81,17 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
       })
       const statements: ImportStatement[] = []
       for await (const statement of importStatements(name.trim(), all)) statements.push(statement)
-      const text = new Blob(statements.map(({ sql }) => `${sql};\n`))
-      const { signal } = new AbortController()
-      const answer = (await connection.upload('restore', text, () => {}, signal)) as {
-        readonly error?: string
-      }
-      if (answer.error !== undefined) throw new Error(located(answer.error, statements))
+      if (session.may.load === true) await load(connection, statements)
+      else await importInBatches(connection, statements, setProgress)
       const count = statements.length - Number(all.isNew)
       say([`Imported ${count.toLocaleString()} ${count === 1 ? 'row' : 'rows'}`, ...all.notes].join('; '))
       done(name.trim())
       close()
     } catch (error) {
-      setProblem(`Nothing was imported: ${textOf(error)}`)
+      const isUnknown = error instanceof CallFailed && error.outcome !== 'not-applied'
+      setProblem(
+        `${isUnknown ? 'Check the table before you retry' : 'Nothing was imported'}: ${textOf(error)}`,
+      )
     }
   }
   return (
@@ -122,6 +125,7 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
             ))}
           </select>
         </Field>
+        {isBusy && <progress aria-label="Importing" value={progress} />}
         <Problem text={problem} />
         <div class="tools">
           <button type="submit" class="main" disabled={isBusy}>
@@ -134,6 +138,15 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
       </Form>
     </Dialog>
   )
+}
+
+async function load(connection: Connection, statements: readonly ImportStatement[]): Promise<void> {
+  const text = new Blob(statements.map(({ sql }) => `${sql};\n`))
+  const { signal } = new AbortController()
+  const answer = (await connection.upload('restore', text, () => {}, signal)) as {
+    readonly error?: string
+  }
+  if (answer.error !== undefined) throw new Error(located(answer.error, statements))
 }
 
 async function textIn(file: File): Promise<string> {

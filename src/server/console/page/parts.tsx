@@ -175,10 +175,12 @@ export function Field({
 export function Dialog({
   title,
   close,
+  isWide,
   children,
 }: {
   readonly title: string
   readonly close: () => void
+  readonly isWide?: boolean
   readonly children: ComponentChildren
 }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
@@ -189,13 +191,17 @@ export function Dialog({
     return () => (before as HTMLElement | null)?.focus?.()
   }, [])
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={close}>
+    <dialog ref={dialog} class={isWide ? 'wide' : undefined} aria-labelledby={id} onClose={close}>
       <h2 id={id}>
         <Text text={title} />
       </h2>
       {children}
     </dialog>
   )
+}
+
+export function countText(count: number, noun: string): string {
+  return `${count.toLocaleString()} ${noun}${count === 1 ? '' : 's'}`
 }
 
 export function bytesText(bytes: number): string {

@@ -1,15 +1,26 @@
 /** Shows one row in full, to view, change, delete or insert it. */
 
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
-import { quoteString } from '../../../sql/portable/index.ts'
-import type { Cell, SqlAnswer } from '../contract.ts'
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import { headOf } from '../../../sql/portable/index.ts'
+import type { Cell, Result } from '../contract.ts'
+import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { Dialog, Form, Problem } from './parts.tsx'
+import { Preview } from './previews.tsx'
 import { textOf, useAction, useShared } from './state.tsx'
 import { fillIn } from './statements.ts'
-import { type Column, deleteOf, insertOf, rowOf, type Statement, type Table, updateOf } from './table-sql.ts'
-import { fromHex, hex, isNumeric, Text, textOfCell, toBase64 } from './values.tsx'
+import {
+  type Column,
+  deleteOf,
+  insertOf,
+  literal,
+  rowOf,
+  type Statement,
+  type Table,
+  updateOf,
+} from './table-sql.ts'
+import { fromHex, isNumeric, Text, textOfCell, toBase64 } from './values.tsx'
 
 type Kind = 'text' | 'number' | 'bytes' | 'null' | 'default'
 
@@ -35,19 +46,23 @@ interface RowDialogInit {
 }
 
 export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JSX.Element {
-  const { connection, say } = useShared()
+  const { say } = useShared()
+  const { user } = useActing()
+  const runSql = useRunSql()
+  const [outcome, setOutcome] = useState<Result>()
   const [row, setRow] = useState<readonly Cell[]>()
   const [drafts, setDrafts] = useState<readonly Draft[]>(
     table.columns.map(() => ({ kind: 'default', text: '' })),
   )
   const [problem, setProblem] = useState<string>()
+  const [action, setAction] = useState('')
   const [isSure, setSure] = useState(false)
   const [isBusy, act] = useAction(setProblem)
 
   useEffect(() => {
     if (rowKey === undefined) return
     const body = { statements: [rowOf(table, rowKey)] }
-    connection.call<SqlAnswer>('sql', body).then(
+    runSql(body).then(
       ({ results: [result] }) => {
         const found = result?.kind === 'rows' ? result.rows[0] : undefined
         if (found === undefined) setProblem('This row no longer exists.')
@@ -56,7 +71,7 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
       },
       (error) => setProblem(textOf(error)),
     )
-  }, [connection, table, rowKey])
+  }, [runSql, table, rowKey])
 
   /** Throws if a field has an invalid value. */
   const changes = (): { column: string; from: Cell; to: Cell }[] =>
@@ -85,13 +100,20 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
   const run = (make: () => Statement | undefined, done: string): void =>
     act(async () => {
       const wanted = make()
+      setAction(
+        headOf(wanted?.sql ?? '', 1)
+          .join()
+          .toLowerCase(),
+      )
       if (wanted === undefined) {
         close(false)
         return
       }
-      const answer = await connection.call<SqlAnswer>('sql', { statements: [wanted] }, { slow: true })
+      setProblem(undefined)
+      setOutcome(undefined)
+      const answer = await runSql({ statements: [wanted] })
       const [result] = answer.results
-      if (result?.kind === 'error') throw new Error(result.message)
+      if (user || result?.kind === 'error') return setOutcome(result)
       if (result?.kind === 'write' && result.rowsAffected === 0)
         throw new Error('Nothing was changed: this row was modified or deleted concurrently. Reopen it.')
       say(done)
@@ -102,19 +124,31 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
       title={rowKey === undefined ? `New row in ${table.name}` : `Row of ${table.name}`}
       close={() => close(false)}
     >
-      <Problem text={problem} />
       <Form submit={() => run(statement, rowKey === undefined ? 'Inserted' : 'Saved')}>
         {(rowKey === undefined || row !== undefined) &&
           table.columns.map((column, i) => (
             <ColumnField
               key={column.name}
               column={column}
+              stored={row?.[i] ?? null}
               draft={drafts[i] ?? { kind: 'null', text: '' }}
               isNew={rowKey === undefined}
               isFixed={!canWrite || column.isGenerated}
               change={(draft) => setDrafts(drafts.map((one, at) => (at === i ? draft : one)))}
             />
           ))}
+        <Problem text={problem} />
+        <StatementError result={outcome} />
+        {outcome?.kind === 'write' && (
+          <p class="notice" role="status">
+            {outcome.rowsAffected > 0
+              ? 'Allowed, and rolled back.'
+              : 'No row would change: the rule skips this row for this user.'}
+          </p>
+        )}
+        {outcome?.kind === 'write' && outcome.rowsAffected === 0 && (
+          <DenyingRules table={table.name} actions={[action]} />
+        )}
         <div class="tools">
           {canWrite && (
             <button type="submit" class="main" disabled={isBusy}>
@@ -143,18 +177,21 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
 
 function ColumnField({
   column,
+  stored,
   draft,
   isNew,
   isFixed,
   change,
 }: {
   readonly column: Column
+  readonly stored: Cell
   readonly draft: Draft
   readonly isNew: boolean
   readonly isFixed: boolean
   readonly change: (draft: Draft) => void
 }): JSX.Element {
   const { name, type } = column
+  const original = useMemo(() => draftOf(stored), [stored])
   const hasText = draft.kind !== 'null' && draft.kind !== 'default'
   return (
     <div class="field column">
@@ -187,6 +224,7 @@ function ColumnField({
           change({ kind, text: currentTarget.value })
         }}
       />
+      {sameDraft(draft, original) && <Preview cell={stored} column={`${name} ${type}`} />}
     </div>
   )
 }
@@ -221,14 +259,4 @@ function cellOf({ kind, text }: Draft, { name }: Column): Cell {
 /** The statement with its values inserted. */
 function written({ sql, args }: Statement): string {
   return fillIn(sql, args.map(literal))
-}
-
-function literal(cell: Cell): string {
-  if (cell === null) return 'NULL'
-  const text = textOfCell(cell)
-  if (isNumeric(cell)) return text.replace('Infinity', '9e999')
-  if (typeof cell !== 'string') return `x'${text}'`
-  // A zero byte would end the statement.
-  if (text.includes('\0')) return `CAST(x'${hex(new TextEncoder().encode(text))}' AS TEXT)`
-  return quoteString(text)
 }

@@ -2,82 +2,91 @@
 
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { RulesAnswer, TableAccess } from '../contract.ts'
+import type { ActingUser, RulesAnswer, TableAccess } from '../contract.ts'
+import { ActAs, useActing } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
-import { Field, Form, Input, Listing, Problem, Title } from './parts.tsx'
-import { textOf, useShared } from './state.tsx'
+import { countText, Problem, Title } from './parts.tsx'
+import { type EditedRule, RuleEditor } from './rule-editor.tsx'
+import { textOf, useReason, useSchema, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
-const EXAMPLE = `INSERT INTO debros_rules VALUES ('notes', 'read', 'owner = caller()')`
 const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
 
-/** Rules are shown in full, unless they are enormous. */
-const RULE_CHARS = 4_000
-
-/** The caller to check. Without a name, the page shows the rules themselves. */
-interface Person {
-  readonly caller: string
-  /** Each is `name=value`. */
-  readonly claims: readonly string[]
-}
+/** Without a caller, the page shows only the rules. */
+const NOBODY: ActingUser = { caller: '', claims: [] }
 
 export function Rules(): JSX.Element {
   const { connection } = useShared()
-  const [caller, setCaller] = useState('')
-  const [claims, setClaims] = useState('')
-  const [person, setPerson] = useState<Person>({ caller: '', claims: [] })
-  const [found, setFound] = useState<{ readonly person: Person; readonly tables: readonly TableAccess[] }>()
+  const { user = NOBODY } = useActing()
+  const { tables: schema, problem: schemaProblem } = useSchema()
+  const [edited, setEdited] = useState<EditedRule>()
+  const [saves, setSaves] = useState(0)
+  const [found, setFound] = useState<{ readonly user: ActingUser; readonly tables: readonly TableAccess[] }>()
   const [problem, setProblem] = useState<string>()
   useEffect(() => {
     const ended = new AbortController()
     setProblem(undefined)
-    setFound(undefined)
     // It counts rows, which may take any time.
-    connection.call<RulesAnswer>('rules', person, { signal: ended.signal, slow: true }).then(
-      ({ tables }) => setFound({ person, tables }),
+    connection.call<RulesAnswer>('rules', user, { signal: ended.signal, slow: true }).then(
+      ({ tables }) => setFound({ user, tables }),
       (error) => ended.signal.aborted || setProblem(textOf(error)),
     )
     return () => ended.abort()
-  }, [connection, person])
+  }, [connection, user, saves])
   return (
     <>
       <Title text="Row-level security">
-        <CopyAs what={{ kind: 'rules', ...person }} />
+        <CopyAs what={{ kind: 'rules', ...user }} />
       </Title>
-      <Form
-        class="tools"
-        submit={() => {
-          const given = claims.split(',').map((one) => one.trim())
-          setPerson({ caller: caller.trim(), claims: given.filter((one) => one !== '') })
-        }}
-      >
-        <Field label="Caller" hint="A wallet address, an end user such as acme:f3a0, or an API key ID">
-          <Input class="mono" value={caller} change={setCaller} />
-        </Field>
-        <Field label="Claims" hint="Token claims, such as role=clerk, level=3">
-          <Input class="mono" value={claims} change={setClaims} />
-        </Field>
-        <button type="submit" class="main">
-          Check
-        </button>
-      </Form>
-      <Problem text={problem} />
-      {found === undefined && problem === undefined && <p role="status">Checking…</p>}
-      {found && <Found {...found} />}
+      <ActAs />
+      <Problem text={problem ?? schemaProblem} />
+      {found?.user !== user && problem === undefined && <p role="status">Checking…</p>}
+      {found?.user === user && <Found {...found} edit={setEdited} />}
+      {edited && schema && (
+        <RuleEditor
+          rule={edited}
+          schema={schema.find(({ name }) => name === edited.table)}
+          close={(isChanged) => {
+            setEdited(undefined)
+            if (isChanged) setSaves(saves + 1)
+          }}
+        />
+      )}
     </>
   )
 }
 
 function Found({
-  person: { caller },
+  user: { caller },
   tables,
+  edit,
 }: {
-  readonly person: Person
+  readonly edit: (rule: EditedRule) => void
+  readonly user: ActingUser
   readonly tables: readonly TableAccess[]
 }): JSX.Element {
   const closed = tables.filter(({ rules }) => Object.keys(rules).length === 0)
   const ruled = tables.filter((one) => !closed.includes(one))
   if (tables.length === 0) return <p class="notice">There are no tables.</p>
+  const card = (access: TableAccess): JSX.Element => (
+    <section class="card" key={access.table} aria-label={`Rules of ${access.table}`}>
+      <header>
+        <h2>
+          <Text text={access.table} />
+        </h2>
+        {caller !== '' && access.table !== 'debros_topics' && (
+          <a href={`#/tables/${encodeURIComponent(access.table)}`}>
+            Sees {access.sees.toLocaleString()} of {countText(access.rows, 'row')}
+          </a>
+        )}
+      </header>
+      <dl>
+        {ACTIONS.map((action) => (
+          <RuleCell key={action} access={access} action={action} edit={edit} />
+        ))}
+      </dl>
+    </section>
+  )
   return (
     <>
       {ruled
@@ -92,83 +101,55 @@ function Found({
             <b>Slow as the table grows:</b> {text}
           </p>
         ))}
+      {ruled.map(card)}
       {closed.length > 0 && (
-        <div class="notice warning">
-          <b>
+        <details open={ruled.length === 0}>
+          <summary>
             {closed.length === 1 ? 'One table has' : `${closed.length} tables have`} no rules, so restricted
-            callers are denied access:
-          </b>
-          <ul class="names" aria-label="Tables without rules">
-            {closed.map(({ table }) => (
-              <li key={table}>
-                <Text text={table} />
-              </li>
-            ))}
-          </ul>
-          {ruled.length === 0 && (
-            <p>
-              Rules are rows of <code>debros_rules</code>. <a href="#/sql">Add a rule</a>, such as{' '}
-              <code>{EXAMPLE}</code>
-            </p>
-          )}
-        </div>
+            callers are denied access
+          </summary>
+          {closed.map(card)}
+        </details>
       )}
-      {ruled.length > 0 && (
-        <>
-          <h2>
-            {caller === '' ? (
-              'Rules by table'
-            ) : (
-              <>
-                Effective access of <Text text={caller} />
-              </>
-            )}
-          </h2>
-          <Listing
-            label="Rules by table"
-            columns={[
-              'Table',
-              ...(caller === '' ? [] : [{ number: 'Visible' }]),
-              'Read',
-              'Insert',
-              'Update',
-              'Delete',
-            ]}
-          >
-            {ruled.map((one) => (
-              <tr key={one.table}>
-                <td>
-                  <Text text={one.table} />
-                </td>
-                {caller !== '' && (
-                  <td class="number">
-                    {one.table !== 'debros_topics' &&
-                      `${one.sees.toLocaleString('en')} of ${one.rows.toLocaleString('en')} rows`}
-                  </td>
-                )}
-                {ACTIONS.map((action) => (
-                  <td key={action}>
-                    <Allowed access={one} action={action} />
-                  </td>
-                ))}
-              </tr>
-            ))}
-          </Listing>
-          <p class="quiet">
-            An action is allowed on the rows that match its rule. Callers with the right “read” see all rows.
-          </p>
-        </>
-      )}
+      <p class="quiet">
+        An action is allowed on the rows that match its rule. Callers with the right “read” see all rows.
+      </p>
     </>
   )
 }
 
-function Allowed({ access, action }: { readonly access: TableAccess; readonly action: string }): JSX.Element {
-  const rule = access.rules[action]
-  if (rule === undefined || !access.may.includes(action)) return <span class="quiet">denied</span>
+function RuleCell({
+  access: { table, rules, may },
+  action,
+  edit,
+}: {
+  readonly access: TableAccess
+  readonly action: string
+  readonly edit: (rule: EditedRule) => void
+}): JSX.Element {
+  const saved = rules[action]
   return (
-    <code class="rule">
-      <Text text={rule} limit={RULE_CHARS} />
-    </code>
+    <>
+      <dt>
+        <button
+          type="button"
+          class="plain"
+          disabled={useReason('admin') !== undefined}
+          aria-label={`Edit the rule for ${action} on ${table}`}
+          onClick={() => edit({ table, action, saved })}
+        >
+          ✎ {action}
+        </button>
+      </dt>
+      <dd>
+        {saved === undefined || !may.includes(action) ? (
+          <span class="quiet">denied</span>
+        ) : (
+          <pre>
+            <Text text={saved} isBlock />
+          </pre>
+        )}
+      </dd>
+    </>
   )
 }

@@ -3,14 +3,15 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { headOf, STATEMENT_CHARS_MAX } from '../../../sql/portable/index.ts'
 import type { Level, Result, TransactionAnswer } from '../contract.ts'
+import { ActAs, StatementError, useActing } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { Editor } from './editor.tsx'
 import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
 import { msText, Problem, Title } from './parts.tsx'
-import { textOf, useShared } from './state.tsx'
+import { textOf, useSchema, useShared } from './state.tsx'
 import { batchOf, isRead, splitStatements } from './statements.ts'
-import { readSchema, type Table } from './table-sql.ts'
+import type { Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
 const LEVELS: Readonly<Record<Level, string>> = {
@@ -23,6 +24,7 @@ const LEVELS: Readonly<Record<Level, string>> = {
 
 /** Well within the time after which a node ends an idle transaction. */
 const KEEP_ALIVE_MS = 10_000
+const NO_TABLES: readonly Table[] = []
 const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
 
 export function Sql(): JSX.Element {
@@ -30,7 +32,8 @@ export function Sql(): JSX.Element {
   const [text, setText] = useState(() => readHistory()[0] ?? EXAMPLE)
   const [level, setLevel] = useState<Level>('weak')
   const [history, setHistory] = useState(readHistory)
-  const [tables, setTables] = useState<readonly Table[]>([])
+  const { tables = NO_TABLES, reload } = useSchema()
+  const { user } = useActing()
   const [answer, setAnswer] = useState<{
     readonly statements: readonly string[]
     /** Which changes were rolled back if the last result is an error. */
@@ -39,10 +42,7 @@ export function Sql(): JSX.Element {
   }>()
   const [problem, setProblem] = useState<string>()
   const [running, setRunning] = useState<AbortController>()
-  const learn = useRef(() => {
-    readSchema(connection).then(setTables, () => {})
-  })
-  useEffect(() => learn.current(), [])
+  useEffect(() => setAnswer(undefined), [user])
 
   /** The handle of the open transaction. It is kept after a failure, so that nothing commits on its own. */
   const open = useRef<string | undefined>(undefined)
@@ -61,7 +61,7 @@ export function Sql(): JSX.Element {
 
   const run = async (prefix = '', source = text): Promise<void> => {
     const batch = batchOf(source)
-    const isInteractive = open.current !== undefined || (batch.hasControl && prefix === '')
+    const isInteractive = open.current !== undefined || (batch.hasControl && prefix === '' && !user)
     const statements = isInteractive ? splitStatements(source) : batch.statements
     if (source.length > STATEMENT_CHARS_MAX) return setProblem('Nothing was run: the text is too long.')
     if (statements.length === 0 || running !== undefined) return
@@ -74,18 +74,21 @@ export function Sql(): JSX.Element {
       const isWhole = batch.transaction && prefix === '' && !isInteractive
       const [name, body] = isInteractive
         ? ['transaction', { statements: sent, transaction: open.current }]
-        : ['sql', { statements: sent.map((sql) => ({ sql })), level, transaction: isWhole }]
+        : [
+            user ? 'dry-run' : 'sql',
+            { user, statements: sent.map((sql) => ({ sql })), level, transaction: isWhole },
+          ]
       const options = { signal: ended.signal, slow: true }
       const answer = await connection.call<TransactionAnswer>(name, body, options)
       open.current = answer.transaction
       const uncommitted = isInteractive && !answer.transaction ? 'Uncommitted changes' : undefined
       setAnswer({ statements, undone: isWhole ? 'All statements' : uncommitted, answer })
-      if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) learn.current()
+      if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) void reload()
     } catch (error) {
       // The transaction is over, or its node is unreachable and will time it out.
       if (batch.hasControl && /^(?:COMMIT|END|ROLLBACK)$/.test(headOf(statements.at(-1) ?? '', 1)[0] ?? ''))
         open.current = undefined
-      const isWrite = prefix === '' && !statements.every(isRead)
+      const isWrite = !user && prefix === '' && !statements.every(isRead)
       const ending = isWrite ? ' The write may still have been applied.' : ''
       setProblem(ended.signal.aborted ? `Cancelled.${ending}` : textOf(error))
     } finally {
@@ -97,6 +100,7 @@ export function Sql(): JSX.Element {
       <Title text="SQL">
         <CopyAs what={{ kind: 'sql', sql: text, level }} />
       </Title>
+      <ActAs disabled={running !== undefined || open.current !== undefined} />
       <Editor text={text} change={setText} run={() => void run()} tables={tables} />
       <div class="tools">
         {running === undefined ? (
@@ -110,7 +114,7 @@ export function Sql(): JSX.Element {
         )}
         <button
           type="button"
-          disabled={running !== undefined}
+          disabled={running !== undefined || user !== undefined}
           onClick={() => void run('EXPLAIN QUERY PLAN ')}
         >
           Explain
@@ -176,7 +180,10 @@ export function Sql(): JSX.Element {
           isOnly={answer.statements.length === 1}
         />
       ))}
-      {answer?.undone && answer.answer.results.at(-1)?.kind === 'error' && (
+      {user && answer && !answer.statements.every(isRead) && (
+        <p>Rolled back. UPDATE and DELETE skip the rows that this user may not change.</p>
+      )}
+      {!user && answer?.undone && answer.answer.results.at(-1)?.kind === 'error' && (
         <p>{answer.undone} were rolled back, because they ran in one transaction.</p>
       )}
       {answer && (
@@ -212,7 +219,7 @@ function Outcome({
 function ResultOf({ result }: { readonly result: Result }): JSX.Element {
   switch (result.kind) {
     case 'error':
-      return <Problem text={result.message} />
+      return <StatementError result={result} />
     case 'empty':
       return <p>Done.</p>
     case 'write':

@@ -1,8 +1,9 @@
 /** State shared by the whole page: the connection, the login, and messages. */
 import { createContext } from 'preact'
 import { useCallback, useContext, useEffect, useRef, useState } from 'preact/hooks'
-import type { Ability, Health, Session } from '../contract.ts'
+import type { Ability, Cell, Health, Session, SqlAnswer } from '../contract.ts'
 import { CallFailed, type Connection, type Member } from './connection.ts'
+import { readSchema, type Statement, type Table } from './table-sql.ts'
 
 export interface Shared {
   readonly connection: Connection
@@ -81,6 +82,32 @@ export function useAnswer<T>(name: string, body: object = {}, everyMs?: number):
     })
   }, [connection, name, asked, everyMs, turn])
   return { ...state, reload: useCallback(() => setTurn((one) => one + 1), []) }
+}
+
+/** Reads with the login's own rights, even while it acts as a user. */
+export function useRows(statement: Statement): {
+  readonly rows?: readonly (readonly Cell[])[]
+  readonly problem?: string | undefined
+} {
+  const { data, error, isLoading } = useAnswer<SqlAnswer>('sql', { statements: [statement] })
+  const result = isLoading || error ? undefined : data?.results[0]
+  return result?.kind === 'rows' ? result : { problem: result?.kind === 'error' ? result.message : error }
+}
+
+export function useSchema(): {
+  readonly tables: readonly Table[] | undefined
+  readonly problem: string | undefined
+  readonly reload: () => Promise<void>
+} {
+  const { connection } = useShared()
+  const [tables, setTables] = useState<readonly Table[]>()
+  const [problem, setProblem] = useState<string>()
+  const reload = useCallback(
+    () => readSchema(connection).then(setTables, (error) => setProblem(textOf(error))),
+    [connection],
+  )
+  useEffect(() => void reload(), [reload])
+  return { tables, problem, reload }
 }
 
 /** Runs one action at a time. Errors go to `report`, by default to the page's message. */

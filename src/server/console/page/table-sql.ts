@@ -1,8 +1,8 @@
 /** SQL for the schema of tables, and for browsing and changing their rows. */
-import { quoteIdentifier } from '../../../sql/portable/index.ts'
+import { quoteIdentifier, quoteString } from '../../../sql/portable/index.ts'
 import type { Cell, SqlAnswer } from '../contract.ts'
 import type { Connection } from './connection.ts'
-import { textOfCell } from './values.tsx'
+import { hex, isNumeric, textOfCell } from './values.tsx'
 
 export interface Column {
   readonly name: string
@@ -20,6 +20,16 @@ export interface Table {
   readonly columns: readonly Column[]
   /** The SQL expressions that identify a row. Empty for views. */
   readonly key: readonly string[]
+  /** One for each column of each foreign key. */
+  readonly references: readonly Reference[]
+}
+
+interface Reference {
+  /** The same for all columns of a key. */
+  readonly id: number
+  readonly from: string
+  readonly table: string
+  readonly to: string
 }
 
 const SQL = `SELECT l.name, l.type, l.wr, c.name, c.type, c."notnull", c.hidden, c.pk
@@ -27,9 +37,17 @@ const SQL = `SELECT l.name, l.type, l.wr, c.name, c.type, c."notnull", c.hidden,
   WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite~_%' ESCAPE '~' AND c.hidden <> 1
   ORDER BY l.name, c.cid`
 
+const REFERENCES = `SELECT s.name, k.id, k."from", p.name, ifnull(k."to", (SELECT name FROM pragma_table_info(p.name) WHERE pk = k.seq + 1))
+  FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) k JOIN sqlite_schema p ON p.name = k."table" COLLATE NOCASE
+  WHERE s.type = 'table' AND p.type = 'table'`
+
 export async function readSchema(connection: Connection, signal?: AbortSignal): Promise<readonly Table[]> {
-  const { results } = await connection.call<SqlAnswer>('sql', { statements: [{ sql: SQL }] }, { signal })
-  const [result] = results
+  const { results } = await connection.call<SqlAnswer>(
+    'sql',
+    { statements: [{ sql: SQL }, { sql: REFERENCES }] },
+    { signal },
+  )
+  const [result, keys] = results
   if (result?.kind === 'error') throw new Error(result.message)
   if (result?.kind !== 'rows') return []
   const byName = Map.groupBy(result.rows, ([name = '']) => textOfCell(name))
@@ -42,7 +60,15 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
       keyPlace: Number(place),
     }))
     const isView = rows[0]?.[1] === 'view'
-    return { name, isView, columns, key: isView ? [] : keyOf(columns, rows[0]?.[2] === 1) }
+    const references = (keys?.kind === 'rows' ? keys.rows : [])
+      .filter(([child]) => child === name)
+      .map(([, id, from, table, to]) => ({
+        id: Number(id),
+        from: String(from),
+        table: String(table),
+        to: String(to),
+      }))
+    return { name, isView, columns, references, key: isView ? [] : keyOf(columns, rows[0]?.[2] === 1) }
   })
 }
 
@@ -58,7 +84,7 @@ function keyOf(columns: readonly Column[], hasNoRowid: boolean): readonly string
 export const PAGE_ROWS = 100
 
 export interface Place {
-  /** The key of the row before or after this page. Undefined: the first or the last page. */
+  /** The sort value, if any, and the key of the row before or after this page. Undefined: the first or the last page. */
   readonly key?: readonly Cell[]
   readonly direction: 'next' | 'previous'
   /** Views have no key, so their rows have to be counted. */
@@ -70,28 +96,70 @@ export interface Statement {
   readonly args: readonly Cell[]
 }
 
+export interface Sort {
+  readonly column: string
+  readonly isDescending: boolean
+}
+
 /**
- * Continues after a key instead of counting rows, so the last page is as fast as the first. The first columns of the
- * result are the key. If another page follows, there is one row more than a page has.
+ * Keyset pagination, so the last page is as fast as the first. The page is the start of all results together, and their
+ * first columns are the rows' `Place.key`. If another page follows, there are more rows than a page has.
  */
-export function pageOf(table: Table, filter: string, { key, direction, offset = 0 }: Place): Statement {
-  const columns = [...table.key, ...table.columns.map(({ name }) => quoteIdentifier(name))]
-  const isNext = direction === 'next'
-  const conditions = [
-    // On a separate line, so that a comment in it does not swallow the rest.
-    ...(filter.trim() === '' ? [] : [`(${filter}\n)`]),
-    ...(key === undefined
-      ? []
-      : [`(${table.key.join(', ')}) ${isNext ? '>' : '<'} (${key.map(() => '?').join(', ')})`]),
-  ]
-  const order = table.key.map((name) => (isNext ? name : `${name} DESC`))
-  const parts = [
-    `SELECT ${columns.join(', ')} FROM ${quoteIdentifier(table.name)}`,
-    ...(conditions.length === 0 ? [] : [`WHERE ${conditions.join(' AND ')}`]),
-    ...(order.length === 0 ? [] : [`ORDER BY ${order.join(', ')}`]),
-    `LIMIT ${PAGE_ROWS + 1}${offset > 0 ? ` OFFSET ${offset}` : ''}`,
-  ]
-  return { sql: parts.join(' '), args: key ?? [] }
+export function pageOf(
+  table: Table,
+  filter: string,
+  { key, direction, offset = 0 }: Place,
+  sort?: Sort,
+): Statement[] {
+  const sorted = sort && quoteIdentifier(sort.column)
+  const order = sorted === undefined ? table.key : [sorted, ...table.key]
+  const columns = [...order, ...table.columns.map(({ name }) => quoteIdentifier(name))]
+  const isAscending = (direction === 'next') !== (sort?.isDescending === true)
+  const select = (range = '', args: readonly Cell[] = []): Statement => {
+    // The line break ends a comment in the filter.
+    const where = [filter.trim() && `(${filter}\n)`, range].filter(Boolean).join(' AND ')
+    const parts = [
+      `SELECT ${columns.join(', ')} FROM ${quoteIdentifier(table.name)}`,
+      where && `WHERE ${where}`,
+      order.length > 0 && `ORDER BY ${order.map((name) => (isAscending ? name : `${name} DESC`)).join(', ')}`,
+      `LIMIT ${PAGE_ROWS + 1}${offset > 0 ? ` OFFSET ${offset}` : ''}`,
+    ]
+    return { sql: parts.filter(Boolean).join(' '), args }
+  }
+  if (key === undefined) return [select()]
+  const afterKey = `(${table.key.join(', ')}) ${isAscending ? '>' : '<'} (${table.key.map(() => '?').join(', ')})`
+  if (sorted === undefined) return [select(afterKey, key)]
+  // Ties, other values and NULLs are separate ranges, because SQLite cannot seek to their union in an index.
+  const ties = select(`${sorted} IS ? AND ${afterKey}`, key)
+  const [value = null] = key
+  if (value === null) return isAscending ? [ties, select(`${sorted} IS NOT NULL`)] : [ties]
+  if (isAscending) return [ties, select(`${sorted} > ?`, [value])]
+  return [ties, select(`${sorted} < ?`, [value]), select(`${sorted} IS NULL`)]
+}
+
+export interface Selection {
+  readonly table: string
+  readonly filter: string
+}
+
+/** The row that a cell refers to. Undefined if it is not a foreign key, or part of that is NULL or truncated. */
+export function referencedBy(
+  { columns, references }: Table,
+  row: readonly Cell[],
+  at: number,
+): Selection | undefined {
+  const found = references.find(({ from }) => from === columns[at]?.name)
+  const conditions = references
+    .filter(({ id }) => id === found?.id)
+    .map(({ from, to }) => {
+      const cell = row[columns.findIndex(({ name }) => name === from)] ?? null
+      return cell === null || (typeof cell === 'object' && 'start' in cell)
+        ? ''
+        : `${quoteIdentifier(to)} = ${literal(cell)}`
+    })
+  return found && !conditions.includes('')
+    ? { table: found.table, filter: conditions.join(' AND ') }
+    : undefined
 }
 
 interface Change {
@@ -141,4 +209,14 @@ export function rowOf(table: Table, key: readonly Cell[]): Statement {
 
 function sameKey({ key }: Table): string[] {
   return key.map((name) => `${name} = ?`)
+}
+
+export function literal(cell: Cell): string {
+  if (cell === null) return 'NULL'
+  const text = textOfCell(cell)
+  if (isNumeric(cell)) return text.replace('Infinity', '9e999')
+  if (typeof cell !== 'string') return `x'${text}'`
+  // A zero byte would end the statement.
+  if (text.includes('\0')) return `CAST(x'${hex(new TextEncoder().encode(text))}' AS TEXT)`
+  return quoteString(text)
 }

@@ -28,14 +28,20 @@ interface TextInit {
   readonly text: string
   /** The most characters to show. */
   readonly limit?: number
+  /** Shows all of it, with its line breaks and tabs. */
+  readonly isBlock?: boolean
 }
 
-export function Text({ text, limit = SHOWN_CHARS }: TextInit): JSX.Element {
+export function Text({ text, isBlock, limit = isBlock ? Infinity : SHOWN_CHARS }: TextInit): JSX.Element {
   const short = text.length > limit ? `${text.slice(0, limit)}…` : text
   if (!HIDDEN.test(short)) return <bdi>{short}</bdi>
   return (
     <bdi>
-      {short.split(PARTS).map((part, i) => (i % 2 === 0 ? part : <span class="mark">{nameOf(part)}</span>))}
+      {short
+        .split(PARTS)
+        .map((part, i) =>
+          i % 2 === 0 || (isBlock && /[\n\r\t]/.test(part)) ? part : <span class="mark">{nameOf(part)}</span>,
+        )}
     </bdi>
   )
 }

@@ -1,5 +1,6 @@
 /** Text handling in the console's page: statements, exports, pages of tables. */
 import { execFileSync } from 'node:child_process'
+import { DatabaseSync } from 'node:sqlite'
 import { expect, test } from 'vitest'
 import { servedFrom } from '../../../../src/server/console/page/connection.ts'
 import { toCsv, toJson } from '../../../../src/server/console/page/export.ts'
@@ -72,7 +73,7 @@ const table: Table = {
 
 test('console - pages of a table continue after a key', () => {
   const place: Place = { direction: 'previous', key: [1, 'b'] }
-  const { sql, args } = pageOf(table, 'z > 1 -- comment', place)
+  const [{ sql, args }] = pageOf(table, 'z > 1 -- comment', place)
   expect(sql).toBe(
     `SELECT "x", "y", "x", "y", "z" FROM "a""b" WHERE (z > 1 -- comment\n) AND ("x", "y") < (?, ?) ORDER BY "x" DESC, "y" DESC LIMIT 101`,
   )
@@ -81,6 +82,32 @@ test('console - pages of a table continue after a key', () => {
   expect(update.sql).toBe('UPDATE "a""b" SET "z" = ? WHERE "x" = ? AND "y" = ? AND "z" IS ?')
   expect(update.args).toEqual([2, 1, 'b', null])
 })
+
+test.each([
+  ['next', false],
+  ['next', true],
+  ['previous', false],
+  ['previous', true],
+])(
+  'console - sorted pages have each row once, with ties and NULLs: %s, descending %s',
+  (direction, isDescending) => {
+    using database = new DatabaseSync(':memory:', { returnArrays: true })
+    database.exec(`CREATE TABLE "a""b" (x, y, z COLLATE NOCASE); INSERT INTO "a""b"
+    WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 700) SELECT i / 7, i % 7, '[null,"a","A",2.5,1]' ->> (i % 5) FROM n`)
+    const seen = []
+    for (let page = 0; page < 8; page++) {
+      const statements = pageOf(table, '', { direction, key: seen.at(-1) }, { column: 'z', isDescending })
+      seen.push(
+        ...statements
+          .flatMap(({ sql, args }) => database.prepare(sql).all(...args))
+          .slice(0, 100)
+          .map((row) => row.slice(0, 3)),
+      )
+    }
+    const all = database.prepare('SELECT z, x, y FROM "a""b" ORDER BY z, x, y').all()
+    expect(seen).toEqual((direction === 'next') === isDescending ? all.reverse() : all)
+  },
+)
 
 test('console - what is copied for a shell reaches the program unchanged', () => {
   const sql = `SELECT 'it''s $HOME \`x\` "y"'`

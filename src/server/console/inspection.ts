@@ -1,0 +1,60 @@
+/** Calls for an app's developers: acting as an end user, trying rules, failed requests, and the deployed app. */
+import { z } from 'zod'
+import { toStatements } from '../../api/index.ts'
+import { asLoggedIn, checkRules, readClaim } from '../../auth/index.ts'
+import { DebrosError } from '../../base/index.ts'
+import { inspectCallerRequest } from '../../sql/index.ts'
+import type { RowCaller } from '../../sql/portable/index.ts'
+import { json } from '../gateway/index.ts'
+import { resultBytes } from '../sql-values.ts'
+import { type ConsoleRoutes, call, check, rawCall } from './call.ts'
+import type { ActingUser, RulesAnswer, SqlAnswer } from './contract.ts'
+import { SQL, SQL_TIMEOUT_MS, STATEMENTS, toResult } from './data.ts'
+
+const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
+/** `setup` runs first, unrestricted, and is discarded with the rest. */
+const DRY_RUN = SQL.extend({ user: USER.prefault({}), setup: STATEMENTS.optional() })
+const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })
+
+export const INSPECTION_CALLS: ConsoleRoutes = {
+  /** Shows what row-level security lets a given end user see and do. */
+  rules: call(USER, async ({ node, body, options, check }): Promise<RulesAnswer> => {
+    check('read', { kind: 'database' })
+    const { unlogged } = node.activity.inspection
+    return { tables: await checkRules(unlogged, callerOf(body), { ...options, timeoutMs: SQL_TIMEOUT_MS }) }
+  }),
+  /** Not an option of `sql`: after a failover, an older node would ignore the option and apply the write. */
+  'dry-run': rawCall(DRY_RUN, async ({ node, body, options: given, check }) => {
+    check('read', { kind: 'database' })
+    const { inspection } = node.activity
+    const { statements, setup, level } = body
+    const [began, caller] = [performance.now(), callerOf(body.user)]
+    const options = { ...given, timeoutMs: SQL_TIMEOUT_MS }
+    const results =
+      setup === undefined && !inspectCallerRequest(toStatements(statements)).writes
+        ? (await inspection.unlogged.query(statements, { ...options, caller, level })).results
+        : await inspection.dryRun(
+            [...(setup ? [{ statements: setup }] : []), { statements, caller }],
+            options,
+          )
+    const shown = results.map((result) => toResult(result, body))
+    const answer: SqlAnswer = { results: shown, servedBy: node.id, ms: performance.now() - began }
+    return { ...json(answer), heldBytes: resultBytes(results) }
+  }),
+  requests: call(undefined, ({ node, options }) => node.activity.inspection.requests(options)),
+  app: call(undefined, async ({ caller, state }) => {
+    check(caller, 'admin')
+    return { app: state.appOf(caller.namespace)?.overview() }
+  }),
+  'app-logs': call(CURSORS, async ({ caller, state, body: { cursors } }) => {
+    check(caller, 'admin')
+    return (await state.appOf(caller.namespace)?.logs(cursors)) ?? { cursors, lines: [] }
+  }),
+}
+
+function callerOf({ caller, claims }: ActingUser): RowCaller {
+  const wrong = claims.find((claim) => !/^[^=]+=/.test(claim))
+  if (wrong !== undefined)
+    throw new DebrosError('REQUEST_INVALID', `write claims as name=value, not as "${wrong}"`)
+  return asLoggedIn({ id: caller, claims: Object.assign({}, ...claims.map(readClaim)) })
+}

@@ -1,0 +1,60 @@
+/** Imports rows without the permission to load files: as ordinary statements, in batches, within one transaction. */
+import type { ImportStatement } from '../../../sql/portable/index.ts'
+import { wordsOf } from '../../../sql/portable/index.ts'
+import type { TransactionAnswer } from '../contract.ts'
+import type { Connection } from './connection.ts'
+
+/** Below the limits of one transaction. */
+const STATEMENTS_MAX = 5_000
+const BYTES_MAX = 30_000_000
+const BATCHES = 20
+
+export async function importInBatches(
+  connection: Pick<Connection, 'call'>,
+  all: readonly ImportStatement[],
+  progress: (done: number) => void,
+): Promise<void> {
+  const merged = mergeInserts(all)
+  if (new Blob(merged.map(({ sql }) => sql)).size > BYTES_MAX)
+    throw new Error('the rows exceed the 30 MB of one transaction; split the file')
+  let transaction: string | undefined
+  const run = async (steps: readonly Step[]): Promise<void> => {
+    const body = { statements: steps.map(({ sql }) => sql), transaction }
+    const answer = await connection.call<TransactionAnswer>('transaction', body, { slow: true })
+    transaction = answer.transaction
+    for (const [i, result] of answer.results.entries())
+      if (result.kind === 'error') throw new Error((steps[i]?.where ?? '') + result.message)
+  }
+  try {
+    await run([{ sql: 'BEGIN' }])
+    const size = STATEMENTS_MAX / BATCHES
+    for (let from = 0; from < merged.length; from += size) {
+      progress(from / merged.length)
+      await run(merged.slice(from, from + size))
+    }
+    await run([{ sql: 'COMMIT' }])
+  } finally {
+    // If this fails, the transaction times out.
+    if (transaction) await connection.call('transaction', { transaction, ends: true }).catch(() => {})
+  }
+}
+
+interface Step {
+  readonly sql: string
+  /** Its lines in the file, as the prefix of an error. */
+  readonly where?: string
+}
+
+/** As few rows per statement as possible, so that an error names few lines. */
+function mergeInserts(all: readonly ImportStatement[]): Step[] {
+  const steps: Step[] = all.filter(({ line }) => line === undefined)
+  const inserts = all.slice(steps.length)
+  const size = Math.ceil(inserts.length / STATEMENTS_MAX)
+  const headLength = wordsOf(inserts[0]?.sql ?? '').find(({ word }) => word === 'values')?.end
+  for (let from = 0; from < inserts.length; from += size) {
+    const rows = inserts.slice(from, from + size)
+    const where = size === 1 ? `line ${rows[0]?.line}: ` : `lines ${rows[0]?.line} to ${rows.at(-1)?.line}: `
+    steps.push({ where, sql: rows.map(({ sql }, i) => (i === 0 ? sql : sql.slice(headLength))).join() })
+  }
+  return steps
+}

@@ -1,0 +1,82 @@
+/** Readable forms of timestamps, JSON and images. The stored value is always available beside them. */
+import type { JSX } from 'preact'
+import type { Cell } from '../contract.ts'
+import { bytesText } from './parts.tsx'
+import { Text, Value } from './values.tsx'
+
+interface PreviewInit {
+  readonly cell: Cell
+  /** The column's name and type. */
+  readonly column: string
+}
+
+const TIME_WORD =
+  /\b(?:at|date|time|datetime|timestamp|ts|created|updated|modified|deleted|expires|expiry|sent|seen|due|since|until)\b/i
+/** No SVG, because it can contain scripts. */
+const IMAGES = { png: /^.PNG/s, jpeg: /^ÿØÿ/, gif: /^GIF8/, webp: /^RIFF.{4}WEBP/s, avif: /^.{4}ftypavif/s }
+const JSON_CHARS_MAX = 100_000
+
+/** For a cell of a grid. */
+export function ReadableValue({ cell, column }: PreviewInit): JSX.Element {
+  const [time, image] = [timestampOf(cell, column), imageOf(cell)]
+  if (time) return <time title={String(cell)}>{time}</time>
+  return image ? (
+    <span class="bytes">
+      {image.format.toUpperCase()} image, {bytesText(image.bytes)}
+    </span>
+  ) : (
+    <Value cell={cell} />
+  )
+}
+
+/** For a whole value, below its field. */
+export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
+  const image = imageOf(cell)
+  if (image)
+    return (
+      <img
+        class="preview"
+        alt={`Preview of ${column}`}
+        src={`data:image/${image.format};base64,${image.base64}`}
+      />
+    )
+  const text = timestampOf(cell, column) ?? indentedJson(cell)
+  return text === undefined ? null : (
+    <pre class="preview">
+      <Text text={text} isBlock />
+    </pre>
+  )
+}
+
+/** Seconds or milliseconds from 2001 to 2096, in a column whose name or type suggests a time. */
+export function timestampOf(cell: Cell, column: string): string | undefined {
+  if (typeof cell !== 'number' || !TIME_WORD.test(column.replace(/_|(?<=[a-z])(?=[A-Z])/g, ' ')))
+    return undefined
+  const ms = [cell, cell * 1_000].find((one) => one >= 1e12 && one < 4e12)
+  return ms === undefined ? undefined : `${new Date(ms).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+}
+
+function imageOf(cell: Cell) {
+  if (typeof cell !== 'object' || cell === null) return undefined
+  const base64 = 'bytes' in cell ? cell.bytes : 'start' in cell && !cell.isText ? cell.start : ''
+  const [format] = Object.entries(IMAGES).find(([, magic]) => magic.test(atob(base64.slice(0, 16)))) ?? []
+  return format && { format, base64, bytes: 'length' in cell ? cell.length : atob(base64).length }
+}
+
+/** Only changes whitespace, because parsing would round large numbers. */
+export function indentedJson(cell: Cell): string | undefined {
+  if (typeof cell !== 'string' || cell.length > JSON_CHARS_MAX || !/^\s*[[{]/.test(cell)) return undefined
+  try {
+    JSON.parse(cell)
+  } catch {
+    return undefined
+  }
+  let depth = 0
+  const newLine = (level: number): string => `\n${'  '.repeat(Math.min(level, 20))}`
+  return cell.replace(/"(?:[^"\\]|\\.)*"|\[\]|\{\}|[\s[\]{},:]/g, (token) => {
+    if (token === '[' || token === '{') return token + newLine(++depth)
+    if (token === ']' || token === '}') return newLine(--depth) + token
+    if (token === ',') return token + newLine(depth)
+    return token === ':' ? ': ' : token.trim()
+  })
+}
