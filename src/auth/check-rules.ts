@@ -104,11 +104,11 @@ function countOf(result: SqlResult | undefined): number {
   return Number(valuesOf(result)[0]?.[0] ?? 0)
 }
 
-/** Numbers, true and false are read as such. `text`: `name=value`. */
+/** Parses `name=value`. Numbers, true and false keep their type, unless they are in double quotes. */
 export function readClaim(text: string): Claims {
   const [name = '', ...rest] = text.split('=')
   const value = rest.join('=')
-  const isPlain = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(value)
+  const isPlain = /^("?)(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)\1$/.test(value)
   return { [name]: isPlain ? JSON.parse(value) : value }
 }
 

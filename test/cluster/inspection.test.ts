@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import { NODE } from '../../src/api/access/index.ts'
 import { toStatements } from '../../src/api/index.ts'
+import { readClaim } from '../../src/auth/index.ts'
 import { RequestLog } from '../../src/services/index.ts'
 import { sharedCluster } from './shared.ts'
 
@@ -64,7 +65,9 @@ test.each([
     'UNIQUE constraint failed: notes.body',
   ],
   ['SELECT "body", "tulip", titel FROM notes', 'SELECT "body", ?, titel FROM notes', 'no such column: titel'],
-  ["SELECT 1 WHERE 'a' tulip 'b'", 'SELECT ? WHERE ? …', 'syntax error'],
+  ["SELECT 1 WHERE 'a' tulip 'b'", 'SELECT ? …', 'syntax error'],
+  ['VALUES ("say "tulip now" ok")', 'VALUES ( …', 'syntax error'],
+  ['SELECT * FROM notes WHERE owner=tulip x', 'SELECT * FROM notes WHERE owner= …', 'syntax error'],
   ["UPDATE notes SET owner = x'4711'", 'UPDATE notes SET owner = ?', 'a trigger raised an error'],
   ["SELECT * FROM search('tulip:x')", 'SELECT * FROM search(?)', expect.not.stringContaining('tulip')],
   ["SELECT json_extract('1', 'tulip')", 'SELECT json_extract(?, ?)', 'SQL_FAILED'],
@@ -90,6 +93,19 @@ test('request log - has denied statements, keys and offline writes', async () =>
   expect(JSON.stringify(own)).not.toContain('tulip')
 })
 
+test('request log - shows all statements of a rejected request, and no topic', async () => {
+  const { id, client } = await holderOf(['rows'])
+  await expect(client.database().transaction(['SELECT 1', "SELECT 'a'b; tulip c''"])).rejects.toThrow()
+  await expect(client.pubsub().publish('tulip', new Uint8Array(1))).rejects.toThrow()
+  const own = (await requests()).filter(({ caller }) => caller === `key:${id}`)
+  expect(own.map(({ sql }) => sql)).toEqual(['', 'SELECT ?;\nSELECT ? …'])
+  expect(JSON.stringify(own)).not.toMatch(/tulip/i)
+})
+
+test('inspection - a claim in quotes stays a string', () => {
+  expect(['a=42', 'a="42"', 'a="x"'].map(readClaim)).toEqual([{ a: 42 }, { a: '42' }, { a: '"x"' }])
+})
+
 test('request log - is deleted with its namespace', async () => {
   const gone = { ...admin, namespace: `${namespace}-gone` }
   const { client } = await holderOf(['read'], gone.namespace)
@@ -103,11 +119,13 @@ test('request log - is deleted with its namespace', async () => {
 test('request log - is bounded, counts repeats, and keeps denials through a burst of slow requests', () => {
   const log = new RequestLog('n')
   const add = (namespace, sql, failure?) =>
-    log.add({ operation: 'x', options: { namespace }, sql, tookMs: 1, failure })
+    log.add({ operation: 'x', options: { namespace }, statements: [sql], tookMs: 1, failure })
   for (const value of [1, 2]) add('a', `SELECT ${value}`, { code: 'NOT_AUTHORIZED', message: 'no' })
   for (let i = 0; i < 100; i++) add('a', `SELECT c${i}${'x'.repeat(5_000)}`)
   expect(log.of('a').slice(49)).toMatchObject([{ kind: 'slow' }, { kind: 'denied', count: 2 }])
   expect(log.of('a')[0].sql.length).toBeLessThan(1_010)
+  for (let i = 0; i < 100; i++) add(`guess${i}`, '', { code: 'NOT_AUTHORIZED', message: 'no' })
+  expect(log.of('a')).toHaveLength(51)
   for (let i = 0; i < 64; i++) add(`other${i}`, '')
   expect(log.of('a')).toEqual([])
 })

@@ -99,7 +99,10 @@ export class Inspection implements InspectionService {
     const draft = await sql.draft(namespace, { state: NEW_SESSION, limits: {} })
     options.signal?.addEventListener('abort', draft.close)
     try {
-      return withOwnCounts(commands.at(-1)?.statements ?? [], await draft.dryRun(commands))
+      if (options.signal?.aborted) draft.close()
+      const { statements = [], caller } = commands.at(-1) ?? {}
+      const results = withOwnCounts(statements, await draft.dryRun(commands))
+      return timeLimits.explained({ namespace, mode: 'request', caller }, results)
     } finally {
       options.signal?.removeEventListener('abort', draft.close)
       draft.close()

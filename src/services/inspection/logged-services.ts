@@ -4,6 +4,7 @@ import { DebrosError } from '../../base/index.ts'
 import type { ObservedRequest, RequestLog } from './request-log.ts'
 
 const SLOW_MS = 250
+const STATEMENTS_MAX = 4
 
 /** Each returns a promise or a generator, and takes its options last. */
 const METHODS = {
@@ -28,11 +29,17 @@ export function loggedServices(services: LoggedServices, log: RequestLog): Logge
       (method: string): Method =>
       (...args) => {
         const startMs = performance.now()
-        const report: Report = (failure, at = 0) => {
+        const report: Report = (failure, at) => {
           const tookMs = performance.now() - startMs
           if (failure === undefined && tookMs < SLOW_MS) return
-          const sql = hasSql ? sqlOf(args[0], at) : ''
-          log.add({ operation: `${name}.${method}`, options: Object(args.at(-1)), sql, tookMs, failure })
+          const statements = hasSql ? statementsOf(args[0], at) : []
+          log.add({
+            operation: `${name}.${method}`,
+            options: Object(args.at(-1)),
+            statements,
+            tookMs,
+            failure,
+          })
         }
         const result = service[method](...args)
         return method === 'parts' ? observeStream(result, report) : observe(result, report)
@@ -73,10 +80,10 @@ function rethrow(error: unknown, report: Report): never {
   throw error
 }
 
-/** `input` is a statement, a list of them, or a batch. It may be invalid. */
-function sqlOf(input: unknown, at: number): string {
-  const list = Object(input).steps ?? input
-  const statement = Array.isArray(list) ? list[at] : list
-  const sql = statement?.sql ?? statement
-  return typeof sql === 'string' ? sql : ''
+/** `input` is a statement, a list of them, or a batch. It may be invalid. Without a position, any may be the cause. */
+function statementsOf(input: unknown, at: number | undefined): string[] {
+  const given = Object(input).steps ?? input
+  const list = Array.isArray(given) ? given : [given]
+  const some = at === undefined ? list.slice(0, STATEMENTS_MAX) : [list[at]]
+  return some.map((statement) => statement?.sql ?? statement).filter((sql) => typeof sql === 'string')
 }

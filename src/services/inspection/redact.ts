@@ -2,7 +2,7 @@
 import { detailsOf, type SqlFailure } from '../../base/index.ts'
 import { NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
 
-const SQL_CHARS_MAX = 1_000
+export const SQL_CHARS_MAX = 1_000
 const SQLITE_CONSTRAINT_TRIGGER = 1811
 /** SQLite's extended codes whose messages quote only the schema: size, type and constraint errors. */
 const SAFE_SQLITE_CODES = new Set([18, 20, 275, 787, 1299, 1555, 2067, 2579, 3091])
@@ -20,18 +20,23 @@ const SAFE_CODES = new Set(['NOT_AUTHORIZED', 'LIMIT_EXCEEDED', 'CALL_TIMEOUT', 
 export function redactSql(whole: string, hasSyntaxError = false): string {
   const sql = whole.slice(0, SQL_CHARS_MAX)
   const words = wordsOf(sql)
-  // After an unescaped quote, as in 'O'Brien', the rest of a value looks like names.
-  const isBroken = hasSyntaxError || words.some(({ kind }) => kind === 'illegal')
+  // In a badly quoted statement, as with 'O'Brien', parts of a value look like names. So it ends where values may begin.
+  const isBroken =
+    hasSyntaxError || words.some((word, i) => word.kind === 'illegal' || isGlued(word, words[i + 1]))
   let text = ''
-  for (const [i, { kind, start, end }] of words.entries()) {
+  for (const [i, word] of words.entries()) {
+    const { kind, start, end, symbol } = word
     if (start > (words[i - 1]?.end ?? start)) text += ' '
-    const isLiteral = kind === 'string' || kind === 'value' || kind === 'illegal'
+    const isLiteral =
+      kind === 'string' || kind === 'value' || kind === 'illegal' || isGlued(word, words[i + 1])
     text += isLiteral ? '?' : sql.slice(start, end)
-    const next = words[i + 1] ?? NOTHING
-    const touchesWord = next.start === end && next.kind === 'word'
-    if (kind === 'string' && (isBroken || touchesWord)) return `${text} …`
+    if (isBroken && (isLiteral || /[=(<>]/.test(symbol))) return `${text} …`
   }
   return whole.length > sql.length ? `${text} …` : text
+}
+
+function isGlued({ kind, end }: SqlWord, next = NOTHING): boolean {
+  return end === next.start && kind !== 'symbol' && next.kind !== 'symbol'
 }
 
 /** SQLite reads `"text"` as a string if it names nothing. `names` are in lower case. */
@@ -53,7 +58,9 @@ export function redactReason(failure: SqlFailure & { readonly code?: string }, s
   const { reason, extendedCode = 0 } = detailsOf(failure)
   // Without details, the reason is a guess from the message, which a trigger may have raised.
   const isSafe = failure.details && (SAFE_REASONS.has(reason ?? '') || SAFE_SQLITE_CODES.has(extendedCode))
-  if (isSafe || SAFE_CODES.has(code)) return message
+  // This message begins with the statement's first word, which may be part of a badly quoted value.
+  if (isSafe) return message.replace(/^.*(?= is not allowed for restricted callers)/s, 'this statement')
+  if (SAFE_CODES.has(code)) return message.replace(/(?<=topic) ".*/s, '')
   if (extendedCode === SQLITE_CONSTRAINT_TRIGGER) return 'a trigger raised an error'
   // Full-text search reports a term of its parameter as a missing column.
   const [, missing] =

@@ -3,7 +3,7 @@ import { isBound, ownerName } from '../../api/access/index.ts'
 import type { CallOptions, LoggedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
-import { redactReason, redactSql } from './redact.ts'
+import { redactReason, redactSql, SQL_CHARS_MAX } from './redact.ts'
 
 /** For each kind, so that a burst of slow requests does not evict the denials. */
 const RECORDS_MAX = 50
@@ -13,7 +13,7 @@ const TEXT_CHARS_MAX = 300
 export interface ObservedRequest {
   readonly operation: string
   readonly options: CallOptions & RowSecurityOptions
-  readonly sql: string
+  readonly statements: readonly string[]
   readonly tookMs: number
   /** Undefined if it was only slow. */
   readonly failure: (SqlFailure & { readonly code?: string }) | undefined
@@ -28,17 +28,25 @@ export class RequestLog {
     this.#node = node
   }
 
-  add({ operation, options, failure, tookMs, sql: text }: ObservedRequest): void {
+  add({ operation, options, failure, tookMs, statements }: ObservedRequest): void {
     const { principal, namespace: requested = DEFAULT_NAMESPACE } = options
     // A tenant must not write to the log of another by asking for its namespace.
     const namespace = bounded(principal && isBound(principal) ? principal.namespace : requested)
     const why = failure && detailsOf(failure).reason
     const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'
     const kind = failure === undefined ? 'slow' : isDenied ? 'denied' : 'failed'
-    const sql = structuredClone(redactSql(text, why === 'syntax'))
+    const sql = structuredClone(
+      statements
+        .map((text) => redactSql(text, why === 'syntax'))
+        .join(';\n')
+        .slice(0, SQL_CHARS_MAX),
+    )
     const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
     const caller = bounded(callerOf(options))
     const records = this.of(namespace)
+    // Callers without any rights can name any number of namespaces, and must not evict the others.
+    const isOutsider = failure?.code === 'NOT_AUTHORIZED' && !(principal && isBound(principal))
+    if (isOutsider && records.length === 0 && this.#records.size >= NAMESPACES_MAX / 2) return
     const sameKind = records.filter((one) => one.kind === kind)
     const same = sameKind.find(
       (one) =>

@@ -97,7 +97,7 @@ export function rejectionsIn(
 ): Omit<ObservedRequest, 'options'>[] {
   return rejectedWritesOf(result).map(({ number, at, code, message, extendedCode, reason }) => ({
     operation: 'offline write',
-    sql: writes.find((write) => write.number === number)?.statements[at]?.sql ?? '',
+    statements: [writes.find((write) => write.number === number)?.statements[at]?.sql ?? ''],
     tookMs: 0,
     failure: { code, message, details: { extendedCode, reason, keptChanges: false } },
   }))

@@ -17,9 +17,10 @@ export function dryRun(
   base: OverlayBase,
   commands: readonly DryRunCommand[],
 ): SqlResult[] {
+  using file = new LayeredFile(base)
   const database = new Database(
     databaseComponents(() => sessions, { analyses, now }),
-    new LayeredFile(base),
+    file,
   )
   const { featureLevel } = analyses
   let results: SqlResult[] = []
@@ -37,12 +38,13 @@ export function dryRun(
 
 /** Each undo scope is an overlay on the previous one. */
 class LayeredFile implements DatabaseFile, UndoableFile {
+  readonly #layers: OverlayFile[] = []
   #below: OverlayBase
   #top: OverlayFile
 
   constructor(base: OverlayBase) {
     this.#below = base
-    this.#top = overlayOn(base)
+    this.#top = this.#overlay()
   }
 
   get size(): number {
@@ -56,19 +58,29 @@ class LayeredFile implements DatabaseFile, UndoableFile {
 
   begin(): void {
     this.#below = this.#top
-    this.#top = overlayOn(this.#below)
+    this.#top = this.#overlay()
   }
 
   revert(): void {
-    this.#top = overlayOn(this.#below)
+    this.#top.discard()
+    this.#top = this.#overlay()
   }
 
   /** The next scope begins on top of these changes. */
   settle(): void {}
-}
 
-function overlayOn(base: OverlayBase): OverlayFile {
-  return new OverlayFile(base, (bytes) => {
-    if (bytes > DRAFT_WRITTEN_BYTES_MAX) throw tooLarge(`${DRAFT_WRITTEN_BYTES_MAX} bytes of written pages`)
-  })
+  /** Frees the temporary files without waiting for the garbage collector. */
+  [Symbol.dispose](): void {
+    for (const layer of this.#layers.splice(0)) layer.discard()
+  }
+
+  #overlay(): OverlayFile {
+    const used = this.#layers.reduce((sum, { writtenBytes }) => sum + writtenBytes, 0)
+    const layer = new OverlayFile(this.#below, (bytes) => {
+      if (used + bytes > DRAFT_WRITTEN_BYTES_MAX)
+        throw tooLarge(`${DRAFT_WRITTEN_BYTES_MAX} bytes of written pages`)
+    })
+    this.#layers.push(layer)
+    return layer
+  }
 }

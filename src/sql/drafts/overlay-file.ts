@@ -52,6 +52,11 @@ export class OverlayFile implements DatabaseFile {
     this.size = Math.min(this.size, size)
   }
 
+  /** Frees the written pages. Do not use the file afterwards. */
+  discard(): void {
+    this.#written.truncate(0)
+  }
+
   /** Stops reading the base. Its pages are zeros from now on. */
   detach(): void {
     this.#base = new BlockFile()

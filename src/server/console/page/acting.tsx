@@ -40,7 +40,7 @@ export function ActAs({ disabled = false }: { readonly disabled?: boolean }): JS
             <Text text={user.caller} />
           </b>{' '}
           <Text text={user.claims.join(', ')} />
-          <small> Writes to rows are rolled back.</small>
+          <small> This user's writes are rolled back.</small>
         </span>
       )}
       <button type="button" disabled={disabled} onClick={() => setOpen(true)}>
@@ -73,7 +73,7 @@ function UserDialog({ close }: { readonly close: () => void }): JSX.Element {
         >
           <Input required class="mono" value={caller} change={setCaller} />
         </Field>
-        <Field label="Claims" hint="One per line, such as role=clerk">
+        <Field label="Claims" hint='One per line, such as role=clerk, level=3, or zip="10115" for a string'>
           <textarea rows={3} value={claims} onInput={({ currentTarget }) => setClaims(currentTarget.value)} />
         </Field>
         <div class="tools">

@@ -59,7 +59,7 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
     <Dialog title={`Rule for ${rule.action} on ${rule.table}`} close={() => close(false)} isWide>
       <Field
         label="Rule"
-        hint="A SQL condition on the row, such as owner = caller(). Leave it empty to deny the action."
+        hint={`A SQL condition on the row, such as owner = caller(). Leave it empty to deny the action. Columns: ${schema?.columns.map(({ name }) => name).join(', ') ?? 'unknown'}`}
       >
         <textarea
           rows={5}
@@ -103,6 +103,7 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
         <button type="button" onClick={() => close(false)}>
           Close
         </button>
+        <small>Saving applies the rule to all users immediately.</small>
       </Form>
     </Dialog>
   )

@@ -182,7 +182,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
           canWrite={canWrite}
           close={(isChanged) => {
             setOpened(undefined)
-            if (isChanged) void load()
+            if (isChanged) setPlace({ ...place })
           }}
         />
       )}

@@ -68,7 +68,7 @@ function UserList({
   })
   const choose = (id: Cell, values: readonly Cell[]): void => {
     const claims = values.flatMap((value, i) =>
-      value === null ? [] : `${claimNames[i]}=${textOfCell(value)}`,
+      value === null ? [] : `${claimNames[i]}=${claimText(value)}`,
     )
     actAs({ caller: `${provider?.name}:${textOfCell(id)}`, claims })
     location.hash = '#/tables'
@@ -128,4 +128,10 @@ function UserList({
       </p>
     </>
   )
+}
+
+/** Quotes a string that would be read as a number or a boolean. */
+function claimText(cell: Cell): string {
+  const isAmbiguous = typeof cell === 'string' && /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(cell)
+  return isAmbiguous ? `"${cell}"` : textOfCell(cell)
 }
