@@ -2,7 +2,7 @@
  * `database.transaction(async (tx) => …)` of clients and embedded nodes. BEGIN is sent with the first statement. Until
  * COMMIT is sent, nothing can have been applied, so only COMMIT can have an unknown outcome.
  */
-import { DebrosError, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
+import { Backoff, DebrosError, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
 import { checkParameters, NEW_SESSION, type StepError, transactionStepOf } from '../sql/portable/index.ts'
 import type { BatchResponse, BatchService } from './batches.ts'
@@ -33,8 +33,7 @@ export interface TransactionOptions extends Pick<CallOptions, 'signal' | 'timeou
 }
 
 const RERUN = new Set(['TRANSACTION_CONFLICT', 'TRANSACTION_EXPIRED', 'TRANSACTION_BUSY'])
-const BACKOFF_MS = 20
-const BACKOFF_MAX_MS = 1_000
+const BACKOFF = { delayMs: 30, delayMaxMs: 1_000 }
 /** The node ends an idle transaction by itself, so a rollback is not worth a long wait. */
 const ROLLBACK_MS = 1_000
 
@@ -54,6 +53,7 @@ export async function runInteractive<T>(
       const result = start()
       void Promise.allSettled([result]).then(() => done(undefined, result))
     })
+  const backoff = new Backoff(BACKOFF)
   for (let count = 1; ; count++) {
     const attempt = new Attempt(batches, readOnly ? 'BEGIN TRANSACTION READONLY' : 'BEGIN', options)
     try {
@@ -67,8 +67,7 @@ export async function runInteractive<T>(
       const isSafe = failure instanceof DebrosError && failure.outcome === 'not-applied'
       if (!(isSafe && RERUN.has(failure.code) && count < attemptsMax)) throw attempt.undone(error)
     }
-    const pauseMs = Math.random() * Math.min(BACKOFF_MS * 2 ** count, BACKOFF_MAX_MS)
-    await limited(() => new Promise((resolve) => setTimeout(resolve, pauseMs)))
+    await limited(() => new Promise((resolve) => setTimeout(resolve, backoff.next())))
   }
 }
 

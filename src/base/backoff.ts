@@ -2,10 +2,12 @@ export interface BackoffInit {
   readonly delayMs: number
   readonly delayMaxMs: number
   /** A number in `[0, 1)`. @default Math.random */
-  readonly random?: () => number
+  readonly random?: (() => number) | undefined
+  /** False for delays that are documented, or where no peers compete. @default true */
+  readonly jitter?: boolean
 }
 
-/** Growing pauses between attempts. Each is shortened at random by up to a half, so that peers spread out. */
+/** Exponential backoff. Jitter shortens each delay by up to half, so that peers do not retry together. */
 export class Backoff {
   readonly #init: BackoffInit
   #delayMs: number
@@ -18,6 +20,7 @@ export class Backoff {
   next(): number {
     const delayMs = this.#delayMs
     this.#delayMs = Math.min(delayMs * 2, this.#init.delayMaxMs)
+    if (this.#init.jitter === false) return delayMs
     return delayMs * (1 - (this.#init.random ?? Math.random)() / 2)
   }
 

@@ -23,6 +23,7 @@ export {
   type ResultOf,
   toCallError,
 } from './calls.ts'
+export { ChunkReader } from './chunk-reader.ts'
 export { Counters } from './counters.ts'
 export { decodeKeyFile, decodeText } from './decode-text.ts'
 export { formatDuration, parseDuration, TIMER_MS_MAX } from './duration.ts'
@@ -103,4 +104,5 @@ export { editDistance, suggest } from './suggest.ts'
 export { syncDirectory, syncDirectorySync } from './sync-directory.ts'
 export { TIMING, type Timing, type TimingOption } from './timing.ts'
 export { Linked, LinkedList, TransitMap } from './transit-collections.ts'
+export { Waker } from './waker.ts'
 export { isOriginPattern, isProxied, OriginList, singleOrigin } from './web-origins.ts'

@@ -7,7 +7,7 @@
  * meanwhile, or came in a snapshot, they are missing here; other nodes have them.
  */
 import type { ArchiveStatus, FoundMoment } from '../../api/index.ts'
-import { assert, errorMessage, type Logger, paced } from '../../base/index.ts'
+import { assert, Backoff, errorMessage, type Logger, paced } from '../../base/index.ts'
 import { diskSpaceOf } from '../../base/system/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts'
@@ -22,7 +22,7 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024
 /** A base snapshot is due when the log after the last one is larger than that one, and than this. */
 const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
 /** After a failure, and twice as long after each further one: an attempt may write gigabytes before it finds no room. */
-const BASE_RETRY_MS = { first: 10 * 60_000, max: 24 * 3_600_000 }
+const BASE_BACKOFF = { delayMs: 10 * 60_000, delayMaxMs: 24 * 3_600_000, jitter: false }
 /** How often to compare the archive with the disk. */
 const LIMIT_MS = 1_000
 /** How long a corrupt file counts as a problem. The gap that it leaves stays in the spans. */
@@ -69,7 +69,7 @@ export class Archive {
   #distrusted = 0
   #awaitsRepair = false
   #isDiverged = () => false
-  #baseRetryMs = BASE_RETRY_MS.first
+  readonly #baseBackoff = new Backoff(BASE_BACKOFF)
   #takeState: (() => Promise<FullState>) | undefined
   #limit: { readonly bytes: number; readonly untilMs: number } | undefined
   #problem: string | undefined
@@ -269,13 +269,12 @@ export class Archive {
     if (!isWanted && !isOld && !isTooLarge && !isLong && !isCut) return
     this.#basing = this.#makeBase(store, take)
       .then(() => {
-        this.#baseRetryMs = BASE_RETRY_MS.first
+        this.#baseBackoff.reset()
         this.#baseProblem = undefined
       })
       .catch((error: unknown) => {
         if (this.#lifetime.signal.aborted) return
-        this.#noBaseBeforeMs = this.#now() + this.#baseRetryMs
-        this.#baseRetryMs = Math.min(2 * this.#baseRetryMs, BASE_RETRY_MS.max)
+        this.#noBaseBeforeMs = this.#now() + this.#baseBackoff.next()
         this.#baseProblem = errorMessage(error)
         this.#components.logger.warn({ error: this.#baseProblem }, 'the archive has no new state')
       })

@@ -1,7 +1,7 @@
 /** An object store in a bucket: everything that does not depend on the vendor's library. */
 import { join, posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { toError } from '../../base/index.ts'
+import { Backoff, toError } from '../../base/index.ts'
 import {
   type BucketConnection,
   STORAGE_ATTEMPTS,
@@ -66,7 +66,7 @@ export class BucketStore implements ObjectStore {
   }
 
   async read(name: string, save: SaveChunks, signal: AbortSignal): Promise<void> {
-    const { pauseMs = 1_000 } = this.#init
+    const backoff = new Backoff({ delayMs: this.#init.pauseMs ?? 1_000, delayMaxMs: Infinity, jitter: false })
     for (let count = 1; ; count++) {
       try {
         return await this.#call(name, signal, async (library, key) =>
@@ -75,7 +75,7 @@ export class BucketStore implements ObjectStore {
       } catch (error) {
         // The libraries retry what fails before the first byte, but not what breaks later.
         if (signal.aborted || count === STORAGE_ATTEMPTS || error instanceof StorageRejection) throw error
-        await sleep(pauseMs * 2 ** (count - 1), undefined, { signal })
+        await sleep(backoff.next(), undefined, { signal })
       }
     }
   }

@@ -36,4 +36,3 @@ export {
 export { Relay, type RelayEnd, type RelayListener } from './threads/relay.ts'
 export { SharedCounts } from './threads/shared-counts.ts'
 export { sharePort } from './threads/shared-port.ts'
-export { Waker } from './waker.ts'

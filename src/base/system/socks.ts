@@ -8,6 +8,7 @@ import { BlockList, connect, isIP, isIPv4, type Socket } from 'node:net'
 import { errorMessage } from '../errors.ts'
 import { CONNECTING, formatHostPort, type HostPort } from '../host-port.ts'
 import type { Logger } from '../logger.ts'
+import { Waker } from '../waker.ts'
 
 /** The proxy may be on another machine. If it is down, the connection is usually refused immediately. */
 const PROBE_TIMEOUT_MS = 1_000
@@ -205,7 +206,7 @@ function bytesOf(address: string): Uint8Array {
 /** Reads exactly the bytes of the protocol, and leaves the rest in the socket for its user. */
 class Reader {
   readonly #socket: Socket
-  #wake = (): void => {}
+  readonly #waker = new Waker()
   #error: Error | undefined
 
   constructor(socket: Socket) {
@@ -213,10 +214,10 @@ class Reader {
     socket.on('readable', this.#onReadable).on('error', this.#onEnd).on('close', this.#onEnd)
   }
 
-  readonly #onReadable = (): void => this.#wake()
+  readonly #onReadable = (): void => this.#waker.wake()
   readonly #onEnd = (error?: unknown): void => {
     this.#error ??= error instanceof Error ? error : new Error('the proxy closed the connection')
-    this.#wake()
+    this.#waker.wake()
   }
 
   async read(length: number): Promise<Buffer> {
@@ -224,9 +225,7 @@ class Reader {
       const bytes: Buffer | null = this.#socket.read(length)
       if (bytes?.length === length) return bytes
       if (this.#error !== undefined) throw this.#error
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.#wake = resolve
-      await promise
+      await this.#waker.next()
     }
   }
 

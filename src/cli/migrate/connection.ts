@@ -10,7 +10,7 @@ import {
   type RowValues,
   toStatement,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { Backoff, DebrosError } from '../../base/index.ts'
 import {
   type BatchStep,
   BEGIN_REHEARSAL,
@@ -32,7 +32,7 @@ const IN_TRANSACTION: StepCondition = { type: 'not', cond: { type: 'is_autocommi
 /** The draft's node has failed, or has too many drafts because many runners have started together. */
 const RERUN = new Set(['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY', 'SQL_BUSY'])
 const ATTEMPTS_MAX = 8
-const BACKOFF_MS = 100
+const BACKOFF = { delayMs: 150, delayMaxMs: 10_000 }
 
 export class MigrationConnection {
   readonly #batches: BatchService
@@ -47,7 +47,7 @@ export class MigrationConnection {
   }
 
   /** The calls of `work` run on a draft, which is then discarded. If the draft is lost, `work` runs again. */
-  async onDraft<T>(work: () => Promise<T>, attempt = 1): Promise<T> {
+  async onDraft<T>(work: () => Promise<T>, attempt = 1, backoff = new Backoff(BACKOFF)): Promise<T> {
     try {
       await this.rows(BEGIN_REHEARSAL)
       return await work()
@@ -61,8 +61,8 @@ export class MigrationConnection {
       this.#last = { state: this.#initial }
       if (transaction) await this.#batches.abandon(transaction, { timeoutMs: 1_000 }).catch(() => {})
     }
-    await sleep(Math.random() * BACKOFF_MS * 2 ** attempt)
-    return await this.onDraft(work, attempt + 1)
+    await sleep(backoff.next())
+    return await this.onDraft(work, attempt + 1, backoff)
   }
 
   async rows<Row = RowValues>(sql: string): Promise<readonly Row[]> {

@@ -1,7 +1,7 @@
 /** Sends statements to the server and shows their results. */
 
 import { parseJson } from '../../base/index.ts'
-import { countsRows, headOf, tokensOf, WRITES } from '../../sql/portable/index.ts'
+import { countsRows, headOf, isRead, tokensOf } from '../../sql/portable/index.ts'
 import { loadLargeTransaction } from './large-transaction.ts'
 import { readLines } from './lines.ts'
 import {
@@ -118,7 +118,7 @@ export function returnsRows(sql: string): boolean {
   const [verb = ''] = tokens
   if (tokens.has('RETURNING')) return true
   if (verb === 'PRAGMA') return !tokens.has('=')
-  return READS.has(verb) && (verb !== 'WITH' || WRITES.isDisjointFrom(tokens))
+  return isRead(sql)
 }
 
 /** The results of `statements`, without those of the session's settings before them. */
@@ -227,13 +227,13 @@ const PART_ROWS = 1_000
 function isPrintedAsItArrives(session: ShellSession, sql: string): boolean {
   const { actsAsRqlite, connection, isDebrosServer, settings } = session
   const isPlain = !settings.timer && !settings.forcewrites && connection.statements.length === 0
-  return isDebrosServer && !actsAsRqlite && settings.mode !== 'column' && isPlain && certainlyReads(sql)
-}
-
-function certainlyReads(sql: string): boolean {
-  const [verb = ''] = headOf(sql, 1)
   return (
-    ['SELECT', 'VALUES'].includes(verb) || (verb === 'WITH' && WRITES.isDisjointFrom(new Set(tokensOf(sql))))
+    isDebrosServer &&
+    !actsAsRqlite &&
+    settings.mode !== 'column' &&
+    isPlain &&
+    isRead(sql) &&
+    headOf(sql, 1)[0] !== 'EXPLAIN'
   )
 }
 

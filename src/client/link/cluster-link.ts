@@ -2,7 +2,7 @@
  * Calls to a cluster through whichever of its nodes answers. When a node fails, its calls are retried at the
  * next one: reads change nothing, and writes have an id, so that the cluster applies each of them once.
  */
-import { countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
+import { Backoff, countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
 import { isUrl } from '../config.ts'
@@ -77,8 +77,7 @@ const REFUSED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
 /** No later attempt at this address can do better. */
 const ADDRESS_WRONG = new Set(['CLIENT_CONFIG_INVALID', 'PEER_ID_WRONG'])
 
-const PAUSE_MS = 25
-const PAUSE_MAX_MS = 1_000
+const BACKOFF = { delayMs: 25, delayMaxMs: 1_000 }
 
 /** A node that answers at the end of its time knows more about the outcome than a client that gave up. */
 const ANSWER_SLACK = 0.1
@@ -254,7 +253,7 @@ export class ClusterLink {
     let refusals: Map<NodeLink, unknown> | undefined
     /** The latest error at each node. */
     let latest: Map<NodeLink, DebrosError> | undefined
-    let pauseMs = PAUSE_MS
+    const backoff = new Backoff(BACKOFF)
     for (let failures = 1; ; failures += 1) {
       signal?.throwIfAborted()
       const node = this.#node
@@ -291,8 +290,7 @@ export class ClusterLink {
         if (error.code === 'RAFT_NO_LEADER' && isUrl(node.address))
           node.caller.abort('the node knows no leader')
         // Tries the next node at once, but pauses before all of them are tried again.
-        const waitMs =
-          nodeFailed && failures % this.#nodes.length !== 0 ? 0 : pauseMs * (0.5 + Math.random() / 2)
+        const waitMs = nodeFailed && failures % this.#nodes.length !== 0 ? 0 : backoff.next()
         const again =
           (isSlow ||
             error.retryable ||
@@ -314,7 +312,6 @@ export class ClusterLink {
         }
         if (waitMs === 0) continue
         await this.#pause(waitMs, signal)
-        pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)
       }
     }
   }

@@ -3,11 +3,10 @@
  * earlier arguments. Work starts only when React subscribes, and thus never on a server or in a discarded render.
  */
 import { useMemo, useSyncExternalStore } from 'react'
-import { hasErrorCode, toError } from '../../base/index.ts'
+import { Backoff, hasErrorCode, toError } from '../../base/index.ts'
 import { mayWorkLater } from '../services/network-feed.ts'
 
-const RETRY_MS = 250
-const RETRY_MAX_MS = 5_000
+const BACKOFF = { delayMs: 250, delayMaxMs: 5_000 }
 
 interface Task<Value> {
   readonly initial: Value
@@ -34,7 +33,8 @@ function storeOf<Value>(task: Task<Value>) {
       value = next
       notify()
     }
-    const attempt = async (pauseMs: number): Promise<void> => {
+    const backoff = new Backoff(BACKOFF)
+    const attempt = async (): Promise<void> => {
       try {
         if (!stop.signal.aborted) await task.run(emit, stop.signal)
       } catch (error) {
@@ -42,11 +42,10 @@ function storeOf<Value>(task: Task<Value>) {
         emit(isNewUser ? task.initial : task.failed(toError(error)))
         // A query that fails now may only be waiting for a migration.
         const mayRecover = isNewUser || mayWorkLater(error) || hasErrorCode(error, 'FEED_QUERY_FAILED')
-        if (mayRecover && !stop.signal.aborted)
-          timer = setTimeout(attempt, isNewUser ? 0 : pauseMs, Math.min(2 * pauseMs, RETRY_MAX_MS))
+        if (mayRecover && !stop.signal.aborted) timer = setTimeout(attempt, isNewUser ? 0 : backoff.next())
       }
     }
-    queueMicrotask(() => attempt(RETRY_MS)) // StrictMode's trial subscription has ended by then
+    queueMicrotask(attempt) // StrictMode's trial subscription has ended by then
     return () => {
       stop.abort()
       clearTimeout(timer)

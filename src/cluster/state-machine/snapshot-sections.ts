@@ -8,7 +8,7 @@
  */
 
 import type { IntegrityReport } from '../../api/index.ts'
-import { assert, checkRevised, DebrosError, FIRST_LEVEL } from '../../base/index.ts'
+import { assert, ChunkReader, checkRevised, DebrosError, FIRST_LEVEL } from '../../base/index.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
 import type { NamespaceRecord } from './tombstones.ts'
 
@@ -45,12 +45,11 @@ export async function* framed(
 
 /** Splits a snapshot into its sections. Read them in order; a section may be skipped. */
 export class SectionReader {
-  readonly #source: AsyncIterator<Uint8Array>
-  #buffer: Uint8Array = new Uint8Array(0)
+  readonly #source: ChunkReader
   #frame: { readonly section: number; readonly length: number } | undefined
 
   constructor(source: AsyncIterable<Uint8Array>) {
-    this.#source = source[Symbol.asyncIterator]()
+    this.#source = new ChunkReader(source, () => invalid('it ends in the middle of a frame'))
   }
 
   /** The section's bytes. Throws `SNAPSHOT_INVALID` if the stream is not a snapshot. */
@@ -60,7 +59,7 @@ export class SectionReader {
       if (this.#frame.section > SECTIONS[section]) return
       const frame = this.#frame
       this.#frame = undefined
-      const bytes = await this.#read(frame.length)
+      const bytes = await this.#source.take(frame.length)
       if (frame.section === SECTIONS[section]) yield bytes
     }
   }
@@ -73,31 +72,14 @@ export class SectionReader {
   }
 
   async close(): Promise<void> {
-    await this.#source.return?.()
+    await this.#source.close()
   }
 
   async #readFrame(): Promise<{ section: number; length: number }> {
-    const header = Buffer.from(await this.#read(HEADER_BYTES))
+    const header = Buffer.from(await this.#source.take(HEADER_BYTES))
     const length = frameLength(header)
     if (length > FRAME_BYTES_MAX) throw invalid(`a frame of ${length} bytes`)
     return { section: header[0] as number, length }
-  }
-
-  async #read(length: number): Promise<Uint8Array> {
-    const parts: Uint8Array[] = []
-    let missing = length
-    while (missing > 0) {
-      if (this.#buffer.length === 0) {
-        const next = await this.#source.next()
-        if (next.done === true) throw invalid('it ends in the middle of a frame')
-        this.#buffer = next.value
-      }
-      const part = this.#buffer.subarray(0, missing)
-      this.#buffer = this.#buffer.subarray(part.length)
-      missing -= part.length
-      parts.push(part)
-    }
-    return parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)
   }
 }
 

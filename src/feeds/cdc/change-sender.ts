@@ -1,5 +1,12 @@
-import { type Counters, DEFAULT_NAMESPACE, errorMessage, type Logger } from '../../base/index.ts'
-import { BackgroundJob, pause, Waker } from '../../base/system/index.ts'
+import {
+  Backoff,
+  type Counters,
+  DEFAULT_NAMESPACE,
+  errorMessage,
+  type Logger,
+  Waker,
+} from '../../base/index.ts'
+import { BackgroundJob, pause } from '../../base/system/index.ts'
 import type { Command } from '../../cluster/index.ts'
 import type { ChangeMessage, ChangePage, ChangeSettings, SqlMachine } from '../../sql/index.ts'
 import type { ChangeCaptureConfig } from './change-capture-config.ts'
@@ -198,7 +205,8 @@ export class ChangeSender extends BackgroundJob {
   async #deliver(batch: readonly ChangeMessage[], after: number, signal: AbortSignal): Promise<boolean> {
     const { config, nodeId } = this.#init
     const { endpoint, logger } = this.#components
-    let delayMs = config.backoffMinMs
+    const delayMaxMs = config.backoffGrows ? config.backoffMaxMs : config.backoffMinMs
+    const backoff = new Backoff({ delayMs: config.backoffMinMs, delayMaxMs, jitter: false })
     for (let attempt = 0; ; attempt++) {
       const messages = attempt === 0 ? batch : await this.#reread(batch, after)
       const body = encodeEnvelope({ serviceId: config.serviceId ?? '', nodeId }, messages)
@@ -218,9 +226,8 @@ export class ChangeSender extends BackgroundJob {
       }
       if (this.#isPaused) return false
       const until = AbortSignal.any([signal, this.#pause.signal])
-      await pause(delayMs, until)
+      await pause(backoff.next(), until)
       if (until.aborted) return false
-      if (config.backoffGrows === true) delayMs = Math.min(delayMs * 2, config.backoffMaxMs)
     }
   }
 

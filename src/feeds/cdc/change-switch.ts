@@ -1,5 +1,5 @@
-import { errorMessage } from '../../base/index.ts'
-import { BackgroundJob, pause, Waker } from '../../base/system/index.ts'
+import { errorMessage, Waker } from '../../base/index.ts'
+import { BackgroundJob, pause } from '../../base/system/index.ts'
 import type { ChangeSenderComponents } from './change-sender.ts'
 
 const RETRY_DELAY_MS = 1_000

@@ -19,7 +19,7 @@ import {
   rowListOf,
   stateEvent,
 } from '../../api/index.ts'
-import { assert, DebrosError, type SqlErrorDetails, toError } from '../../base/index.ts'
+import { assert, DebrosError, type SqlErrorDetails, toError, Waker } from '../../base/index.ts'
 import { monotonicMs, type SqlMachine, type SqlResult, type SqlStatement } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
@@ -278,7 +278,7 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
   /** The last result that the reader saw. */
   #seen: LiveResult | undefined
   #intervalMs = 0
-  #wake: (() => void) | undefined
+  readonly #waker = new Waker()
 
   constructor(query: LiveQuery, init: LiveFeedInit) {
     super()
@@ -293,9 +293,7 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
       this.#init.check()
       return events
     }
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#wake = resolve
-    await promise
+    await this.#waker.next()
     return []
   }
 
@@ -329,8 +327,7 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
 
   /** Call this when there may be a newer result. */
   wake(): void {
-    this.#wake?.()
-    this.#wake = undefined
+    this.#waker.wake()
   }
 
   protected release(): void {

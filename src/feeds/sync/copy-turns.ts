@@ -1,5 +1,5 @@
 /** Shares the reader threads among the local replicas whose tables are being read. */
-import { DebrosError, FairScheduler, type Sharer } from '../../base/index.ts'
+import { DebrosError, FairScheduler, type Sharer, Waker } from '../../base/index.ts'
 import type { CopyPiece } from '../../sql/index.ts'
 import { COPY_LIMITS } from '../limits.ts'
 
@@ -61,17 +61,17 @@ export async function* readAhead(
 ): AsyncGenerator<CopyPiece, void> {
   const waiting: CopyPiece[] = []
   let end: { readonly error?: unknown } | undefined
-  let wakeReader = (): void => {}
-  let wakeDevice = (): void => {}
+  const hasRoom = new Waker()
+  const hasData = new Waker()
   const read = async (): Promise<void> => {
     for await (const piece of pieces) {
       if (end !== undefined) return
       waiting.push(piece)
       ahead.bytes += sizeOf(piece)
-      wakeDevice()
+      hasData.wake()
       // One piece always waits, so that each copy goes on.
       while (end === undefined && waiting.length > 0 && ahead.bytes > aheadBytesMax) {
-        await new Promise<void>((resolve) => (wakeReader = resolve))
+        await hasRoom.next()
       }
     }
   }
@@ -79,22 +79,22 @@ export async function* readAhead(
     () => (end ??= {}),
     (error: unknown) => (end ??= { error }),
   )
-  reading.finally(() => wakeDevice())
+  reading.finally(() => hasData.wake())
   try {
     for (;;) {
       const piece = waiting.shift()
       if (piece !== undefined) {
         ahead.bytes -= sizeOf(piece)
-        wakeReader()
+        hasRoom.wake()
         yield piece
-      } else if (end === undefined) await new Promise<void>((resolve) => (wakeDevice = resolve))
+      } else if (end === undefined) await hasData.next()
       else if ('error' in end) throw end.error
       else return
     }
   } finally {
     end ??= {}
     for (const piece of waiting.splice(0)) ahead.bytes -= sizeOf(piece)
-    wakeReader()
+    hasRoom.wake()
   }
 }
 

@@ -15,7 +15,7 @@
  * Equal states produce equal bytes. Chunk boundaries have no meaning. The stream has no checksum: the
  * snapshot that contains it has one.
  */
-import { DebrosError } from '../../base/index.ts'
+import { ChunkReader, DebrosError } from '../../base/index.ts'
 import { encodeUint64, readUint64, writeUint32 } from '../bytes.ts'
 import { ALL_NAMESPACES, CLOCK_KEY, HISTORY, isInRange, isNamespacedKey } from '../keys.ts'
 import type { KvDatabasePut } from '../leveldb/database.ts'
@@ -128,7 +128,7 @@ export async function* decodeKvSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   parts: SnapshotParts,
 ): AsyncGenerator<readonly [Uint8Array, Uint8Array], void> {
-  const input = new ChunkReader(chunks)
+  const input = new ChunkReader(chunks, () => invalidSnapshot('it ends too early'))
   try {
     const magic = await input.take(MAGIC.byteLength)
     const isTimed = Buffer.compare(magic, TIMED_MAGIC) === 0
@@ -172,52 +172,9 @@ export async function* decodeKvSnapshot(
     }
     const announced = readUint64(await input.take(8))
     if (announced !== count) throw invalidSnapshot(`${count} keys arrived where ${announced} were written`)
-    await input.expectEnd()
+    if (!(await input.isAtEnd())) throw invalidSnapshot('it continues after its end')
   } finally {
     await input.close()
-  }
-}
-
-/** Returns exactly as many bytes as requested, regardless of the chunks. */
-class ChunkReader {
-  readonly #chunks: AsyncIterator<Uint8Array>
-  #chunk: Uint8Array = new Uint8Array(0)
-  #position = 0
-
-  constructor(chunks: AsyncIterable<Uint8Array>) {
-    this.#chunks = chunks[Symbol.asyncIterator]()
-  }
-
-  async take(length: number): Promise<Uint8Array<ArrayBuffer>> {
-    const bytes = new Uint8Array(length)
-    for (let filled = 0; filled < length; ) {
-      if (!(await this.#fill())) throw invalidSnapshot('it ends too early')
-      const part = this.#chunk.subarray(this.#position, this.#position + length - filled)
-      bytes.set(part, filled)
-      filled += part.byteLength
-      this.#position += part.byteLength
-    }
-    return bytes
-  }
-
-  /** Closes the stream, even if it was not read to its end. */
-  async close(): Promise<void> {
-    await this.#chunks.return?.()
-  }
-
-  async expectEnd(): Promise<void> {
-    if (await this.#fill()) throw invalidSnapshot('it continues after its end')
-  }
-
-  /** Makes sure that there is a byte to read. Returns false at the end of the stream. */
-  async #fill(): Promise<boolean> {
-    while (this.#position === this.#chunk.byteLength) {
-      const next = await this.#chunks.next()
-      if (next.done === true) return false
-      this.#chunk = next.value
-      this.#position = 0
-    }
-    return true
   }
 }
 

@@ -7,7 +7,15 @@
  * A known address gives no rights. Nodes that connect verify each other's keys, and only the log determines the
  * members.
  */
-import { Backoff, DebrosError, errorMessage, type Logger, parseHostPort, toError } from '../../base/index.ts'
+import {
+  Backoff,
+  DebrosError,
+  errorMessage,
+  type Logger,
+  parseHostPort,
+  toError,
+  Waker,
+} from '../../base/index.ts'
 import { decodeFrame, PeerExchange, PeerNews } from '../../wire/index.ts'
 import { DISCOVERY_LIMITS } from '../defaults.ts'
 import type { PeerHost } from '../host.ts'
@@ -58,7 +66,7 @@ export class Discovery {
   readonly #kept: Map<string, string>
   readonly #stopping = new AbortController()
   #init: DiscoveryInit
-  #wake = (): void => {}
+  readonly #waker = new Waker()
   #undo: readonly (() => void)[] = []
   #running: Promise<void> = Promise.resolve()
 
@@ -76,9 +84,9 @@ export class Discovery {
     const { host, members, book } = this.#components
     await book.load()
     this.#undo = [
-      members.watch(() => this.#wake()),
+      members.watch(() => this.#waker.wake()),
       host.onConnectionEvent(({ type, peerId }) => {
-        if (type === 'close' && (members.has(peerId) || this.#kept.has(peerId))) this.#wake()
+        if (type === 'close' && (members.has(peerId) || this.#kept.has(peerId))) this.#waker.wake()
       }),
     ]
     this.#running = this.#run()
@@ -87,7 +95,7 @@ export class Discovery {
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('discovery is stopping'))
     for (const undo of this.#undo) undo()
-    this.#wake()
+    this.#waker.wake()
     await this.#running
     await this.#components.book.save()
   }
@@ -101,7 +109,7 @@ export class Discovery {
   /** Changes how often nodes ask each other. */
   set intervalMs(intervalMs: number) {
     this.#init = { ...this.#init, intervalMs }
-    this.#wake()
+    this.#waker.wake()
   }
 
   /**
@@ -134,9 +142,7 @@ export class Discovery {
   async #run(): Promise<void> {
     const { signal } = this.#stopping
     while (!signal.aborted) {
-      const woken = new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
+      const woken = this.#waker.next()
       try {
         await this.#round(signal)
         await this.#components.book.save()
@@ -144,7 +150,7 @@ export class Discovery {
         this.#components.logger.warn({ error: errorMessage(error) }, 'a round of discovery failed')
       }
       if (signal.aborted) return
-      const timer = setTimeout(this.#wake, this.#pauseMs())
+      const timer = setTimeout(() => this.#waker.wake(), this.#pauseMs())
       await woken
       clearTimeout(timer)
       // Several connections often end together.
@@ -229,14 +235,14 @@ export class Discovery {
     if (isSecond && connection.streams.length === 0)
       connection.abort(new Error('there is another connection'))
     await this.#exchange.ask({ peerId, address }, signal)
-    this.#wake()
+    this.#waker.wake()
   }
 
   async #tryPeer(peer: PeerAddress, signal: AbortSignal): Promise<void> {
     await this.#components.host.connect(peer, { signal: limited(signal) })
     await this.#exchange.ask(peer, signal)
     this.#components.logger.info({ ...peer }, 'found a node')
-    this.#wake()
+    this.#waker.wake()
   }
 
   async #ask(peer: PeerAddress, signal: AbortSignal): Promise<void> {

@@ -9,6 +9,7 @@
  *   32  SHA-256 of the block, filled up with zeros to 32 KiB; not for short blocks, which are always sent
  */
 import { createHash } from 'node:crypto'
+import { ChunkReader } from '../../base/index.ts'
 import type { KnownBlocks, ListedBlock } from '../../raft/index.ts'
 import { malformed } from '../../wire/index.ts'
 
@@ -99,7 +100,7 @@ export async function* assemble(
   bytes: number,
   { lists, arriving, known, ask }: AssemblyComponents,
 ): AsyncGenerator<Uint8Array, void> {
-  const rest = new ChunkCursor(arriving)
+  const rest = new ChunkReader(arriving, () => malformed('less snapshot data than listed'))
   let left = bytes
   for await (const list of lists) {
     const blocks = decodeList(list)
@@ -111,9 +112,11 @@ export async function* assemble(
       sizeOf(blocks.filter((_, i) => found[i] === undefined)),
     )
     for (const [i, { length }] of blocks.entries()) {
-      const block = found[i]
-      if (block === undefined) yield* rest.take(length)
-      else yield block
+      for (let missing = length; missing > 0; ) {
+        const part = found[i] ?? (await rest.takeUpTo(missing))
+        missing -= part.length
+        yield part
+      }
     }
     if (left === 0) return
   }
@@ -121,28 +124,4 @@ export async function* assemble(
 
 function sizeOf(blocks: readonly ListedBlock[]): number {
   return blocks.reduce((sum, { length }) => sum + length, 0)
-}
-
-/** Reads given numbers of bytes from a sequence of chunks. */
-class ChunkCursor {
-  readonly #chunks: AsyncIterator<Uint8Array>
-  #chunk: Uint8Array = new Uint8Array(0)
-
-  constructor(chunks: AsyncIterable<Uint8Array>) {
-    this.#chunks = chunks[Symbol.asyncIterator]()
-  }
-
-  async *take(bytes: number): AsyncGenerator<Uint8Array, void> {
-    for (let left = bytes; left > 0; ) {
-      if (this.#chunk.length === 0) {
-        const next = await this.#chunks.next()
-        if (next.done === true) throw malformed('less snapshot data than listed')
-        this.#chunk = next.value
-      }
-      const piece = this.#chunk.subarray(0, left)
-      this.#chunk = this.#chunk.subarray(piece.length)
-      left -= piece.length
-      yield piece
-    }
-  }
 }

@@ -10,7 +10,15 @@ import {
   resetEvent,
   type TopicSubscription,
 } from '../../api/index.ts'
-import { assert, batchesFrom, type EventBatch, EventStream, eventsIn, toError } from '../../base/index.ts'
+import {
+  assert,
+  batchesFrom,
+  type EventBatch,
+  EventStream,
+  eventsIn,
+  toError,
+  Waker,
+} from '../../base/index.ts'
 import type { StreamPosition } from '../../kv/index.ts'
 import type { DurablePage, DurablePages, TopicName } from './durable-pages.ts'
 import { topicCursorOf } from './topic-cursor.ts'
@@ -49,7 +57,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   /** Whether a read has events, and waits for their authorization. */
   isHoldingEvents = false
   #end: { readonly error: Error | undefined } | undefined
-  #wake = (): void => {}
+  readonly #waker = new Waker()
 
   constructor(topics: DurablePages, live: TopicSubscription, init: DurableSubscriptionInit) {
     super()
@@ -108,7 +116,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
         if (batches.length === 0) this.#finish(undefined)
       })
       .catch((error: unknown) => this.#finish(toError(error)))
-      .finally(() => this.#wake())
+      .finally(() => this.#waker.wake())
   }
 
   async #next(): Promise<readonly ReplayEvent[]> {
@@ -118,16 +126,14 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
       this.#unwatch()
       this.#unwatch = this.#topics.watch(this.#init.name, () => {
         this.#mayHaveMore = true
-        this.#wake()
+        this.#waker.wake()
       })
       const { appliedIndex } = this.#topics
       const page = await this.#topics.read(this.#init.name, this.#position)
       if (this.#end !== undefined) return []
       return page === undefined ? this.#absent(appliedIndex) : this.#take(page)
     }
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#wake = resolve
-    if (this.#arrived.length === 0 && !this.#mayHaveMore && this.#end === undefined) await promise
+    if (this.#arrived.length === 0 && !this.#mayHaveMore && this.#end === undefined) await this.#waker.next()
     return []
   }
 
@@ -191,6 +197,6 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   #finish(error: Error | undefined): void {
     this.#end ??= { error }
     this.#unwatch()
-    this.#wake()
+    this.#waker.wake()
   }
 }

@@ -1,6 +1,6 @@
 /** The queue of one subscriber. */
 import type { TopicEvent, TopicSubscription } from '../../api/index.ts'
-import { assert, type EventBatch, EventStream, eventsIn } from '../../base/index.ts'
+import { assert, type EventBatch, EventStream, eventsIn, Waker } from '../../base/index.ts'
 import { checkMeta } from './checks.ts'
 import { PUBSUB_LIMITS } from './limits.ts'
 
@@ -26,7 +26,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
   #events = 0
   #bytes = 0
   #end: { readonly error: Error | undefined } | undefined
-  #wake = (): void => {}
+  readonly #waker = new Waker()
   readonly #closeListeners: (() => void)[] = []
 
   constructor(init: SubscriptionInit) {
@@ -42,7 +42,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
       this.#batches.push(events)
       this.#events += events.length
       this.#count(bytes)
-      this.#wake()
+      this.#waker.wake()
     } else if (events.length > 1) {
       for (const event of events) this.push([event])
     } else {
@@ -73,7 +73,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
         { type: 'lost', messages: isKnown ? last.messages + messages : undefined },
       ]
     }
-    this.#wake()
+    this.#waker.wake()
   }
 
   async read(): Promise<readonly TopicEvent[]> {
@@ -86,9 +86,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
       if (batches.length > 0) return batches
       if (this.#end?.error !== undefined) throw this.#end.error
       if (this.#end !== undefined) return []
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.#wake = resolve
-      await promise
+      await this.#waker.next()
     }
   }
 
@@ -130,7 +128,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
   #finish(error: Error | undefined): void {
     if (this.#end !== undefined) return
     this.#end = { error }
-    this.#wake()
+    this.#waker.wake()
     for (const listener of this.#closeListeners) listener()
   }
 }

@@ -10,7 +10,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { withoutPrefix } from '../../api/access/index.ts'
 import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
-import { errorMessage, type Logger, PacedWarning, toError } from '../../base/index.ts'
+import { errorMessage, type Logger, PacedWarning, toError, Waker } from '../../base/index.ts'
 import { muxer, TCP_OPTIONS } from '../../p2p/index.ts'
 import {
   ByteStream,
@@ -48,14 +48,11 @@ function remoteTunnel(stream: Stream): ClientTunnel {
     if (++unread > 1) pauseReading(stream)
   })
   stream.addEventListener('end', () => chunks.end())
-  let wake = (): void => {}
-  for (const event of ['idle', 'close'] as const) stream.addEventListener(event, () => wake())
+  const drained = new Waker()
+  for (const event of ['idle', 'close'] as const) stream.addEventListener(event, () => drained.wake())
   return tunnelOf(stream, chunks, async (bytes) => {
     stream.send(bytes)
-    if (stream.writeBufferLength === 0) return
-    await new Promise<void>((resolve) => {
-      wake = resolve
-    })
+    if (stream.writeBufferLength > 0) await drained.next()
   })
 }
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Principal } from '../../api/access/index.ts'
 import { type DatabaseResponse, MODES, modeFromWire } from '../../api/index.ts'
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
-import { checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
+import { Backoff, checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type Admission,
@@ -40,7 +40,7 @@ import { LoadRequest as WireRequest } from '../../wire/index.ts'
 const METHOD = 'db/load'
 const BUSY = new Set(['RAFT_BUSY', 'RPC_BUSY'])
 /** Before a piece is sent again to a log that was too busy. */
-const PAUSE_MS = { first: 10, max: 500 }
+const BACKOFF = { delayMs: 10, delayMaxMs: 500 }
 const ABORT_TIMEOUT_MS = 5_000
 const LOAD = { permissions: ['load'], what: 'load' } as const
 /** It shows one namespace's data to whoever may read another. */
@@ -206,7 +206,7 @@ function completed(step: Step, { seed, ...stamp }: Stamp): SqlLoad {
 class Pauses {
   readonly #deadlineMs: number
   readonly #signal: AbortSignal | undefined
-  #pauseMs = PAUSE_MS.first
+  readonly #backoff = new Backoff(BACKOFF)
 
   constructor({ timeoutMs, signal }: CallLimits) {
     this.#deadlineMs = performance.now() + timeoutMs
@@ -220,11 +220,11 @@ class Pauses {
   /** Returns false immediately if there is no time for another pause. Rejects when the caller gives up. */
   async next(): Promise<boolean> {
     const signal = this.#signal
-    if (performance.now() + this.#pauseMs > this.#deadlineMs) return false
-    await sleep(this.#pauseMs, undefined, signal && { signal }).catch(() => {
+    const delayMs = this.#backoff.next()
+    if (performance.now() + delayMs > this.#deadlineMs) return false
+    await sleep(delayMs, undefined, signal && { signal }).catch(() => {
       throw callAborted('not-applied', signal?.reason)
     })
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS.max)
     return true
   }
 }

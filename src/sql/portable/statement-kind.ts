@@ -61,6 +61,15 @@ export function countsRows(sql: string): boolean {
   return WRITES.has(verb) || verb === 'WITH'
 }
 
+/** Whether a statement certainly changes nothing. */
+export function isRead(sql: string): boolean {
+  const [verb = ''] = headOf(sql, 1)
+  return (
+    /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb) ||
+    (verb === 'WITH' && WRITES.isDisjointFrom(new Set(tokensOf(sql))))
+  )
+}
+
 /** The effect of a statement on the surrounding transaction. */
 export type TransactionStep =
   | { readonly kind: 'begin' | 'commit' | 'rollback' | 'none' }

@@ -1,6 +1,6 @@
 /** A thread for reads, as seen by the pool. It runs its reads in order. */
 import type { Worker } from 'node:worker_threads'
-import { assert, type Holder, sqlFailed, toError } from '../../base/index.ts'
+import { assert, type Holder, sqlFailed, toError, Waker } from '../../base/index.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlResult, SqlRows, SqlValue } from '../types.ts'
 import {
@@ -319,25 +319,25 @@ export class PieceStream<Piece> {
   #hasEnded = false
   #failure: Error | undefined
   #isOver = false
-  #wake = (): void => {}
+  readonly #waker = new Waker()
 
   take(piece: Piece, next: () => void): void {
     if (this.#isOver) next()
     else this.#pieces.push({ piece, next })
-    this.#wake()
+    this.#waker.wake()
   }
 
   /** There are no more pieces. */
   end(): void {
     this.#hasEnded = true
-    this.#wake()
+    this.#waker.wake()
   }
 
   /** Pieces that were not taken yet are dropped. */
   fail(error: Error): void {
     this.#failure ??= error
     this.#close()
-    this.#wake()
+    this.#waker.wake()
   }
 
   async *pieces(): AsyncGenerator<Piece> {
@@ -349,7 +349,7 @@ export class PieceStream<Piece> {
           first.next()
           yield first.piece
         } else if (this.#hasEnded) return
-        else await new Promise<void>((resolve) => (this.#wake = resolve))
+        else await this.#waker.next()
       }
     } finally {
       this.#close()

@@ -1,6 +1,6 @@
 /** Splits requests, responses and response streams into parts for sending, and reassembles them. */
 import { concat } from 'uint8arrays/concat'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, Waker } from '../../base/index.ts'
 import { framePrefix } from '../framing.ts'
 import { RpcFrame, RpcRequest, RpcResponse } from '../generated/rpc.ts'
 import { RPC_PART_BYTES, RPC_PART_BYTES_MAX, STREAM_WINDOW_BYTES } from '../limits.ts'
@@ -165,19 +165,19 @@ export class OutgoingStream {
   readonly #init: OutgoingStreamInit
   #credit = STREAM_WINDOW_BYTES
   /** Continues `send` or `end`, if it waits. */
-  #wake = (): void => {}
+  readonly #waker = new Waker()
 
   constructor(sender: TurnSender, init: OutgoingStreamInit) {
     this.#sender = sender
     this.#init = init
-    init.signal.addEventListener('abort', () => this.#wake())
+    init.signal.addEventListener('abort', () => this.#waker.wake())
   }
 
   /** Call this when the reader takes more. Throws `WIRE_MALFORMED` if that would exceed a window. */
   grant(bytes: number): void {
     this.#credit += bytes
     if (this.#credit > STREAM_WINDOW_BYTES) throw malformed(`credit for ${this.#credit} bytes`)
-    this.#wake()
+    this.#waker.wake()
   }
 
   /** Resolves once everything has been passed to the connection. Rejects if the caller has left. */
@@ -200,7 +200,7 @@ export class OutgoingStream {
     let isOver = false
     const giveUp = (): void => {
       isOver = true
-      this.#wake()
+      this.#waker.wake()
     }
     const timer = pauseMsMax === Infinity ? undefined : setTimeout(giveUp, pauseMsMax)
     try {
@@ -223,7 +223,7 @@ export class OutgoingStream {
       sendPart: (stream) => {
         stream.send(...frame)
         sent = true
-        this.#wake()
+        this.#waker.wake()
       },
     }
     // Usually sends it immediately.
@@ -239,9 +239,7 @@ export class OutgoingStream {
   async #woken(): Promise<void> {
     const { signal } = this.#init
     signal.throwIfAborted()
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#wake = resolve
-    await promise
+    await this.#waker.next()
     signal.throwIfAborted()
   }
 }

@@ -4,6 +4,7 @@
  */
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
 import { assert } from '../../assert.ts'
+import { Backoff } from '../../backoff.ts'
 import { toError } from '../../errors.ts'
 
 /** Each kind of part extends this with its own fields. */
@@ -108,25 +109,24 @@ export function serveParts(
   })
 }
 
-const DELAY_MS = { first: 100, max: 30_000 }
+const BACKOFF = { delayMs: 100, delayMaxMs: 30_000, jitter: false }
 /** After a thread has lived for this long, the delay is short again. */
 const LONG_LIFE_MS = 60_000
 
 /** Replaces threads that have died, with exponential backoff if they keep dying. */
 export class Replacements {
   readonly #timers = new Set<NodeJS.Timeout>()
-  #delayMs = DELAY_MS.first
+  readonly #backoff = new Backoff(BACKOFF)
 
   /** `sinceMs`: when the thread began, on the monotonic clock. Returns the delay. */
   schedule(sinceMs: number, replace: () => void): number {
-    if (performance.now() - sinceMs > LONG_LIFE_MS) this.#delayMs = DELAY_MS.first
-    const delayMs = this.#delayMs
+    if (performance.now() - sinceMs > LONG_LIFE_MS) this.#backoff.reset()
+    const delayMs = this.#backoff.next()
     const timer = setTimeout(() => {
       this.#timers.delete(timer)
       replace()
     }, delayMs)
     this.#timers.add(timer)
-    this.#delayMs = Math.min(2 * delayMs, DELAY_MS.max)
     return delayMs
   }
 

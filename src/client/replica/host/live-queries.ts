@@ -7,7 +7,7 @@ import {
   type RowValues,
   rowListOf,
 } from '../../../api/index.ts'
-import { DebrosError } from '../../../base/index.ts'
+import { DebrosError, Waker } from '../../../base/index.ts'
 import { TABLES_QUESTIONS, tablesRead } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import { statement } from './local-tables.ts'
@@ -40,7 +40,7 @@ export class LocalQuery {
   #tables: ReadonlySet<string> | undefined
   #seen: RowList | undefined
   #isDue = true
-  #wake: (() => void) | undefined
+  readonly #waker = new Waker()
   /** The earliest time of the next run. */
   #restedMs = 0
 
@@ -49,14 +49,14 @@ export class LocalQuery {
     this.#statement = statement
     this.#init = init
     this.#signal = signal
-    signal.addEventListener('abort', () => this.#wake?.(), { once: true })
+    signal.addEventListener('abort', () => this.#waker.wake(), { once: true })
   }
 
   touch(touched: Touched): void {
     if (touched === 'all') this.#tables = undefined
     else if (this.#tables?.isDisjointFrom(touched) === true) return
     this.#isDue = true
-    this.#wake?.()
+    this.#waker.wake()
   }
 
   /** Resolves when the result has changed. Rejects with `FEED_QUERY_FAILED`. */
@@ -75,10 +75,7 @@ export class LocalQuery {
         if (!areListsEqual(seen, list)) return { changes: differenceOf(seen, list) }
         continue
       }
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.#wake = resolve
-      await promise
-      this.#wake = undefined
+      await this.#waker.next()
     }
   }
 

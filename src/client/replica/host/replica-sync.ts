@@ -3,7 +3,15 @@
  * replica is closed, whatever fails.
  */
 import type { ClusterSide, CopyRequest, DeviceWrite } from '../../../api/index.ts'
-import { DebrosError, errorMessage, hasErrorCode, sqlCodesFor, toError } from '../../../base/index.ts'
+import {
+  Backoff,
+  DebrosError,
+  errorMessage,
+  hasErrorCode,
+  sqlCodesFor,
+  toError,
+  Waker,
+} from '../../../base/index.ts'
 import { threadEnded } from '../channel-calls.ts'
 import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
@@ -19,8 +27,7 @@ interface ReplicaSyncInit {
   readonly random?: () => number
 }
 
-const RETRY_MS = 500
-const RETRY_MS_MAX = 15_000
+const BACKOFF = { delayMs: 500, delayMaxMs: 15_000 }
 /** The writes of one call. A larger one goes alone. */
 const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
@@ -47,7 +54,7 @@ export class ReplicaSync {
   #isSending = false
   /** Subscriptions are numbered: the current one, the last that has caught up, and the one that {@link refresh} awaits. */
   readonly #rounds = { current: 0, caughtUp: 0, wanted: 0 }
-  #wake: (() => void) | undefined
+  readonly #waker = new Waker()
   #ended: Promise<unknown> | undefined
 
   constructor(init: ReplicaSyncInit) {
@@ -61,7 +68,7 @@ export class ReplicaSync {
   async close(): Promise<void> {
     this.#lifetime.abort(threadEnded()) // with an unknown outcome, because writes may be in flight
     this.#subscription.abort(this.#lifetime.signal.reason)
-    this.#wake?.()
+    this.#waker.wake()
     await this.#ended
   }
 
@@ -96,7 +103,7 @@ export class ReplicaSync {
 
   /** Call this when there are writes to send. */
   wake(): void {
-    this.#wake?.()
+    this.#waker.wake()
   }
 
   /** Ends the subscription, so that a new one begins. */
@@ -116,7 +123,7 @@ export class ReplicaSync {
 
   async #subscribe(): Promise<void> {
     const { copy, onStatus } = this.#init
-    let failures = 0
+    const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     let how: Parameters<ReplicaState['request']>[0] = {}
     while (!this.#lifetime.signal.aborted) {
       this.#subscription = new AbortController()
@@ -131,15 +138,15 @@ export class ReplicaSync {
       } catch (error) {
         if (hasErrorCode(error, 'REPLICA_DIFFERS'))
           next = how.isCompared ? { isNew: true } : { isCompared: true }
-        else if ((copy.status.progress?.rows ?? 0) > rows) failures = 0 // the download resumes
+        else if ((copy.status.progress?.rows ?? 0) > rows) backoff.reset() // the download resumes
         if (hasErrorCode(error, 'DEVICE_TAKEN')) this.#renew(error)
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
-      if (this.#isLive && copy.hasAllTables) failures = 0
+      if (this.#isLive && copy.hasAllTables) backoff.reset()
       this.#isLive &&= this.#subscription.signal.reason === REFRESH
       how = next
       onStatus()
-      if (!isExpected && !this.#subscription.signal.aborted) await this.#pause(++failures)
+      if (!isExpected && !this.#subscription.signal.aborted) await this.#pause(backoff.next())
     }
   }
 
@@ -161,7 +168,8 @@ export class ReplicaSync {
 
   /** Loads the next missing tables beside the subscription, and then has a new one join them. */
   async #loadSide(signal: AbortSignal): Promise<void> {
-    for (let failures = 1; !signal.aborted; failures++) {
+    const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
+    while (!signal.aborted) {
       try {
         return await this.#loadSideOnce(signal)
       } catch (error) {
@@ -169,7 +177,7 @@ export class ReplicaSync {
         if (signal.aborted || !(error instanceof DebrosError) || error.code.startsWith('REPLICA')) throw error
         this.#sideProblem = error
         this.#init.onStatus()
-        await this.#pause(failures)
+        await this.#pause(backoff.next())
       }
     }
   }
@@ -223,7 +231,7 @@ export class ReplicaSync {
     const { copy, onStatus, onUpdate } = this.#init
     const { signal } = this.#lifetime
     const { queue } = copy
-    let failures = 0
+    const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     /** After a batch that the cluster rejects, its writes go one by one. */
     let alone = 0
     /** An interrupted upload only resumes if the retry has the same writes. */
@@ -241,7 +249,7 @@ export class ReplicaSync {
         if (queue.device !== device) continue
         if (this.#reloads === reloads) this.#decidedThrough = Math.max(this.#decidedThrough, last)
         alone = Math.max(0, alone - 1)
-        failures = 0
+        backoff.reset()
         writesMax = BATCH.writes
       } catch (error) {
         if (signal.aborted) return
@@ -262,7 +270,7 @@ export class ReplicaSync {
         writesMax = batch.length
         this.#sendProblem = toError(error)
         onStatus()
-        await this.#pause(++failures)
+        await this.#pause(backoff.next())
       }
     }
   }
@@ -315,15 +323,11 @@ export class ReplicaSync {
   }
 
   async #woken(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#wake = resolve
-    if (!this.#lifetime.signal.aborted) await promise
-    this.#wake = undefined
+    if (!this.#lifetime.signal.aborted) await this.#waker.next()
   }
 
-  async #pause(failures: number): Promise<void> {
-    const { sleep, random = Math.random } = this.#init
-    const ms = Math.min(RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX) * (0.5 + random() / 2)
+  async #pause(ms: number): Promise<void> {
+    const { sleep } = this.#init
     try {
       await sleep(ms, AbortSignal.any([this.#lifetime.signal, this.#backoff.signal]))
     } catch {

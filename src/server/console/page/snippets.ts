@@ -3,9 +3,10 @@
  * contains no secrets, but reads them from the environment.
  */
 
+import { isRead } from '../../../sql/portable/index.ts'
 import type { Session } from '../contract.ts'
 import { json, piped, shell } from './quoting.ts'
-import { batchOf, isRead } from './statements.ts'
+import { batchOf } from './statements.ts'
 import { toBase64 } from './values.tsx'
 
 /** Text, or bytes that are not text. */

@@ -1,7 +1,7 @@
 /** Runs statements, and shows their results. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { headOf, STATEMENT_CHARS_MAX } from '../../../sql/portable/index.ts'
+import { headOf, isRead, STATEMENT_CHARS_MAX } from '../../../sql/portable/index.ts'
 import type { Level, Result, TransactionAnswer } from '../contract.ts'
 import { ActAs, StatementError, useActing } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
@@ -10,7 +10,7 @@ import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
 import { msText, Problem, Title } from './parts.tsx'
 import { textOf, useSchema, useShared } from './state.tsx'
-import { batchOf, isRead, splitStatements } from './statements.ts'
+import { batchOf, splitStatements } from './statements.ts'
 import type { Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 

@@ -1,12 +1,5 @@
 /** Splits the text in the editor into statements, and prepares them for one request. */
-import {
-  headOf,
-  piecesOf,
-  StatementCollector,
-  tokensOf,
-  transactionStepOf,
-  WRITES,
-} from '../../../sql/portable/index.ts'
+import { headOf, piecesOf, StatementCollector, transactionStepOf } from '../../../sql/portable/index.ts'
 
 /** The same statements as in the shell. The last one needs no semicolon. */
 export function splitStatements(text: string): string[] {
@@ -47,15 +40,6 @@ function withoutLastSettings(statements: readonly string[]): readonly string[] {
   const isSetting = (sql: string): boolean => /^PRAGMA FOREIGN_KEYS [=(]/.test(headOf(sql, 3).join(' '))
   const last = statements.findLastIndex((sql) => !isSetting(sql))
   return last === -1 ? statements : statements.slice(0, last + 1)
-}
-
-/** Whether a statement certainly changes nothing. */
-export function isRead(sql: string): boolean {
-  const [verb = ''] = headOf(sql, 1)
-  return (
-    /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb) ||
-    (verb === 'WITH' && WRITES.isDisjointFrom(new Set(tokensOf(sql))))
-  )
 }
 
 /** Replaces each parameter with a text. */

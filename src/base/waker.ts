@@ -10,9 +10,15 @@ export class Waker {
 
   wake(): void {
     this.#count++
+    if (this.#waiting.size === 0) return
     const waiting = [...this.#waiting]
     this.#waiting.clear()
     for (const resume of waiting) resume()
+  }
+
+  /** Resolves at the next wake-up. For callers that have checked their condition without an `await` in between. */
+  next(): Promise<void> {
+    return new Promise((resolve) => this.#waiting.add(resolve))
   }
 
   /** Resolves once it has been woken more often than `seen`, or the signal is aborted. */
