@@ -6,7 +6,7 @@ import type { GuardedDatabase, StatementInput } from './database.ts'
 import type { CallOptions } from './options.ts'
 
 /** Identical requests share one record, which has the time and duration of the last. */
-export interface LoggedRequest {
+export interface FailedRequest {
   readonly kind: 'denied' | 'failed' | 'slow'
   readonly timeMs: number
   readonly tookMs: number
@@ -22,7 +22,7 @@ export interface LoggedRequest {
 
 export interface RecentRequests {
   /** Newest first. */
-  readonly requests: readonly LoggedRequest[]
+  readonly requests: readonly FailedRequest[]
   /** Members that did not respond. */
   readonly missing: readonly string[]
 }

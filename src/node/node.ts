@@ -230,7 +230,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const openTunnel: OpenTunnel = async (caller) => (this.#clients as ClientServer).openTunnel(caller)
     this.#parts = {
       ...parts,
-      ...loggedServices(parts, parts.requestLog),
+      ...loggedServices(parts, parts.failureLog),
       openTunnel,
       own: { ...parts, ...embedded },
     }

@@ -36,7 +36,7 @@ import {
   type Snapshots,
   type StoredLog,
 } from '../raft/index.ts'
-import type { Lookups, Namespaces, RequestLog } from '../services/index.ts'
+import type { FailureLog, Lookups, Namespaces } from '../services/index.ts'
 import { createSqlMachine, type SqlMachine } from '../sql/index.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import { olderForeignKeys, rememberForeignKeys } from './legacy/older-settings.ts'
@@ -59,7 +59,7 @@ export interface RaftListeners {
   feeds?: Feeds
   namespaces?: Namespaces
   lookups?: Lookups
-  requestLog?: RequestLog
+  failureLog?: FailureLog
 }
 
 /** The log, the state machine, and access to both. */
@@ -161,7 +161,7 @@ export async function openRaft(
       onSystemApplied: (results) => listeners.identity?.applied(results),
       onTombstoneChanged: (namespace) => {
         listeners.identity?.tombstoneChanged(namespace)
-        listeners.requestLog?.forget(namespace)
+        listeners.failureLog?.forget(namespace)
       },
       beforeApplied: () => listeners.identity?.ruled.settle(),
       onLogTime: () => listeners.logTime?.changed(),

@@ -51,12 +51,12 @@ import {
   embeddedBatches,
   embeddedQueue,
   embeddedStorage,
+  FailureLog,
   Inspection,
   KvService,
   Lookups,
   Namespaces,
   QueuedWrites,
-  RequestLog,
   SqlService,
   TimeLimits,
 } from '../services/index.ts'
@@ -228,9 +228,9 @@ function createData(
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
   const messages = new TransactionMessages({ ...core, durable, access })
-  const requestLog = new RequestLog(selfId)
+  const failureLog = new FailureLog(selfId)
   const database = new SqlService(
-    { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages, requestLog },
+    { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages, failureLog },
     { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
@@ -247,12 +247,12 @@ function createData(
   const topics = new Topics({ ...network, identity: dataDir.identity })
   const pubsub = new PubSub({ ...core, topics, durable, access })
   const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
-  const inspection = new Inspection({ ...core, database, requestLog, timeLimits })
+  const inspection = new Inspection({ ...core, database, failureLog, timeLimits })
   const activity = new Activity({ ...core, host: network.host, inspection }, selfId)
   return {
     ...forCallers,
     activity,
-    requestLog,
+    failureLog,
     embedded,
     servedBy,
     feeds,

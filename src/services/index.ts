@@ -7,9 +7,9 @@ export {
   embeddedQueue,
   embeddedStorage,
 } from './embedded.ts'
+export { FailureLog } from './inspection/failure-log.ts'
 export { Inspection } from './inspection/inspection.ts'
 export { loggedServices } from './inspection/logged-services.ts'
-export { RequestLog } from './inspection/request-log.ts'
 export { KvService } from './kv/storage-service.ts'
 export { Namespaces } from './namespaces.ts'
 export { QueuedWrites } from './queue/queued-writes.ts'

@@ -383,7 +383,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
    */
   copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
   /** Pins the state after the last answered `apply`, for an interactive transaction. Needs BATCH_LEVEL. Rejects like a draft. */
-  draft(namespace: string, init: DraftInit): Promise<Draft>
+  draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
   /** The size of a database without its free pages, after the last answered call. */
   usedBytes(namespace: string): number
   /** In the newest version. */
@@ -489,4 +489,14 @@ export interface SqlBuild {
 
 export interface SqlStats extends SqlBuild {
   readonly namespaces: readonly { readonly name: string; readonly sizeBytes: number }[]
+}
+
+export type DryRunCommand = Omit<SqlCommand, 'mode' | 'transaction' | 'timeMs' | 'seed'>
+
+export interface DryRunner {
+  /**
+   * Applies each command as a transaction to a copy of the pinned version, which is then discarded. Returns the results
+   * of the last one, or of the first that fails.
+   */
+  dryRun(commands: readonly DryRunCommand[]): Promise<readonly SqlResult[]>
 }

@@ -51,6 +51,9 @@ async function press(name: string, role: 'button' | 'link' = 'button') {
 }
 
 async function open(view: string) {
+  await page.evaluate(
+    'sessionStorage.debros = JSON.stringify({ ...JSON.parse(sessionStorage.debros), acting: [] })',
+  )
   await page.goto('about:blank')
   await page.goto(`${board.url}#/${view}`)
 }
@@ -111,6 +114,7 @@ for (const one of SCREENS)
       await shows('Allowed, and rolled back')
       await page.keyboard.press('Escape')
       await press('SQL', 'link')
+      await page.reload()
       await field('SQL').fill("DELETE FROM tasks; INSERT INTO teams VALUES ('x', 'X', 'board:anna')")
       await press('Run')
       await shows(/1 row changed.*The rule for insert on teams\s+owner = caller\(\).*Rolled back/s)
@@ -157,6 +161,8 @@ for (const one of SCREENS)
         .toBeGreaterThan(0)
       await inspect('row')
       await press('Close')
+      await page.goBack()
+      await region('Rows of comments').waitFor()
       await press('tasks')
       for (const first of ['Book the venue', 'Write release notes']) {
         await press('Sort by title')

@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from 'vitest'
 import { NODE } from '../../src/api/access/index.ts'
 import { toStatements } from '../../src/api/index.ts'
 import { readClaim } from '../../src/auth/index.ts'
-import { RequestLog } from '../../src/services/index.ts'
+import { FailureLog } from '../../src/services/index.ts'
 import { sharedCluster } from './shared.ts'
 
 const cluster = await sharedCluster()
@@ -25,6 +25,7 @@ beforeAll(async () => {
     `CREATE TABLE notes (owner, body UNIQUE); INSERT INTO notes VALUES ('ann', 'tulip'), ('bob', 'rose');
     CREATE VIRTUAL TABLE search USING fts5(body);
     CREATE TRIGGER loud BEFORE UPDATE ON notes BEGIN SELECT RAISE(ABORT, 'the rules of ' || old.body); END;
+    INSERT INTO debros_rules VALUES ('debros_topics', 'insert', '0');
     INSERT INTO debros_rules SELECT 'notes', value, 'owner = caller()' FROM json_each('["read","insert","delete"]')`,
     [],
     admin,
@@ -70,7 +71,7 @@ test.each([
   ['SELECT * FROM notes WHERE owner=tulip x', 'SELECT * FROM notes WHERE owner= …', 'syntax error'],
   ["UPDATE notes SET owner = x'4711'", 'UPDATE notes SET owner = ?', 'a trigger raised an error'],
   ["SELECT * FROM search('tulip:x')", 'SELECT * FROM search(?)', expect.not.stringContaining('tulip')],
-  ["SELECT json_extract('1', 'tulip')", 'SELECT json_extract(?, ?)', 'SQL_FAILED'],
+  ["SELECT json_extract('1', 'tulip')", 'SELECT json_extract(?, ?)', 'bad JSON path'],
 ])('request log - leaves out the values of %s', async (text, sql, reason) => {
   await expect(cluster.client().database().query(text)).rejects.toThrow()
   expect(await requests()).toContainEqual(expect.objectContaining({ kind: 'failed', sql, reason }))
@@ -117,7 +118,7 @@ test('request log - is deleted with its namespace', async () => {
 })
 
 test('request log - is bounded, counts repeats, and keeps denials through a burst of slow requests', () => {
-  const log = new RequestLog('n')
+  const log = new FailureLog('n')
   const add = (namespace, sql, failure?) =>
     log.add({ operation: 'x', options: { namespace }, statements: [sql], tookMs: 1, failure })
   for (const value of [1, 2]) add('a', `SELECT ${value}`, { code: 'NOT_AUTHORIZED', message: 'no' })

@@ -1,8 +1,8 @@
 import { type Authenticated, checkRight, type Decider, requirePrincipal } from '../../api/access/index.ts'
 import {
   type CallOptions,
+  type FailedRequest,
   type InspectionService,
-  type LoggedRequest,
   toStatements,
 } from '../../api/index.ts'
 import type { Quotas } from '../../auth/index.ts'
@@ -19,8 +19,8 @@ import { type SqlMachine, withOwnCounts } from '../../sql/index.ts'
 import { NEW_SESSION, namesIn } from '../../sql/portable/index.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
+import type { FailureLog } from './failure-log.ts'
 import { redactUnknownNames } from './redact.ts'
-import type { RequestLog } from './request-log.ts'
 
 /** The request is a namespace, and the response its records as JSON. */
 const METHOD = 'namespaces/requests'
@@ -31,7 +31,7 @@ interface InspectionComponents {
   readonly featureLevel: FeatureLevel
   readonly identity: Decider
   readonly quotas: Quotas
-  readonly requestLog: RequestLog
+  readonly failureLog: FailureLog
   readonly rpc: Rpc
   readonly selfId: string
   readonly sql: SqlMachine
@@ -56,7 +56,7 @@ export class Inspection implements InspectionService {
     const namespace = this.#authorize(options)
     const { members } = consensus.config
     const responses = await Promise.allSettled(
-      members.map(async (member): Promise<readonly LoggedRequest[]> => {
+      members.map(async (member): Promise<readonly FailedRequest[]> => {
         if (member.id === selfId) return await this.#ownRequests(namespace)
         const limits = { timeoutMs: NODE_INFO_TIMEOUT_MS }
         return JSON.parse(decodeText(await rpc.call(member, METHOD, Buffer.from(namespace), limits)))
@@ -69,9 +69,9 @@ export class Inspection implements InspectionService {
     }
   }
 
-  async #ownRequests(namespace: string): Promise<readonly LoggedRequest[]> {
-    const { requestLog, sql } = this.#components
-    const requests = requestLog.of(namespace)
+  async #ownRequests(namespace: string): Promise<readonly FailedRequest[]> {
+    const { failureLog, sql } = this.#components
+    const requests = failureLog.of(namespace)
     if (!requests.some((one) => one.sql.includes('"'))) return requests
     const [schema] = await sql.query(namespace, toStatements(['SELECT sql FROM sqlite_schema']))
     const names = namesIn(schema?.kind === 'rows' ? schema.values.join('\n') : '')

@@ -1,7 +1,7 @@
 /** Wraps the services that all servers call, so that every protocol's failed requests reach the request log. */
 import type { NodeServices } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import type { ObservedRequest, RequestLog } from './request-log.ts'
+import type { FailureLog, ObservedRequest } from './failure-log.ts'
 
 const SLOW_MS = 250
 const STATEMENTS_MAX = 4
@@ -21,7 +21,7 @@ type Method = (...args: unknown[]) => unknown
 /** `at`: the position of the statement that failed. */
 type Report = (failure?: ObservedRequest['failure'], at?: number) => void
 
-export function loggedServices(services: LoggedServices, log: RequestLog): LoggedServices {
+export function loggedServices(services: LoggedServices, log: FailureLog): LoggedServices {
   const entries = Object.entries(METHODS).map(([name, methods]) => {
     const service = Reflect.get(services, name)
     const hasSql = name !== 'pubsub' && name !== 'storage'

@@ -60,7 +60,12 @@ export function redactReason(failure: SqlFailure & { readonly code?: string }, s
   const isSafe = failure.details && (SAFE_REASONS.has(reason ?? '') || SAFE_SQLITE_CODES.has(extendedCode))
   // This message begins with the statement's first word, which may be part of a badly quoted value.
   if (isSafe) return message.replace(/^.*(?= is not allowed for restricted callers)/s, 'this statement')
-  if (SAFE_CODES.has(code)) return message.replace(/(?<=topic) ".*/s, '')
+  if (SAFE_CODES.has(code)) return message.replace(/(?<=(?:publish|subscribe) to )".*/s, 'this topic')
+  const [fixed] =
+    /^(?:malformed JSON|bad JSON path|integer overflow|ambiguous column name|fts5: syntax error)/.exec(
+      message,
+    ) ?? []
+  if (fixed !== undefined) return fixed
   if (extendedCode === SQLITE_CONSTRAINT_TRIGGER) return 'a trigger raised an error'
   // Full-text search reports a term of its parameter as a missing column.
   const [, missing] =

@@ -82,7 +82,7 @@ import { LargeRequests } from '../imports/large-requests.ts'
 import { LoadSteps } from '../imports/load-steps.ts'
 import { Loads } from '../imports/loads.ts'
 import { Scratches } from '../imports/scratches.ts'
-import type { RequestLog } from '../inspection/request-log.ts'
+import type { FailureLog } from '../inspection/failure-log.ts'
 import { Backups } from './backups.ts'
 import { decidedBy, prepareDeviceWrites, rejectionsIn } from './device-writes.ts'
 import { readFile } from './files.ts'
@@ -105,7 +105,7 @@ interface SqlServiceComponents extends SqlLeaderComponents {
   readonly kv: LeftOutComponents['kv']
   readonly stateMachine: NodeStateMachine
   readonly counters: Counters
-  readonly requestLog: Pick<RequestLog, 'add'>
+  readonly failureLog: Pick<FailureLog, 'add'>
   readonly followed: DatabaseFeeds
   readonly messages: Pick<TransactionMessages, 'prepare' | 'stamp'>
 }
@@ -309,7 +309,7 @@ export class SqlService implements GuardedDatabase {
   writeFromDevice: GuardedDatabase['writeFromDevice'] = async (writes, given) => {
     const options = { ...given, caller: callerFor(this.#authorize('execute', given), given) }
     const remaining = countdown(limitsOf(options))
-    const { featureLevel, requestLog } = this.#components
+    const { featureLevel, failureLog } = this.#components
     const first = classified(this.#components, prepareDeviceWrites(writes, options))
     if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
     await this.#untilRowSecurity(first, options)
@@ -320,7 +320,7 @@ export class SqlService implements GuardedDatabase {
         prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, count) }, options),
       )
       const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => {
-        for (const rejection of rejectionsIn(results, rest)) requestLog.add({ ...rejection, options: given })
+        for (const rejection of rejectionsIn(results, rest)) failureLog.add({ ...rejection, options: given })
         return decidedBy(results, rest)
       })
       const decided = await deciding.catch((cause: unknown) => {

@@ -6,12 +6,11 @@ import { DRAFT_WRITTEN_BYTES_MAX } from '../limits.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
-import type { SqlResult } from '../types.ts'
+import type { DryRunCommand, SqlResult } from '../types.ts'
 import { type DraftComponents, tooLarge } from './draft-session.ts'
 import { type OverlayBase, OverlayFile } from './overlay-file.ts'
-import type { DryRunCommand } from './types.ts'
 
-/** See `Draft.dryRun`. */
+/** See `DryRunner`. */
 export function dryRun(
   { sessions, analyses, now }: DraftComponents,
   base: OverlayBase,

@@ -10,7 +10,6 @@ import type {
   StatementDescription,
   StepError,
 } from '../portable/index.ts'
-import type { SqlCommand, SqlResult } from '../types.ts'
 
 export interface DraftInit {
   /** The caller's state before the transaction. */
@@ -20,8 +19,6 @@ export interface DraftInit {
     Record<'stepsMax' | 'valueBytesMax' | 'databaseBytesMax', number> & { countsWork: boolean }
   >
 }
-
-export type DryRunCommand = Omit<SqlCommand, 'mode' | 'transaction' | 'timeMs' | 'seed'>
 
 export interface DraftOutcome extends BatchOutcome {
   /** False if the transaction has ended, with the last of `results`. The draft is then closed. */
@@ -44,11 +41,6 @@ export interface Draft {
    */
   run(steps: readonly BatchStep[], options?: { readonly stopsAtWrite?: boolean }): Promise<DraftOutcome>
   describe(sql: string): Promise<StatementDescription | StepError>
-  /**
-   * Applies each command as a transaction to a copy of the pinned version, which is then discarded. Returns the results
-   * of the last one, or of the first that fails.
-   */
-  dryRun(commands: readonly DryRunCommand[]): Promise<readonly SqlResult[]>
   /** Repeats the transaction on the newest version. If a result differs, closes the draft and resolves with false. */
   rebase(): Promise<boolean>
   /** Releases the pinned version. Idempotent, and may be called while another call runs. */

@@ -12,6 +12,7 @@ import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts
 import type { Draft, DraftInit } from '../drafts/types.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlLimits, SqlReadLimits } from '../limits.ts'
+import type { DryRunner } from '../types.ts'
 import { type DraftConnection, DraftThread } from './draft-thread.ts'
 import { isUntrusted, WAIT_MS } from './read-shares.ts'
 import type { ReaderPool } from './reader-pool.ts'
@@ -72,7 +73,7 @@ export class DraftPool {
     readers.attach(this)
   }
 
-  begin(namespace: string, { state, limits }: DraftInit, holder: Holder = { share: '' }): Draft {
+  begin(namespace: string, { state, limits }: DraftInit, holder: Holder = { share: '' }): Draft & DryRunner {
     const steps: RecordedStep[] = []
     const replay = { state, seed: randomInt(2 ** 32), salt: randomBytes(16).toString('latin1'), steps }
     const init = { limits, replay, sizes: this.#limits }

@@ -254,9 +254,15 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
   )
 }
 
-/** The chosen user lasts across views, until the namespace changes. */
+/** The chosen user survives a reload, as the login does. Otherwise rerunning a statement would apply it for real. */
 function WithActing({ children }: { readonly children: ComponentChildren }): JSX.Element {
-  const [user, actAs] = useState<ActingUser>()
+  const { connection, session } = useShared()
+  const [user, setUser] = useState(() => new Map(remembered().acting).get(session.namespace))
+  const actAs = (next: ActingUser | undefined): void => {
+    const others = remembered().acting?.filter(([namespace]) => namespace !== session.namespace) ?? []
+    remember(connection, next ? [...others, [session.namespace, next]] : others)
+    setUser(next)
+  }
   return <ActingContext.Provider value={{ user, actAs }}>{children}</ActingContext.Provider>
 }
 
@@ -280,7 +286,9 @@ function WithHealth({ children }: { readonly children: ComponentChildren }): JSX
  */
 const LOGIN_KEY = 'debros'
 
-type Remembered = Partial<Pick<Connection, 'credential' | 'refresh' | 'namespace'>>
+type Remembered = Partial<Pick<Connection, 'credential' | 'refresh' | 'namespace'>> & {
+  readonly acting?: readonly (readonly [namespace: string, ActingUser])[]
+}
 
 function remembered(): Remembered {
   try {
@@ -290,9 +298,9 @@ function remembered(): Remembered {
   }
 }
 
-function remember({ credential, refresh, namespace }: Connection): void {
+function remember({ credential, refresh, namespace }: Connection, acting = remembered().acting): void {
   try {
-    sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ credential, refresh, namespace }))
+    sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ credential, refresh, namespace, acting }))
   } catch {
     // Some browsers offer no storage for some pages.
   }

@@ -115,7 +115,7 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
         >
           <Input required value={name} change={setName} />
         </Field>
-        <Field label="Rows to skip" hint="Title rows above the header row.">
+        <Field label="Rows to skip" hint="Title rows above the header row. Messages call this --skip.">
           <Input type="number" min="0" value={skip} change={setSkip} />
         </Field>
         <Field label="NULL values" hint="Quoted cells are never NULL.">
@@ -131,7 +131,7 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
           <button type="submit" class="main" disabled={isBusy}>
             Import
           </button>
-          <button type="button" onClick={close}>
+          <button type="button" disabled={isBusy} onClick={close}>
             Close
           </button>
         </div>

@@ -224,6 +224,6 @@ export function msText(ms: number): string {
 
 export function timeText(ms: number): string {
   const date = new Date(ms)
-  const time = date.toLocaleTimeString([], { hour12: false })
+  const time = date.toLocaleTimeString([], { hourCycle: 'h23', timeZoneName: 'short' })
   return date.toDateString() === new Date().toDateString() ? time : `${date.toLocaleDateString()} ${time}`
 }

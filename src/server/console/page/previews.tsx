@@ -48,11 +48,11 @@ export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
   )
 }
 
-/** Seconds or milliseconds from 2001 to 2096, in a column whose name or type suggests a time. */
+/** Seconds, milliseconds or microseconds from 2001 to 2096, in a column whose name or type suggests a time. */
 export function timestampOf(cell: Cell, column: string): string | undefined {
   if (typeof cell !== 'number' || !TIME_WORD.test(column.replace(/_|(?<=[a-z])(?=[A-Z])/g, ' ')))
     return undefined
-  const ms = [cell, cell * 1_000].find((one) => one >= 1e12 && one < 4e12)
+  const ms = [cell, cell * 1_000, cell / 1_000].find((one) => one >= 1e12 && one < 4e12)
   return ms === undefined ? undefined : `${new Date(ms).toISOString().slice(0, 19).replace('T', ' ')} UTC`
 }
 

@@ -85,6 +85,7 @@ export function Sql(): JSX.Element {
       setAnswer({ statements, undone: isWhole ? 'All statements' : uncommitted, answer })
       if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) void reload()
     } catch (error) {
+      setAnswer(undefined)
       // The transaction is over, or its node is unreachable and will time it out.
       if (batch.hasControl && /^(?:COMMIT|END|ROLLBACK)$/.test(headOf(statements.at(-1) ?? '', 1)[0] ?? ''))
         open.current = undefined

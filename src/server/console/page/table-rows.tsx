@@ -170,7 +170,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
                 Last
               </button>
             )}
-            <small>{countText(page.rows.rows.length, 'row')}</small>
+            <small>{countText(page.rows.rows.length, 'row')} on this page</small>
             <CopyAs what={{ kind: 'sql', sql: pageOf(table, used, FIRST, sort)[0]?.sql ?? '' }} />
           </div>
         </>

@@ -1,6 +1,6 @@
 /** Browses and changes tables. */
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import { useCallback, useEffect, useState } from 'preact/hooks'
 import { ActAs, useActing } from './acting.tsx'
 import { ImportButton } from './import.tsx'
 import { Problem, Title } from './parts.tsx'
@@ -11,24 +11,32 @@ import { TableRows } from './table-rows.tsx'
 import type { Selection, Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
+/** The filter is SQL, so it never comes from the URL, which anyone could send as a link. */
+function currentSelection(): Selection {
+  return history.state ?? { table: decodeURIComponent(location.hash.split('/')[2] ?? ''), filter: '' }
+}
+
 export function Tables(): JSX.Element {
   const { tables, problem, reload } = useSchema()
   const { user } = useActing()
-  // The filter is SQL, so it never comes from the URL.
-  const [selection, setSelection] = useState<Selection>(() => ({
-    table: decodeURIComponent(location.hash.split('/')[2] ?? ''),
-    filter: '',
-  }))
+  const [selection, setSelection] = useState(currentSelection)
   const [tab, setTab] = useState('Rows')
   const [visit, setVisit] = useState(0)
   const { own = [], internal = [] } = Object.groupBy(tables ?? [], (one) =>
     isInternal(one) ? 'internal' : 'own',
   )
   const table = tables?.find(({ name }) => name === selection.table) ?? own[0] ?? internal[0]
-  const open = (next: Selection): void => {
-    setSelection(next)
+  const show = useCallback(() => {
+    setSelection(currentSelection())
     setVisit((count) => count + 1)
-    history.replaceState(null, '', `#/tables/${encodeURIComponent(next.table)}`)
+  }, [])
+  useEffect(() => {
+    addEventListener('popstate', show)
+    return () => removeEventListener('popstate', show)
+  }, [show])
+  const open = (next: Selection): void => {
+    history.pushState(next, '', `#/tables/${encodeURIComponent(next.table)}`)
+    show()
   }
   const list = (label: string, some: readonly Table[]): JSX.Element => (
     <ul class="list" aria-label={label}>

@@ -53,7 +53,6 @@ export function localDraft(
         return outcome
       }),
     describe: (sql) => use((current) => current.describe(sql)),
-    dryRun: () => Promise.reject(new Error('only transactions use this draft')),
     rebase: () =>
       use((current) => {
         close()

@@ -1,6 +1,6 @@
 /** The recent denied, failed and slow requests that this node received, by namespace. */
 import { isBound, ownerName } from '../../api/access/index.ts'
-import type { CallOptions, LoggedRequest, RowSecurityOptions } from '../../api/index.ts'
+import type { CallOptions, FailedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
 import { redactReason, redactSql, SQL_CHARS_MAX } from './redact.ts'
@@ -19,10 +19,10 @@ export interface ObservedRequest {
   readonly failure: (SqlFailure & { readonly code?: string }) | undefined
 }
 
-export class RequestLog {
+export class FailureLog {
   readonly #node: string
   /** The least recently used namespace comes first. */
-  readonly #records = new Map<string, LoggedRequest[]>()
+  readonly #records = new Map<string, FailedRequest[]>()
 
   constructor(node: string) {
     this.#node = node
@@ -64,7 +64,7 @@ export class RequestLog {
   }
 
   /** Newest first. */
-  of(namespace: string): readonly LoggedRequest[] {
+  of(namespace: string): readonly FailedRequest[] {
     return this.#records.get(namespace) ?? []
   }
 
