@@ -20,6 +20,7 @@ interface DevOptions {
   readonly wsPort?: number
   readonly public?: string
   readonly app?: boolean
+  readonly verbose?: boolean
 }
 
 const HELP = `
@@ -63,6 +64,7 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
         'wsPort',
       ]),
     )
+    .option('--verbose', 'also print routine log lines, not only warnings and errors')
     .addHelpText('after', HELP)
     .action(async ({ data, public: publicDir, app, ...flags }: DevOptions) => {
       const given = { ...flags, ...(app && (await projectOptions(io.env.APP_URL))) }
@@ -79,7 +81,7 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
         {
           io,
           program: [process.execPath, ...process.execArgv, ...script],
-          // The wrapper passes its own command. Otherwise, this is the equivalent one.
+          // bin/debros passes the command that the user typed.
           shownProgram: io.env.DEBROS_COMMAND
             ? [io.env.DEBROS_COMMAND]
             : [shortPath(process.execPath), ...process.execArgv, ...script.map(shortPath)],

@@ -14,7 +14,7 @@ import { boxed, endedText, LineSplitter, linePrefix, readyText } from './dev-tex
 const POLL_INTERVAL_MS = 200
 const POLL_TIMEOUT_MS = 1_000
 /** After this long, a message says that the cluster is not ready yet. */
-const PATIENCE_MS = 30_000
+const SLOW_START_MS = 30_000
 /** How long nodes may take to stop before they are killed. */
 const STOP_TIMEOUT_MS = 20_000
 
@@ -22,7 +22,7 @@ interface DevClusterComponents {
   readonly io: Io
   /** The command that runs this program: interpreter and script. */
   readonly program: readonly [string, ...string[]]
-  /** The same as users type it. */
+  /** That command as users type it. */
   readonly shownProgram: readonly string[]
   /** Aborted to stop the cluster. */
   readonly signal: AbortSignal
@@ -59,6 +59,7 @@ export class DevCluster {
     await checkPorts(nodes, this.#init.app && '"devPort" in debros.json')
     await createClusterSecret(secretFile)
 
+    this.#io.out('starting the cluster')
     const width = Math.max(...nodes.map(({ name }) => name.length))
     this.#members = nodes.map((node, i) => this.#start(node, linePrefix(this.#io, node.name, i, width)))
     const allEnded = Promise.all(this.#members.map(({ ended }) => ended))
@@ -87,7 +88,7 @@ export class DevCluster {
       // channel shows a node when this process has ended, even if it was killed.
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: childEnvironment(this.#io),
+      env: { LOG_LEVEL: this.#init.verbose ? 'info' : 'warn', ...childEnvironment(this.#io) },
     })
     const ended = Promise.withResolvers<void>()
     const member: Member = { node, child, ended: ended.promise, isRunning: true }
@@ -114,7 +115,7 @@ export class DevCluster {
 
   /** Waits until all running nodes are ready, then reports that once. */
   async #announce(signal: AbortSignal): Promise<void> {
-    const patient = AbortSignal.timeout(PATIENCE_MS)
+    const slowStart = AbortSignal.timeout(SLOW_START_MS)
     let toldToWait = false
     while (!signal.aborted) {
       const running = this.#members.filter(({ isRunning }) => isRunning)
@@ -127,10 +128,10 @@ export class DevCluster {
         this.#io.out(app ? forApp : boxed(readyText(shown, dataDir, this.#components.shownProgram)))
         return
       }
-      if (patient.aborted && !toldToWait) {
+      if (slowStart.aborted && !toldToWait) {
         toldToWait = true
         const waiting = running.filter((_, i) => !ready[i]).map(({ node }) => node.name)
-        this.#io.out(`still waiting for ${waiting.join(', ')}; see the lines above`)
+        this.#io.out(`still waiting for ${waiting.join(', ')}; --verbose shows their logs`)
       }
       await sleep(POLL_INTERVAL_MS)
     }

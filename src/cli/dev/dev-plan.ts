@@ -15,6 +15,7 @@ export interface DevClusterInit {
   /** Undefined: web pages cannot connect. */
   readonly wsPort?: number | undefined
   readonly publicDir?: string | undefined
+  readonly verbose?: boolean
   /** The value of `--app`. */
   readonly app?: string | undefined
 }
@@ -128,11 +129,11 @@ export async function checkPorts(nodes: readonly DevNode[], setting?: string): P
   )
 }
 
-/** The ports at which programs look for a gateway, and web pages for a node. */
+/** The ports that clients try by default. */
 export const GATEWAY_PORT = 6001
 export const WS_PORT = 4101
 
-/** Undefined if other processes, or other listeners of the cluster, use the ports, because these listeners are optional. */
+/** The default port of an optional listener. Undefined if a port in its range is taken. */
 export async function usualPort(
   usual: number,
   { nodes, httpPort, raftPort, p2pPort, gatewayPort = httpPort }: DevClusterInit,
