@@ -137,8 +137,10 @@ export function createSimSqlMachine(
       yield* pieces
     },
     share: notSimulated,
-    draft: async (namespace, init) =>
-      localDraft(running(), namespace, init, { now, seed: pages.prng.nextUint32() }),
+    draft: async (namespace, init) => ({
+      ...localDraft(running(), namespace, init, { now, seed: pages.prng.nextUint32() }),
+      dryRun: notSimulated,
+    }),
     hasReaders: true,
     usedBytes: () => 0,
     hasSetting: () => false,
