@@ -71,18 +71,15 @@ function readValue(name: string, cell: string): number | string {
   return Number(digits.replaceAll(',', '')) * UNITS[unit]
 }
 
-/** Maps sections to the names and values of their rows. A row has one or several, as in `a`, `b` | 1,000 and 5 s. */
+/** Maps sections to the names and values of their rows. A row is like `Rows; time <!-- a, b --> | 1,000; 5 s`. */
 function documentedLimits(markdown: string): Record<string, Record<string, number | string>> {
   const sections = markdown.split(/^## /m).slice(1)
   return Object.fromEntries(
     sections.map((section) => {
-      const rows = [...section.matchAll(/^\| ((?:`\w+`(?:, )?)+) \| ([^|]*) \|(?:[^|\n]+\|)+$/gm)]
+      const rows = [...section.matchAll(/^\| [^|<]+ <!-- ([\w, ]+) --> \| ([^|]*) \|(?:[^|\n]+\|)+$/gm)]
       const limits = rows.flatMap(([, names = '', cells = '']) => {
-        const values = cells.split(/, | and /)
-        return names.split(', ').map((name, i): [string, number | string] => {
-          const bare = name.replaceAll('`', '')
-          return [bare, readValue(bare, values[i] ?? '')]
-        })
+        const values = cells.split('; ')
+        return names.split(', ').map((name, i) => [name, readValue(name, values[i] ?? '')] as const)
       })
       const title = section.slice(0, section.indexOf('\n'))
       return [title, Object.fromEntries(limits)]
