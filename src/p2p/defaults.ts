@@ -6,11 +6,11 @@ export const PROTOCOL_VERSION = 1
 
 /** Settings for libp2p. The comments give the reasons for values that differ from its defaults. */
 export const HOST_DEFAULTS = Object.freeze({
-  /** For connecting peers that are not members. Otherwise they could use up all connections, and lock members out. */
+  /** Limit on inbound connections from non-members, which could otherwise lock members out. */
   strangersMax: 6_250,
   /**
-   * Inbound handshakes in progress on one port: the most that start without waiting, and the most in total, whose
-   * messages may all arrive in one turn of the event loop.
+   * Concurrent inbound handshakes per port: how many start without queueing, and the total limit. The total is bounded
+   * because all their messages may arrive in one turn of the event loop.
    */
   handshakesUnpaced: 8,
   handshakesMax: 32,
@@ -25,12 +25,12 @@ export const HOST_DEFAULTS = Object.freeze({
   /** For peers that connect. libp2p's default. */
   handshakeTimeoutMs: 10_000,
   /**
-   * A connection carries a ping every second between members and every 15 s otherwise. If one is not answered, no other
-   * follows, so the socket falls silent. Until it ends, a client whose machine has vanished stays present on topics.
+   * Connections are pinged every second between members and every 15 s otherwise. Pings stop after an unanswered one,
+   * so the socket goes idle. Until this timeout, a client whose machine has vanished still appears on its topics.
    */
   socketInactivityMs: 30_000,
   tcpKeepAliveMs: 10_000,
-  /** Clients send at most twice 64 KiB at once. */
+  /** Clients send at most 128 KiB per message. */
   webMessageBytesMax: 1024 * 1024,
   muxerKeepAliveMs: 15_000,
   muxerStreamsMax: 256,
@@ -66,7 +66,7 @@ export const TCP_OPTIONS = Object.freeze({
 
 /** Timings of the links between members. Tests shorten them. */
 export interface LinkTimings {
-  /** Connecting and shaking hands, together. @default 3_000 */
+  /** Timeout for the dial plus the handshake. @default 3_000 */
   readonly connectTimeoutMs: number
   /** How long the peer with the higher id waits for the other to dial, before it dials itself. @default 250 */
   readonly dialHeadStartMs: number
@@ -75,7 +75,7 @@ export interface LinkTimings {
   readonly retryDelayMaxMs: number
   /** @default 1_000 */
   readonly pingIntervalMs: number
-  /** Unanswered pings after which the connection is given up. @default 5 */
+  /** Unanswered pings after which the connection is closed. @default 5 */
   readonly pingsUnansweredMax: number
   /**
    * A snapshot transfer is abandoned when its receiver has accepted nothing for this long. @default 30_000
@@ -93,9 +93,7 @@ export const LINK_TIMINGS: LinkTimings = Object.freeze({
   snapshotStallMs: 30_000,
 })
 
-/**
- * The speed of a slow disk. A receiver first reads what it has kept of a transfer, and gets time for that.
- */
+/** The speed of a slow disk. Extends the stall timeout while a receiver rereads its partial transfer. */
 export const SNAPSHOT_REREAD_BYTES_PER_SECOND = 8 * 1024 * 1024
 
 /**

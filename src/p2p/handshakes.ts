@@ -44,7 +44,7 @@ export class HandshakeQueue {
   #running = 0
   #timer: NodeJS.Timeout | undefined
 
-  /** `threads`: how many share the port. The main thread has work for each of their connections, too. */
+  /** `threads`: how many threads share the port. Each of their connections also loads the main thread. */
   constructor(threads = 1) {
     this.#gapMs = handshakeGapMs * Math.ceil(threads / 4)
     this.#waitingMax = Math.min(strangersMax, openFilesMax() / 4) / threads
@@ -67,7 +67,7 @@ export class HandshakeQueue {
   async #untilTurn(socket: MultiaddrConnection): Promise<void> {
     const address = socket.remoteAddr.getComponents()[0]?.value ?? ''
     const starts = this.#addresses.get(address) ?? []
-    // The last places are for addresses with few connections.
+    // The last queue slots are reserved for addresses with few connections.
     if (this.#waiting + starts.length / 8 >= this.#waitingMax) throw new Error('too many handshakes wait')
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const leave = (): void => reject(new Error('the connection ended while its handshake waited'))
@@ -91,7 +91,7 @@ export class HandshakeQueue {
     }
   }
 
-  /** At most one per turn of the event loop, so a busy thread starts fewer. */
+  /** Starts at most one handshake per turn of the event loop, so a busy thread starts fewer. */
   #startNext(): void {
     const [next] = this.#addresses
     this.#timer = next && setTimeout(() => this.#startNext(), this.#gapMs)

@@ -39,9 +39,8 @@ import type { PeerAddress } from './types.ts'
 import { isWebAddress, pageTransport } from './web-pages.ts'
 
 /**
- * A fault hook for tests: false cuts the link. Asked for every dial, every accepted connection and every
- * frame sent to (`outbound`) or received from (`inbound`) the peer, so that in-process clusters can be
- * partitioned, also in one direction only, and healed.
+ * Fault injection for tests: returning false cuts the link. Called for every dial, accepted connection and frame, so
+ * that in-process clusters can be partitioned (even in one direction only) and healed.
  */
 export type LinkFilter = (peerId: string, direction: 'inbound' | 'outbound') => boolean
 
@@ -62,7 +61,7 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
   readonly trustedOrigins?: readonly string[]
   /** `host:port` to listen on for other nodes. Port 0 takes a free one. */
   readonly nodeAddress: string
-  /** Connections of peers that are not protected. @default HOST_DEFAULTS.strangersMax */
+  /** Limit on inbound connections from non-members. @default HOST_DEFAULTS.strangersMax */
   readonly strangersMax?: number
   /** Creates I/O workers for `listenAddresses`, at each start. Only on Linux. @default none */
   readonly threads?: (() => HostThreads) | undefined
@@ -118,7 +117,7 @@ type Transports = NonNullable<Libp2pOptions['transports']>
 export class PeerHost<Services extends ServiceMap = ServiceMap> implements AsyncDisposable {
   readonly peerId: string
   status: 'stopped' | 'starting' | 'started' | 'stopping' = 'stopped'
-  /** Called while a protected peer sends much data, see {@link watchBulkData}. */
+  /** Called while a protected peer sends bulk data, see {@link watchBulkData}. */
   onBulkData: ((peerId: string, connection: Connection) => void) | undefined
 
   readonly #components: PeerHostComponents
@@ -145,7 +144,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     this.peerId = components.identity.peerId
     this.#refusals = new PacedWarning(
       components.logger,
-      'there are too many connections of clients and other peers',
+      'rejecting new client connections: the connection limit is reached; raise node.max_connections',
     )
     const { guard } = components
     if (guard !== undefined) {
@@ -268,15 +267,14 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
         inboundStreamProtocolNegotiationTimeout: HOST_DEFAULTS.negotiationTimeoutMs,
         outboundStreamProtocolNegotiationTimeout: HOST_DEFAULTS.negotiationTimeoutMs,
       },
-      // Would close connections to members whose event loop is busy. Links between members have their own
-      // pings.
+      // The monitor would close connections to members whose event loop is busy. Raft links have their own pings.
       connectionMonitor: { enabled: false },
       connectionGater: {
         denyDialPeer: (peerId) => !this.allows(peerId.toString(), 'outbound'),
         denyOutboundEncryptedConnection: (peerId) => !this.allows(peerId.toString(), 'outbound'),
         denyInboundEncryptedConnection: (peerId) => !this.allows(peerId.toString(), 'inbound'),
       },
-      // The additional services are the host's own.
+      // The cast hides OWN_SERVICES, which only the host uses.
       services: { ...this.#init.services, ...OWN_SERVICES } as ServiceFactoryMap<Services>,
     })
     libp2p.addEventListener('connection:open', (event) => this.#connectionOpened(event.detail))
@@ -325,15 +323,15 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Reserves a connection for one transfer. Nobody else gets it, and its end is no event, which Raft could take for a
-   * crash. It ends with the peer's last other connection at the latest.
+   * Reserves a connection for one transfer. Other callers never get it, and closing it emits no event, because Raft
+   * could mistake that for a crash. It is closed at the latest when all other connections to the peer have closed.
    */
   dedicate(connection: Connection): void {
     if (this.#open.has(connection)) this.#dedicated.add(connection)
     this.#endOrphans()
   }
 
-  /** Otherwise libp2p would respond to the next dial with the dedicated connection. */
+  /** Closes dedicated connections to peers that have no other, or libp2p would reuse them for the next dial. */
   #endOrphans(): void {
     for (const connection of this.#dedicated) {
       if (this.connection(connection.remotePeer.toString()) !== undefined) continue
@@ -485,7 +483,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
 }
 
 const OWN_SERVICES = Object.freeze({
-  // Only responds. Asking would cost a stream and a record in the peer store for each client, and nothing reads those.
+  // Never identify peers: that would cost a stream and an unused peer store record per client.
   identify: identify({ runOnConnectionOpen: false }),
   ping: ping(),
   withoutPruner,
@@ -493,8 +491,8 @@ const OWN_SERVICES = Object.freeze({
 })
 
 /**
- * libp2p's pruner lists all connections whenever one opens. If a later version differs, this has no effect.
- * Replaced if libp2p counts its connections.
+ * Disables libp2p's pruner, which lists all connections whenever one opens. No effect if libp2p's internals change.
+ * Remove this once libp2p keeps a connection count.
  */
 function withoutPruner({ connectionManager }: { readonly connectionManager: object }): object {
   const { connectionPruner = {} } = connectionManager as { readonly connectionPruner?: object }

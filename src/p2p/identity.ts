@@ -26,7 +26,7 @@ export async function createIdentity(): Promise<PeerIdentity> {
  * Reads the identity at `path`, or creates it if the file does not exist. The content is libp2p's protobuf PrivateKey
  * (Ed25519), mode 0600. If others may read the file, its mode is changed, with a warning.
  *
- * An unusable file is never replaced, because the node would be a stranger to its own cluster. Errors:
+ * An unusable file is never replaced, because the cluster would no longer recognise the node. Errors:
  * `IDENTITY_UNREADABLE`, `IDENTITY_INVALID`, `IDENTITY_NOT_WRITTEN`.
  */
 export async function openIdentity(
@@ -36,7 +36,7 @@ export async function openIdentity(
   const { path } = init
   const bytes = await readIfPresent(path)
   if (bytes === undefined) return await createAt(path)
-  await closeToOthers(path, components.logger)
+  await restrictPermissions(path, components.logger)
   return await parse(path, bytes)
 }
 
@@ -103,7 +103,7 @@ function invalid(path: string, why: string, cause?: unknown): DebrosError {
   )
 }
 
-async function closeToOthers(path: string, logger: Logger): Promise<void> {
+async function restrictPermissions(path: string, logger: Logger): Promise<void> {
   // Windows has no such mode bits.
   if (process.platform === 'win32') return
   try {
@@ -111,7 +111,10 @@ async function closeToOthers(path: string, logger: Logger): Promise<void> {
     if ((mode & 0o077) === 0) return
     const file = await open(path, 'r')
     await file.chmod(0o600).finally(() => file.close())
-    logger.warn({ path, mode: mode.toString(8) }, 'the identity was open to other users; its mode is now 600')
+    logger.warn(
+      { path, mode: mode.toString(8) },
+      'the private key file was accessible to other users; changed its mode to 600',
+    )
   } catch (error) {
     throw new DebrosError(
       'IDENTITY_UNREADABLE',

@@ -1,10 +1,10 @@
 /**
  * Yamux, for streams whose first data and end arrive together. Some libraries, such as go-libp2p, send the name of the
- * protocol, the request and the end of the stream without waiting for an answer. libp2p reads all of it to find the name,
+ * protocol, the request and the end of the stream without waiting for a response. libp2p reads all of it to find the name,
  * and puts the request back for the protocol's handler. But if the end has arrived by then, it counts the stream as
  * read, and resets it instead.
  *
- * Replaced if `unshift` of `AbstractMessageStream` (`@libp2p/utils`) makes a stream readable again.
+ * Remove this once `unshift` of `AbstractMessageStream` (`@libp2p/utils`) makes a stream readable again.
  */
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Connection, Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
@@ -12,8 +12,8 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 import { grantRarely } from '../wire/rpc/index.ts'
 import { YAMUX_OPTIONS } from './defaults.ts'
 
-/** A method that is only meant for libp2p's own classes. */
-interface Inside {
+/** Private members of libp2p's muxer. */
+interface Internals {
   _newStream?: (...args: unknown[]) => Stream
   onRemoteStream?: (stream: Stream) => void
   onData?: (data: Uint8Array | Uint8ArrayList) => void
@@ -30,9 +30,9 @@ export function muxer(): StreamMuxerFactory {
   return factory
 }
 
-/** If a later version of libp2p has a different structure, this has no effect: such requests fail, others do not. */
+/** Applies the workaround described above. No effect if libp2p's internals change: only pipelined requests fail then. */
 export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
-  const inside = muxer as unknown as Inside
+  const inside = muxer as unknown as Internals
   const onRemoteStream = inside.onRemoteStream?.bind(inside)
   if (onRemoteStream === undefined) return muxer
   inside.onRemoteStream = (stream) => {
@@ -44,7 +44,7 @@ export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
 
 /** Yamux would double a window for each message that negotiates the protocol, however slow the link is. */
 function startingSmall(muxer: StreamMuxer): StreamMuxer {
-  const inside = muxer as unknown as Inside
+  const inside = muxer as unknown as Internals
   const newStream = inside._newStream?.bind(inside)
   if (newStream === undefined) return muxer
   inside._newStream = (...args) => {
@@ -58,11 +58,11 @@ function startingSmall(muxer: StreamMuxer): StreamMuxer {
 const HEADER_BYTES = 12
 
 /**
- * Passes a record that is exactly one data frame straight to its stream. Yamux would take it through lists and a
- * generator, as it still does if a later version has a different structure.
+ * Fast path: passes a record that is exactly one data frame straight to its stream, bypassing yamux's buffer lists and
+ * generator. No effect if yamux's internals change.
  */
 export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
-  const inside = muxer as unknown as Inside
+  const inside = muxer as unknown as Internals
   const onData = inside.onData?.bind(inside)
   const begun = inside.decoder?.buffer
   if (onData === undefined || begun === undefined) return muxer
@@ -79,12 +79,12 @@ export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
   return muxer
 }
 
-/** A record of this size is more than heartbeats and their responses. */
+/** Records this large must carry more than heartbeats and their responses. */
 const BULK_BYTES = 4 * 1024
 
 /** Reports each large record of any stream, long before the message that it belongs to is complete. */
 export function watchBulkData(connection: Connection, onArrived: () => void): void {
-  const { muxer } = connection as unknown as { readonly muxer?: Inside }
+  const { muxer } = connection as unknown as { readonly muxer?: Internals }
   const onData = muxer?.onData?.bind(muxer)
   if (muxer === undefined || onData === undefined) return
   muxer.onData = (data) => {

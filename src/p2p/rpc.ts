@@ -162,7 +162,7 @@ async function newStream(connection: Connection, signal: AbortSignal): ReturnTyp
       maxOutboundStreams: RPC_STREAM_LIMITS.streamsMax,
     })
   } catch (error) {
-    // A connection without any responses is dead, whatever its state is here.
+    // The connection is unresponsive, so treat it as dead even if it looks open.
     if (signal.aborted) connection.abort(new Error('the peer does not answer'))
     throw error
   }
@@ -217,7 +217,11 @@ class RpcServer {
 
   #report(peerId: string, error: Error): void {
     if (error instanceof DebrosError && error.code.startsWith('WIRE_')) {
-      this.#warnings.warn(peerId, { error: error.message }, 'reset an RPC stream: malformed')
+      this.#warnings.warn(
+        peerId,
+        { error: error.message },
+        'reset an RPC stream because the peer sent malformed data',
+      )
     } else {
       this.#components.logger.debug({ peerId, error: error.message }, 'an RPC stream ended')
     }

@@ -64,7 +64,7 @@ export class ListenRecorder {
   }
 }
 
-/** libp2p's transport, with the method that opens its sockets. A setting for that would replace this. */
+/** The private method with which libp2p's transport opens sockets. Remove this once libp2p has an option for it. */
 interface Dialer {
   _connect?: (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
 }

@@ -31,7 +31,7 @@ export interface RpcCallOptions {
 }
 
 /**
- * Requests and responses between nodes, many at once over one long-lived stream per peer.
+ * Requests and responses between nodes, multiplexed over one long-lived stream per peer.
  *
  * Errors: a handler's DebrosError arrives as one with the same code, message, retryable and outcome.
  * - `PEER_UNREACHABLE` (not-applied, retryable): the request was not completely passed to a connection, so it

@@ -5,7 +5,7 @@ const KEYS_MAX = 1_000
 
 /**
  * Logs other peers' mistakes: all of them at level debug, and at most one a minute per peer and message as a warning,
- * so that no stranger can fill the logs.
+ * so that no unauthenticated peer can fill the logs.
  */
 export class PeerWarnings {
   readonly #logger: Logger

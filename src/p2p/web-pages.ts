@@ -1,7 +1,6 @@
 /**
- * Listens for web pages, over WebSockets. A browser lets any page connect to this machine. So a page
- * counts as a stranger, even from loopback, unless its origin is trusted. The same goes for everything that comes
- * through a proxy on this machine.
+ * The WebSocket listener for browsers. Any web page can connect to this machine, so a page is untrusted, even from
+ * loopback, unless its origin is trusted. Connections through a local proxy are untrusted, too.
  */
 import type { IncomingMessage } from 'node:http'
 import type { ListenOptions, Server, Socket } from 'node:net'
@@ -14,8 +13,8 @@ import { HOST_DEFAULTS } from './defaults.ts'
 import { openFilesMax } from './handshakes.ts'
 
 /**
- * Parts of libp2p's listener that only it should use. Settings for its limits, and an event with the request of a new
- * connection, would replace this.
+ * Private members of libp2p's listener. Remove this once libp2p has options for its limits and exposes the upgrade
+ * request of each connection.
  */
 interface WebSocketListener extends Listener {
   readonly server: Server
@@ -39,7 +38,7 @@ export function isStrangePage({ remoteAddr, timeline }: Source): boolean {
   return isWebAddress(remoteAddr) && !TRUSTED.has(timeline)
 }
 
-/** For a connection whose request another thread has seen. */
+/** Marks a connection as trusted, for example after another thread has checked its upgrade request. */
 export function trustPage({ timeline }: Source): void {
   TRUSTED.add(timeline)
 }
@@ -69,7 +68,7 @@ export async function pageTransport(
   }
 }
 
-/** libp2p's listener for TCP has this as an option. */
+/** Enables SO_REUSEPORT, for which only libp2p's TCP listener has an option. */
 function reusePort(server: Server): void {
   const listen = server.listen.bind(server)
   Object.assign(server, { listen: (options: ListenOptions) => listen({ ...options, reusePort: true }) })
@@ -78,19 +77,19 @@ function reusePort(server: Server): void {
 export class PageUpgrades {
   readonly upgrader: Upgrader
   readonly #trusted: OriginList
-  /** The request that is being answered. libp2p creates its connection within the same call. */
+  /** The upgrade request being handled. libp2p creates its connection within the same call. */
   #current: { readonly request: IncomingMessage; readonly socket: Duplex } | undefined
 
   constructor(upgrader: Upgrader, trusted: OriginList) {
     this.#trusted = trusted
     const upgradeInbound: Upgrader['upgradeInbound'] = async (connection, options) => {
-      this.#look(connection)
+      this.#prepareConnection(connection)
       await upgrader.upgradeInbound(connection, options)
     }
     this.upgrader = Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } }) as Upgrader
   }
 
-  #look(connection: MultiaddrConnection): void {
+  #prepareConnection(connection: MultiaddrConnection): void {
     if (this.#current === undefined) return
     const { request, socket } = this.#current
     if (isTrusted(request, this.#trusted)) trustPage(connection)
@@ -103,7 +102,7 @@ export class PageUpgrades {
 
   /**
    * Limits what a connection can do before libp2p knows of it. Throws if a later version of libp2p has a different
-   * structure, because strangers could then exhaust the node's memory.
+   * structure, because unauthenticated peers could then exhaust the node's memory.
    */
   watch(listener: WebSocketListener): void {
     const { server, wsServer } = listener

@@ -1,8 +1,8 @@
 /**
- * Flow-control windows that follow the delay. A stream carries at most one window per round trip, but whatever the window
- * has beyond the bandwidth-delay product waits in a queue, ahead of heartbeats. So a window is the amount that arrived
- * in a round trip plus some slack: it grows while it is the limit, and then queues data for that slack, at any speed. It
- * starts small, because credit cannot be taken back if the link turns out to be slow.
+ * Flow-control windows that adapt to latency. A stream carries at most one window per round trip, but any excess over
+ * the bandwidth-delay product is queued ahead of heartbeats. So the window is set to the bytes delivered in one round
+ * trip plus a slack time. It grows while it is the bottleneck, and the queueing delay settles at the slack on links of
+ * any speed. It starts small, because credit cannot be revoked if the link turns out to be slow.
  *
  * Yamux's own tuning is no substitute: it takes every busy stream to the maximum, even on a slow link, and never back.
  */
@@ -17,7 +17,7 @@ const WINDOW_BYTES_MIN = 64 * 1024
 
 /** With a shorter round trip, `nearBytesMax` carries more than 50 MB/s. */
 const ROUND_TRIP_MS_MIN = 10
-/** A longer one was probably measured during a stall. */
+/** A longer round trip was probably measured during a stall. */
 const ROUND_TRIP_MS_MAX = 400
 
 /** Enough for busy nodes, which grant credit late, and far below the default election timeout. */
@@ -28,7 +28,7 @@ export interface AdaptiveWindowInit {
   readonly bytesMax: number
   /** The limit for a peer that is not known to be distant. @default bytesMin */
   readonly nearBytesMax?: number
-  /** Without queues. 0 if unknown. */
+  /** The round-trip time without queueing delay. 0 if unknown. */
   readonly roundTripMs: () => number
 }
 
@@ -60,13 +60,13 @@ export class AdaptiveWindow {
 }
 
 /** Private parts of yamux's streams. If a later version has others, yamux sizes the windows. */
-interface Inside {
+interface Internals {
   recvWindow?: number
   maxStreamWindowSize?: number
   handleData?(frame: { readonly header: { readonly length: number } }): void
 }
 
-interface InsideMuxer {
+interface MuxerInternals {
   ping(): Promise<number>
   /** From the last ping, including those that keep the connection alive. */
   getRTT(): number
@@ -77,7 +77,7 @@ interface InsideMuxer {
  * or 0 until there are enough samples to tell a distant peer from a busy one.
  */
 export function measureRoundTrip(connection: Connection): () => number {
-  const { muxer } = connection as unknown as { readonly muxer: InsideMuxer }
+  const { muxer } = connection as unknown as { readonly muxer: MuxerInternals }
   let shortestMs = Number.POSITIVE_INFINITY
   let pings = 0
   const probe = async (): Promise<void> => {
@@ -96,7 +96,7 @@ export function measureRoundTrip(connection: Connection): () => number {
  * are never paused, because the read buffer does not grow. Senders of all versions use the credit that they get.
  */
 export function adaptWindow(stream: Stream, connection: Connection, isMember = () => true): void {
-  const inside = stream as Inside
+  const inside = stream as Internals
   const handleData = inside.handleData?.bind(inside)
   if (handleData === undefined) return
   const sizes = { bytesMin: WINDOW_BYTES_MIN, nearBytesMax: HOST_DEFAULTS.streamWindowBytesMax }
@@ -108,7 +108,7 @@ export function adaptWindow(stream: Stream, connection: Connection, isMember = (
     })
   let window = isMember() ? begin() : undefined
   inside.handleData = (frame) => {
-    // A node keeps the stream on which it has asked to join.
+    // A joining node keeps using this stream after it becomes a member.
     if (window === undefined && !isMember()) return handleData(frame)
     window ??= begin()
     window.delivered(frame.header.length, performance.now())

@@ -41,7 +41,7 @@ export class AppliedState {
   #core!: RaftCore
   /** The state machine's applied index. Lower than the core's while a snapshot is being installed. */
   #index = 0
-  /** The index that it must reach before it can be read. */
+  /** The index that the state machine must reach before it can be read. */
   #resumeIndex = 0
 
   constructor(components: RaftDriverComponents, init: RaftDriverInit, driver: DriverParts) {
@@ -70,7 +70,7 @@ export class AppliedState {
     this.#resumeIndex = committed
     if (snapshot !== undefined) {
       if (lostBy === undefined) this.#init.onSnapshot?.('restored', snapshot)
-      // The last process may have ended before it dropped older ones.
+      // The previous process may have exited before deleting older snapshots.
       this.#components.snapshots.retain(snapshot, [])
     }
     this.#index = snapshot?.index ?? 0
@@ -95,7 +95,7 @@ export class AppliedState {
     this.#driver.reads.add(done, scope && this.#scoped?.shortcut(scope))
   }
 
-  /** Calls back once {@link readable} is true, or would be but for entries outside the scope. */
+  /** Calls back once {@link readable} is true, ignoring unapplied entries outside `scope`. */
   resume(done: Callback<number>, scope?: ReadScope): void {
     this.#delay.read()
     const index = Math.max(this.#resumeIndex, this.#delay.delayedIndex)
@@ -152,7 +152,7 @@ export class AppliedState {
   #takeSnapshotIfDue(core: RaftCore): void {
     if (this.applier.installing) return
     const { keeper, isStopped, guard } = this.#driver
-    keeper.grantWithoutSnapshot(core)
+    keeper.completeWithoutSnapshot(core)
     if (!keeper.due(core, this.#components.clock.now())) return
     keeper.began()
     this.applier.snapshot(keeper.isForAll, (error, state) => {
@@ -162,7 +162,7 @@ export class AppliedState {
         if (core.appliedIndex === this.#index) {
           keeper.save(core.snapshotMeta(this.#index), state)
         } else {
-          // A snapshot from the leader overtook it: the log no longer knows the index of this one.
+          // A snapshot from the leader has superseded this one, whose index is no longer in the log.
           state.release()
           keeper.abandon()
         }

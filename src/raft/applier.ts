@@ -84,7 +84,7 @@ export class Applier {
     return this.#lastAdded
   }
 
-  /** The state is not to be trusted anymore. Reports the error after the current call, unless that fails itself. */
+  /** Marks the state as corrupt. Reports the error after the current state machine call, unless that call fails too. */
   fail(error: Error): void {
     if (this.#failed || this.#stopped) return
     if (this.#busy) this.#dueFailure ??= error
@@ -188,8 +188,8 @@ export class Applier {
     this.#run<void>(
       (done) => this.#stateMachine.restore(snapshot, done),
       () => {
-        this.#dueFailure = undefined // it was about the state that is gone now
-        // A newer one may have arrived meanwhile. It is restored next.
+        this.#dueFailure = undefined // it concerned the replaced state
+        // A newer snapshot may have arrived meanwhile. It is restored next.
         if (this.#install?.snapshot === snapshot) this.#install = undefined
         this.#init.onInstalled(snapshot)
       },

@@ -1,9 +1,10 @@
 /**
- * Keeps entries on the leader's disk that a compaction drops from memory while a follower still needs them. Without
- * them, a follower whose snapshot takes long would need the next one as soon as it has arrived.
+ * Spills compacted entries to the leader's disk while a follower still needs them. Otherwise, after a slow snapshot
+ * transfer, the follower would immediately need another snapshot.
  *
- * It is a cache, apart from the durable log: that one is loaded whole at a start, also by older versions, and pads each
- * write to 4 KiB. Nothing here is synced or outlives the leadership. After any failure, the follower gets a snapshot.
+ * This is a cache, separate from the durable log, which is loaded whole at startup (by older versions too) and pads
+ * each write to 4 KiB. Nothing here is synced or outlives the leadership. After any failure, the follower gets a
+ * snapshot.
  *
  * Entries are stored in chunks of one message. There is one write or removal at a time, and one read per follower.
  */
@@ -83,7 +84,7 @@ export class CatchUpLog {
     this.#dropWhile(core, () => this.#bytes > catchUpDiskBytes)
   }
 
-  /** Drops what no follower needs any more. Call this in every pass. */
+  /** Drops chunks that no follower needs any more. Call this in every pass. */
   release(core: RaftCore): void {
     if (this.#chunks.length === 0) return
     const needed = this.#neededAfter(core)
@@ -128,7 +129,8 @@ export class CatchUpLog {
     for (let chunk = this.#chunks[0]; chunk !== undefined && isDropped(chunk); chunk = this.#chunks[0]) {
       this.#chunks.shift()
       this.#bytes -= chunk.bytes
-      // Its write may have begun, unless a removal keeps failing. The queue must not grow then.
+      // An unwritten chunk may have a partial file. But while a removal is being retried, no writes start, and the
+      // removal queue must not grow.
       if (!this.#unwritten.delete(chunk) || this.#retry === undefined) this.#obsolete.push(chunk)
       core.dropSpilled(chunk.last)
     }
@@ -162,7 +164,7 @@ export class CatchUpLog {
     store.remove(chunk.first, (error) =>
       this.#init.input(() => {
         if (error !== undefined) {
-          logger.warn({ error: errorMessage(error) }, 'a file of the catch-up log could not be removed')
+          logger.warn({ error: errorMessage(error) }, 'could not delete a catch-up log file; will retry')
           this.#retry = clock.after(this.#init.settings.snapshotRetryMaxMs, () => this.#remove(chunk))
           return
         }
@@ -182,7 +184,7 @@ export class CatchUpLog {
   #warn(reason: string): void {
     this.#components.logger.warn(
       { reason },
-      'the catch-up log drops entries, so a lagging member needs another snapshot',
+      'dropping entries from the catch-up log; a lagging member will need another snapshot',
     )
   }
 }

@@ -28,7 +28,7 @@ export class ChangeReports {
     this.#init = init
   }
 
-  /** Whether this node has begun to lead since the last look. */
+  /** Whether this node has become leader since the last call of `look`. */
   isNewLeader({ role, term }: RaftCore): boolean {
     return role === 'leader' && (this.#seen.role !== 'leader' || this.#seen.term !== term)
   }
@@ -60,12 +60,12 @@ export class ChangeReports {
 function describeRole(role: Role, leader: NodeId | undefined): string {
   switch (role) {
     case 'leader':
-      return 'leads'
+      return 'this node is now the leader'
     case 'follower':
-      return leader === undefined ? 'follows nobody: no leader is known' : `follows ${leader}`
+      return leader === undefined ? 'no leader is known' : `following leader ${leader}`
     case 'pre-candidate':
-      return 'asks whether it could win an election'
+      return 'starting a pre-vote'
     case 'candidate':
-      return 'stands for election'
+      return 'starting an election'
   }
 }

@@ -156,7 +156,7 @@ export class RaftDriver {
     }
     this.#core = core
     const committed = core.commitIndex
-    // A new cluster has nobody to ask yet, and does not need to.
+    // A newly bootstrapped cluster needs no special case here.
     core.restarted()
     this.#state.begin(core, committed, stored?.snapshot, lostBy)
     this.#keeper.begin(core)
@@ -215,8 +215,8 @@ export class RaftDriver {
   #pass(): void {
     const core = this.#core as RaftCore
     if (this.#reports.isNewLeader(core)) {
-      // Requests that have waited for a leader are proposed now, and travel with its first entry. Otherwise, they would
-      // wait until a follower has that on disk.
+      // Let requests that were waiting for a leader propose now, so that they are sent with the leader's first entry.
+      // Otherwise they would wait until a follower has persisted that entry.
       this.#reports.look(core)
       this.#wake()
       return
@@ -277,7 +277,7 @@ export class RaftDriver {
 
   /** Call this when the state machine turns out to be corrupt while nothing is being applied. */
   stateDamaged(error: Error): void {
-    // Before the start, restoring it fails with the same error.
+    // Before startup there is nothing to do: restoring the state will fail with the same error.
     if (this.#core !== undefined) this.#guard(() => this.#state.applier.fail(error))
   }
 
@@ -312,7 +312,7 @@ export class RaftDriver {
    * reject the leader that can update it. They count until the log has caught up.
    */
   learnMembers(members: readonly Member[]): void {
-    // A leader knows best, because a majority has just confirmed that its log is up to date.
+    // A leader ignores the list, because a majority has just confirmed that its log is up to date.
     if (this.#core === undefined || this.#stopped || this.role === 'leader') return
     this.#membership.learn(members, this.#core.knownMembers)
   }
@@ -380,7 +380,7 @@ export class RaftDriver {
   /**
    * Confirms with a quorum that no newer leader has committed anything, and waits until all that was
    * committed is applied here; a read after that is linearizable. Works on followers too.
-   * With a `scope`, only reads of that scope are, and the index may not be applied yet.
+   * With a `scope`, that holds only within the scope, and the index may not be applied yet.
    * Errors: `RAFT_NO_LEADER` (retryable), `RAFT_STOPPED`.
    */
   readIndex(done: Callback<number>, scope?: ReadScope): void {
@@ -424,7 +424,7 @@ export class RaftDriver {
     return this.inherited ? this.#lease.leftMs(this.#core as RaftCore, this.#components.clock.now()) : 0
   }
 
-  /** Whether no unapplied entry of the log, committed or not, can change the cluster's settings. False in doubt. */
+  /** Whether no unapplied entry of the log, committed or not, can change the cluster's settings. False if unsure. */
   get settingsApplied(): boolean {
     const { scopes } = this.#components
     const { index } = this.#state
@@ -458,7 +458,7 @@ export class RaftDriver {
    */
   takeSnapshot(trailingEntries: number | undefined, done: Callback<boolean>): void {
     if (this.#rejectIfStopped(done)) return
-    this.#keeper.wish({ trailingEntries, done })
+    this.#keeper.request({ trailingEntries, done })
     this.#wake()
   }
 
@@ -467,7 +467,10 @@ export class RaftDriver {
     return this.#core?.snapshotsInUse ?? []
   }
 
-  /** Whether a member needs a snapshot, or entries that only the leader retains. With another, it would start over. */
+  /**
+   * Whether a member needs a snapshot, or entries that only this leader retains. A leader change would restart its
+   * catch-up.
+   */
   get servesCatchUp(): boolean {
     const core = this.#core
     const snapshot = core?.status().snapshot
@@ -552,7 +555,10 @@ export class RaftDriver {
 
   #fail(error: Error): void {
     if (this.#stopped) return
-    this.#components.logger.error({ error: errorMessage(error) }, 'fatal: this node stops')
+    this.#components.logger.error(
+      { error: errorMessage(error) },
+      'fatal error in Raft, its storage or the state machine; shutting down this node',
+    )
     this.#halt(leadershipLost(error))
     this.#init.onFatal(error)
   }

@@ -1,7 +1,7 @@
 /**
- * The time for which a leader may serve `weak` reads without asking a quorum: one election timeout from when it *sent* the
- * last heartbeat that a quorum has answered (thesis §6.4.1). Ticks would stand still while the process is paused, and
- * responses that were queued meanwhile would look fresh if their arrival counted.
+ * The leader lease, during which `weak` reads need no quorum: one election timeout from when the leader *sent* the
+ * last heartbeat that a quorum acknowledged (thesis §6.4.1). It uses the clock because ticks stop while the process is
+ * paused, and the send time because responses queued during a pause would look fresh.
  *
  * Followers echo a heartbeat's round. So each tick begins a round, whose time is a lower bound for the heartbeats that
  * carry it. Safety never depends on the lease: a successor can be elected within it, for example after a lost connection.

@@ -33,18 +33,16 @@ export class Membership {
   /** `inLog`: the members of the configuration in force and of any that may be rolled back. */
   learn(members: readonly Member[], inLog: readonly Member[]): void {
     this.#learned = members
-    this.#tell(inLog)
+    this.#updateTransport(inLog)
   }
 
   /** Call this when the log or the leader has changed. Forgets what other nodes reported once the log is up to date. */
   changed(leader: NodeId | undefined, config: ClusterConfig, inLog: readonly Member[]): void {
     if (this.#logKnows(leader, config)) this.#learned = []
-    this.#tell(inLog)
+    this.#updateTransport(inLog)
   }
 
-  /**
-   * Whether the configuration in the log lists the leader as we learned of it. The leader may have a new key.
-   */
+  /** Whether the log's configuration lists the leader, with the same key that other nodes reported. */
   #logKnows(leader: NodeId | undefined, { members }: ClusterConfig): boolean {
     if (leader === this.#self) return true
     const member = members.find(({ id }) => id === leader)
@@ -52,14 +50,14 @@ export class Membership {
     return member !== undefined && (learned === undefined || learned.peerId === member.peerId)
   }
 
-  #tell(inLog: readonly Member[]): void {
+  #updateTransport(inLog: readonly Member[]): void {
     const members = new Map([...inLog, ...this.#learned].map((member) => [member.id, member]))
     if (members.size > 0) this.#transport.setMembers([...members.values()])
   }
 
   /**
-   * Whether the message is a vote of a member that has another key than in our log. Such a vote would count on promises
-   * that the new node never made (see CoreState.canCampaign).
+   * Whether the message is a vote from a member whose key differs from the one in our log. It must not count, because
+   * that node has lost the votes and entries of its old identity (see CoreState.canCampaign).
    */
   isStrangersVote({ type, from }: Message, { members }: ClusterConfig): boolean {
     if (type !== 'vote-response' && type !== 'pre-vote-response') return false
@@ -72,7 +70,7 @@ export class Membership {
     return this.#retired
   }
 
-  /** Returns false if this node leads or has a leader, which knows better. */
+  /** Returns false, for `until-called` only, if a leader is known, whose view of the membership takes precedence. */
   retire(how: Retirement, leader: NodeId | undefined): boolean {
     if (how === 'until-called' && leader !== undefined) return false
     this.#retired = how

@@ -176,8 +176,9 @@ interface LeadershipTransfer {
 /**
  * Call this on the leader. Calls back when it no longer leads, or with `RAFT_TRANSFER_FAILED`.
  *
- * Writes pause during an attempt, so its target must first answer a new heartbeat. The best candidate, by priority and then
- * by its log, gets half an election timeout for that. After it, the best one that has answered is chosen. Each is tried once.
+ * Writes pause during an attempt, so the target must first respond to a fresh heartbeat. The best candidate (by
+ * priority, then match index) has half an election timeout to respond. After that, the best responsive one is chosen.
+ * Each is tried once.
  */
 export function runLeadershipTransfer(core: RaftCore, init: LeadershipTransfer, done: Callback): void {
   const { to, clock, settings } = init

@@ -3,7 +3,7 @@
  *
  * The read still gets its read index. If no unapplied entry up to that index writes to the read's scope, the scope
  * already has the state that it will have at the index, so reading it now is linearizable. Only committed entries are
- * examined, which are never truncated. Whenever some of them are not at hand, the read waits as one without a scope does.
+ * examined, and they are never truncated. If any of them is unavailable, the read waits like an unscoped one.
  *
  * Entries are examined only while a read waits, and each one once.
  */
@@ -21,7 +21,7 @@ export type WriteScope = { readonly machine: string; readonly namespace?: string
 export interface Scopes {
   /** Never throws. */
   of(entry: Entry): WriteScope
-  /** How far a machine can be read, if it finishes its part of a batch before the others. Otherwise 0. */
+  /** The machine's own applied index, if it finishes its part of a batch before the others. Otherwise 0. */
   appliedIndex(machine: string): number
 }
 
@@ -50,7 +50,7 @@ export class ScopedReads {
     this.#components = components
   }
 
-  /** For one read. */
+  /** Creates the shortcut for one read. */
   shortcut({ machine, namespace }: ReadScope): Shortcut {
     const { scopes, appliedIndex } = this.#components
     // Determined once, so that later writes to the scope cannot starve the read.

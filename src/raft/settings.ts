@@ -9,20 +9,20 @@ export interface RaftSettings {
   /** How often a leader shows that it is alive. @default 100 */
   readonly heartbeatMs: number
   /**
-   * A follower without other messages learns of a new commit index within this time. 0: at once.
+   * A follower without other messages learns of a new commit index within this time. 0: immediately.
    * @default 20
    */
   readonly commitNoticeMs: number
   /** A follower campaigns after one to two times this without a leader. @default 1000 */
   readonly electionTimeoutMs: number
   /**
-   * When the leader's system closes the connection, one follower campaigns at once, and each further one after another
-   * one to two times this. @default 100
+   * When the leader's connection closes, one follower campaigns immediately. The others are staggered by one to two
+   * times this. @default 100
    */
   readonly crashHintMs: number
   /** Largest entry. Never more than the network protocol allows, {@link ENTRY_BYTES_MAX}. @default 8 MiB */
   readonly entryBytesMax: number
-  /** Entries per message to a follower. @default 1 MiB */
+  /** Bytes of entries per message to a follower. @default 1 MiB */
   readonly appendBytesMax: number
   /** Unacknowledged messages to one follower. A busy leader sends hundreds within 150 ms. @default 1024 */
   readonly inflightMessagesMax: number
@@ -38,20 +38,18 @@ export interface RaftSettings {
   /** Entries and bytes per call of the state machine. @default 1024, 4 MiB */
   readonly applyEntriesMax: number
   readonly applyBytesMax: number
-  /**
-   * How long committed entries wait for others on a follower from which nobody reads. 0: not at all.
-   * @default 25
-   */
+  /** How long a follower that serves no reads delays applying, to batch entries. 0: no delay. @default 25 */
   readonly applyDelayMs: number
   /**
-   * A snapshot is taken after this many applied entries or bytes, if it is worth it... @default 8192, 4 MiB
+   * Applied entries or bytes after which a snapshot is taken, provided that the log has grown enough relative to the
+   * size of the last snapshot. @default 8192, 4 MiB
    */
   readonly snapshotEntries: number
   readonly snapshotBytes: number
   /**
-   * ...that is, if they amount to a sufficient part of what the last snapshot wrote. At the latest, one is
-   * taken after this many, or after as many entries as can be replayed while it is restored. Fewer bytes are
-   * enough if the snapshot is not large. @default 32_768, 64 MiB
+   * Entries or bytes after which a snapshot is taken regardless of its cost. The entry limit rises for snapshots that
+   * take longer to restore than those entries to replay. The byte limit is lower for small snapshots. @default 32_768,
+   * 64 MiB
    */
   readonly snapshotEntriesMax: number
   readonly snapshotBytesMax: number
@@ -73,9 +71,9 @@ export interface RaftSettings {
   /** The first and the longest pause after a snapshot transfer that failed. @default 200, 10_000 */
   readonly snapshotRetryMs: number
   readonly snapshotRetryMaxMs: number
-  /** A new voter counts once it is at most this many entries behind. @default 256 */
+  /** A joining voter is promoted once it is at most this many entries behind. @default 256 */
   readonly promoteLagEntries: number
-  /** It also counts once it has everything that was committed this long ago. @default 500 */
+  /** A joining voter is also promoted once it has everything that was committed this long ago. @default 500 */
   readonly promoteLagMs: number
   /** After losing leadership, how long to wait for the outcome of unfinished proposals. @default 2000 */
   readonly outcomeWaitMs: number

@@ -1,17 +1,16 @@
 /**
- * Decides when to take a snapshot, and what may leave the log once it is durable.
+ * Decides when to take a snapshot, and how far to compact the log once it is durable.
  *
- * A node's own snapshot writes what has changed since the last one. One for all members, which those that have fallen
- * far behind get, writes the whole state. Taken after a fixed number of entries, snapshots would make writes more
- * expensive as the database grows. So an expensive one waits until the log has grown by about as much as the last one
- * wrote, which bounds the bytes written per byte of log. The log is in memory and replayed at a start, so there is a
- * limit to the wait.
+ * A local snapshot (`isOwn`) writes only the changes since the last one. A full snapshot (`isForAll`) writes the whole
+ * state, and can be sent to lagging members. Snapshots at a fixed entry interval would make writes more expensive as
+ * the database grows. So an expensive snapshot waits until the log has grown by about as much as the last one wrote,
+ * which bounds write amplification. The wait is capped, because the log is in memory and replayed at startup.
  *
- * A node that is restarted often never gets that far. So what a start had to replay goes into a snapshot at once, if it
- * was much. Otherwise every start would replay it again, and more each time.
+ * A node that restarts often would never reach the threshold, and would replay more each time. So a long replay at
+ * startup triggers a snapshot immediately.
  *
- * All members have applied the same number of entries, so they would all write at the same time. Each one
- * therefore waits for half to all of that time, depending on its name, so that a majority is not slowed down.
+ * All members would reach the threshold together, which would slow down a majority. So each scales it by a factor of
+ * 0.5 to 1, derived from its id.
  */
 import { createPrng, errorMessage, hasErrorCode } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
@@ -25,34 +24,30 @@ const CHEAP_BYTES = 1024 * 1024
 const BYTES_PER_ENTRY = 4096
 /** Restoring this many bytes takes as long as replaying one byte of a large import. */
 const BYTES_PER_BYTE = 5
-/** That much of it is replayed in a third of a second. */
+/** This many bytes of an import are replayed in a third of a second. */
 const QUICK_BYTES = 8 * 1024 * 1024
 /**
- * After this long without new entries, a snapshot slows nobody down, and saves a replay at the next start, if that
- * would be a long one.
+ * After this long without new entries, a snapshot delays no writes. One is taken if it saves a long replay at startup.
  */
 const QUIET_MS = 5_000
 /** A replay of so many entries or bytes is long: about a tenth of a second. */
 const LONG_REPLAY_ENTRIES = 1024
 const LONG_REPLAY_BYTES = 1024 * 1024
 /**
- * A snapshot is written slowly, so that writes can continue. It has to hurry once the log has grown by this fraction of
- * its size, because a restart would replay all of that.
+ * Snapshots are throttled so that writes can continue. Throttling ends once the log has grown by this fraction of the
+ * snapshot's size, because a restart would replay all those entries.
  */
 const HURRY_PART = 1 / 4
-/**
- * After a snapshot for all, the node takes one of its own, from which it starts faster, once no other member has needed
- * the former for this long.
- */
+/** Once no member has needed a full snapshot for this long, the node takes a local one, which restores faster. */
 const OWN_AFTER_MS = 15_000
 /**
- * A few entries can write or delete gigabytes. When the last snapshot keeps or lacks this much, which the next start would
- * have to do again, a new one follows after at least that time.
+ * A few entries can write or delete gigabytes, which a restart would have to redo. Once this many bytes have changed, a
+ * snapshot is due, but no sooner than `STALE_AFTER_MS` after the last one.
  */
 const STALE_BYTES = 128 * 1024 * 1024
 const STALE_AFTER_MS = 15_000
-/** The smallest part of the allowed wait that a member uses. */
-const PATIENCE_MIN = 0.5
+/** The smallest factor by which a member scales its snapshot thresholds. */
+const THRESHOLD_FACTOR_MIN = 0.5
 
 export interface SnapshotKeeperInit {
   /** This member's name, which decides how long it waits. */
@@ -65,17 +60,17 @@ export interface SnapshotKeeperInit {
 }
 
 /** A request for a snapshot now. */
-interface SnapshotWish {
-  /** How many entries may be kept before it. @default as configured */
+interface SnapshotRequest {
+  /** How many entries to keep before the snapshot. @default as configured */
   readonly trailingEntries: number | undefined
   /** Called with false if the last snapshot already covers everything applied. */
   readonly done: Callback<boolean>
 }
 
-/** A durable snapshot that the log does not know yet. */
+/** A durable snapshot that waits to be recorded in the log. */
 interface SavedSnapshot {
   readonly snapshot: SnapshotMeta
-  /** False: the log knows it, and only has to be compacted further. */
+  /** False: the log has already recorded it, and only has to be compacted further. */
   readonly isNew: boolean
 }
 
@@ -93,34 +88,34 @@ export class SnapshotKeeper {
   /** Index of the newest snapshot that is durable. */
   #durableIndex = 0
   /** Requests that wait for the next snapshot, and those for which one is in progress. */
-  #wishes: SnapshotWish[] = []
-  #granting: SnapshotWish[] = []
-  /** The last snapshot is corrupt, or of no use to others. One for all is due, however little has happened since. */
+  #requests: SnapshotRequest[] = []
+  #activeRequests: SnapshotRequest[] = []
+  /** The last snapshot is corrupt or unusable by other members, so a full one is due regardless of thresholds. */
   #replacing = false
-  /** The snapshot in progress is for all. */
+  /** The snapshot in progress is a full one. */
   #isForAll = false
-  /** Since when there has been a snapshot for all that no other member needs. Undefined if the last one is the node's own. */
+  /** Since when no member has needed the last full snapshot. Undefined if the last snapshot is local. */
   #idleSinceMs: number | undefined
   /** The size of the last snapshot that was taken or restored. 0 if there is none. */
   #writtenBytes = 0
-  /** The last entry that the start replays, if that takes long. 0 otherwise. */
+  /** The last index replayed at startup, if the replay is long. 0 otherwise. */
   #replayedIndex = 0
-  /** The part of the wait for expensive snapshots that this member uses: {@link PATIENCE_MIN} to 1. */
-  readonly #patience: number
+  /** This member's factor for the thresholds of expensive snapshots: {@link THRESHOLD_FACTOR_MIN} to 1. */
+  readonly #thresholdFactor: number
   /** Size of the log when the current snapshot became due. */
   #bytesWhenDue = 0
   /** The applied index at the last check, and since when it has been the same. */
   #appliedIndex = 0
   #quietSinceMs = 0
-  /** When it was last asked whether a snapshot is due, and when the last one was begun. */
-  #askedMs = 0
+  /** When `due` was last called, and when the last snapshot began. */
+  #checkedMs = 0
   #beganMs = 0
   taken = 0
 
   constructor(components: RaftDriverComponents, init: SnapshotKeeperInit) {
     this.#components = components
     this.#init = init
-    this.#patience = PATIENCE_MIN + (1 - PATIENCE_MIN) * fractionOf(init.id)
+    this.#thresholdFactor = THRESHOLD_FACTOR_MIN + (1 - THRESHOLD_FACTOR_MIN) * fractionOf(init.id)
   }
 
   /** Continues from the stored state. */
@@ -145,27 +140,27 @@ export class SnapshotKeeper {
     if (sizeBytes !== undefined) this.#writtenBytes = sizeBytes
   }
 
-  /** Whether replaying them takes long, and not much less than restoring a snapshot. */
+  /** Whether replaying `count` entries takes long, and not much less than restoring a snapshot. */
   #hasManyEntries(count: number): boolean {
     return count >= Math.max(LONG_REPLAY_ENTRIES, this.#writtenBytes / BYTES_PER_ENTRY)
   }
 
   /** Makes a snapshot due, if anything was applied since the last one. */
-  wish(wish: SnapshotWish): void {
-    this.#wishes.push(wish)
+  request(request: SnapshotRequest): void {
+    this.#requests.push(request)
   }
 
-  /** Answers requests that need no new snapshot. Some still ask for a further compaction. */
-  grantWithoutSnapshot(core: RaftCore): void {
-    if (this.#wishes.length === 0 || this.#occupied) return
+  /** Completes requests that need no new snapshot, compacting further if they ask for it. */
+  completeWithoutSnapshot(core: RaftCore): void {
+    if (this.#requests.length === 0 || this.#occupied) return
     if (core.appliedIndex > this.#durableIndex) return
-    const wishes = this.#wishes.splice(0)
+    const requests = this.#requests.splice(0)
     const { snapshot } = core.status()
-    if (snapshot === undefined || wishes.every(({ trailingEntries }) => trailingEntries === undefined)) {
-      for (const { done } of wishes) done(undefined, false)
+    if (snapshot === undefined || requests.every(({ trailingEntries }) => trailingEntries === undefined)) {
+      for (const { done } of requests) done(undefined, false)
       return
     }
-    this.#granting = wishes
+    this.#activeRequests = requests
     this.#saved = { snapshot, isNew: false }
     this.#init.onSaved()
   }
@@ -178,27 +173,27 @@ export class SnapshotKeeper {
     this.#idleSinceMs = 0
   }
 
-  /** With a snapshot, or with the compaction for a request. */
+  /** Whether a snapshot or compaction is pending or in progress. */
   get #occupied(): boolean {
-    return this.#busy || this.#saved !== undefined || this.#compacting || this.#granting.length > 0
+    return this.#busy || this.#saved !== undefined || this.#compacting || this.#activeRequests.length > 0
   }
 
-  /** Call this often: it also detects when nothing happens. */
+  /** Whether a snapshot is due. Call this often, because it also detects idle periods. */
   due(core: RaftCore, nowMs: number): boolean {
     const isQuiet = this.#isQuiet(core, nowMs)
-    this.#askedMs = nowMs
+    this.#checkedMs = nowMs
     if (this.#busy) this.#hurry(core)
     if (this.#occupied) return false
     this.#bytesWhenDue = core.logBytes
     if (this.#replacing) return true
-    if (this.#wishes.length > 0 && core.appliedIndex > this.#durableIndex) return true
+    if (this.#requests.length > 0 && core.appliedIndex > this.#durableIndex) return true
     if (this.#lastIndex < this.#replayedIndex && core.appliedIndex >= this.#replayedIndex) return true
     if (this.#isUnused(core, nowMs) || this.#isStale(nowMs)) return true
     if (isQuiet && this.#isReplayLong(core)) return core.appliedIndex > this.#lastIndex
-    return this.#isLate(core, this.#init.settings) && this.#isWorthIt(core, this.#init.settings)
+    return this.#exceeds(core, this.#init.settings) && this.#isWorthIt(core, this.#init.settings)
   }
 
-  /** Whether the last snapshot is for all, without need. */
+  /** Whether the last snapshot is a full one that no member needs any more. */
   #isUnused(core: RaftCore, nowMs: number): boolean {
     if (this.#idleSinceMs === undefined || this.#components.stateMachine.hasOwnSnapshots !== true)
       return false
@@ -224,7 +219,7 @@ export class SnapshotKeeper {
   #isQuiet({ appliedIndex }: RaftCore, nowMs: number): boolean {
     if (appliedIndex !== this.#appliedIndex) this.#quietSinceMs = nowMs
     this.#appliedIndex = appliedIndex
-    return nowMs - this.#quietSinceMs >= QUIET_MS * this.#patience
+    return nowMs - this.#quietSinceMs >= QUIET_MS * this.#thresholdFactor
   }
 
   /** How much the log has grown since the last compaction. */
@@ -239,7 +234,7 @@ export class SnapshotKeeper {
   }
 
   /** Whether the number of entries and bytes since the last snapshot requires another, whatever it costs. */
-  #isLate(core: RaftCore, bounds: Pick<RaftSettings, 'snapshotEntries' | 'snapshotBytes'>): boolean {
+  #exceeds(core: RaftCore, bounds: Pick<RaftSettings, 'snapshotEntries' | 'snapshotBytes'>): boolean {
     const since = core.appliedIndex - this.#lastIndex
     if (since >= bounds.snapshotEntries) return true
     const keptBytes = Math.max(this.#init.settings.trailingBytes, this.#keptBytes)
@@ -248,41 +243,40 @@ export class SnapshotKeeper {
 
   #isWorthIt(core: RaftCore, { snapshotEntriesMax, snapshotBytesMax }: RaftSettings): boolean {
     if (this.#writtenBytes <= CHEAP_BYTES) return true
-    if (this.#grownBytes(core) >= this.#writtenBytes * this.#patience) return true
+    if (this.#grownBytes(core) >= this.#writtenBytes * this.#thresholdFactor) return true
     const entriesMax = Math.max(snapshotEntriesMax, this.#writtenBytes / BYTES_PER_ENTRY)
-    const snapshotEntries = entriesMax * this.#patience
+    const snapshotEntries = entriesMax * this.#thresholdFactor
     const replayedBytes = Math.max(QUICK_BYTES, this.#writtenBytes / BYTES_PER_BYTE)
-    const snapshotBytes = Math.min(snapshotBytesMax, replayedBytes) * this.#patience
-    return this.#isLate(core, { snapshotEntries, snapshotBytes })
+    const snapshotBytes = Math.min(snapshotBytesMax, replayedBytes) * this.#thresholdFactor
+    return this.#exceeds(core, { snapshotEntries, snapshotBytes })
   }
 
-  /** Whether the snapshot in progress has to be one for all members. */
+  /** Whether the snapshot in progress has to be a full one, which any member can restore. */
   get isForAll(): boolean {
     return this.#isForAll
   }
 
   began(): void {
     this.#busy = true
-    this.#beganMs = this.#askedMs
+    this.#beganMs = this.#checkedMs
     this.#isForAll = this.#replacing
     this.#replacing = false
-    // With a large database, that takes minutes.
-    if (this.#isForAll)
-      this.#components.logger.info({}, 'writing a snapshot of the whole state, which a member needs')
-    this.#granting = this.#wishes.splice(0)
+    // Logged because it takes minutes for a large database.
+    if (this.#isForAll) this.#components.logger.info({}, 'writing a full snapshot to send to a member')
+    this.#activeRequests = this.#requests.splice(0)
   }
 
-  /** Call this when others cannot get a stored snapshot. The state machine still has all of its data. */
+  /** Schedules a full snapshot to replace one that cannot be sent. The state machine still has all the data. */
   replace({ index }: Pick<SnapshotMeta, 'index'>): void {
     const isUnderWay = this.#isForAll && this.#occupied
     if (!isUnderWay && index >= this.#durableIndex) this.#replacing = true
   }
 
   /**
-   * Returns the last snapshot for a member that needs the state as of `after` or later. If it is older, or only for this
-   * node, one for all follows soon.
+   * Returns the last snapshot for a member that needs the state at `after` or later. If that snapshot is older or
+   * local, returns undefined and schedules a full one.
    */
-  lend(core: RaftCore, after: number): SnapshotMeta | undefined {
+  snapshotToSend(core: RaftCore, after: number): SnapshotMeta | undefined {
     const { snapshot } = core.status()
     const isForAll = snapshot !== undefined && this.#components.stateMachine.isOwn?.(snapshot) !== true
     if (isForAll && snapshot.index >= after) {
@@ -294,12 +288,12 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Lets the log begin with a snapshot that was received, although the log had nothing to gain from it. `done`: it does,
-   * or there is an error. Returns false while another snapshot is being taken.
+   * Makes a received snapshot the base of the log, even though the log already has its entries. Calls `done` when that
+   * is durable or has failed. Returns false while another snapshot is being taken.
    */
   adopt(snapshot: SnapshotMeta, done: Callback<boolean>): boolean {
     if (this.#occupied) return false
-    this.#granting = [{ trailingEntries: undefined, done }]
+    this.#activeRequests = [{ trailingEntries: undefined, done }]
     this.#saved = { snapshot, isNew: true }
     this.#init.onSaved()
     return true
@@ -308,7 +302,7 @@ export class SnapshotKeeper {
   /** Call this when the snapshot that was started will not be taken. */
   abandon(): void {
     this.#busy = false
-    this.#wishes.unshift(...this.#granting.splice(0))
+    this.#requests.unshift(...this.#activeRequests.splice(0))
   }
 
   save(snapshot: SnapshotMeta, state: StateSnapshot): void {
@@ -319,14 +313,13 @@ export class SnapshotKeeper {
       if (error === undefined) state.saved?.()
       state.release()
       if (error !== undefined) {
-        // Nothing depends on it yet, because the log is still complete. The next attempt follows after as
-        // many entries.
+        // Not fatal, because the log is still complete. The next attempt follows when a threshold is reached again.
         const level = hasErrorCode(error, 'RAFT_STOPPED') ? 'debug' : 'error'
         logger[level](
           { index: snapshot.index, error: errorMessage(error) },
-          'a snapshot could not be written',
+          'failed to write a snapshot; the Raft log keeps growing until a later one succeeds',
         )
-        for (const { done } of this.#granting.splice(0)) done(error, false)
+        for (const { done } of this.#activeRequests.splice(0)) done(error, false)
         return
       }
       this.taken++
@@ -342,12 +335,13 @@ export class SnapshotKeeper {
   /** Call this when the last compaction is durable, or when none was necessary. */
   compacted(isNew: boolean): void {
     this.#compacting = false
-    for (const { done } of this.#granting.splice(0)) done(undefined, isNew)
+    for (const { done } of this.#activeRequests.splice(0)) done(undefined, isNew)
   }
 
   /** Rejects all requests. */
   stop(error: Error): void {
-    for (const { done } of [...this.#granting.splice(0), ...this.#wishes.splice(0)]) done(error, false)
+    for (const { done } of [...this.#activeRequests.splice(0), ...this.#requests.splice(0)])
+      done(error, false)
   }
 
   /**
@@ -380,10 +374,10 @@ export class SnapshotKeeper {
    */
   #dropThrough(core: RaftCore, index: number): number {
     const { trailingEntries, trailingBytes, catchUpBytes, catchUpMs, electionTimeoutMs } = this.#init.settings
-    const wished = this.#granting.flatMap((wish) => wish.trailingEntries ?? [])
+    const requested = this.#activeRequests.flatMap((request) => request.trailingEntries ?? [])
     const through =
-      wished.length > 0
-        ? core.trailingStart(index, Math.min(...wished), catchUpBytes)
+      requested.length > 0
+        ? core.trailingStart(index, Math.min(...requested), catchUpBytes)
         : core.trailingStart(index, trailingEntries, trailingBytes)
     const needed = core.neededAfter(Math.ceil(catchUpMs / electionTimeoutMs))
     if (needed >= through) return through

@@ -20,7 +20,7 @@ export interface SnapshotSendsInit {
    * part is kept, so sending the same snapshot again would continue from there.
    */
   readonly onEnded: (message: SnapshotMessage, interrupted: boolean) => void
-  /** Called when the snapshot cannot be read here, or by others, so that sending it again would fail, too. */
+  /** Called when the snapshot is unreadable or local-only, so that a retry would fail, too. */
   readonly onUnreadable: (snapshot: SnapshotMeta) => void
 }
 
@@ -35,7 +35,7 @@ export class SnapshotSends {
   /** In the order of the requests. */
   readonly #waiting = new Set<NodeId>()
   readonly #running = new Set<NodeId>()
-  /** The number of failures since the last success, and how to report the last one to the core. */
+  /** Per follower: consecutive failures, and the timer that reports the last one to the core. */
   readonly #failed = new Map<NodeId, { readonly count: number; readonly report: Timer }>()
   #stopped = false
 
@@ -46,7 +46,7 @@ export class SnapshotSends {
 
   /** Call this when the core wants a snapshot sent to `to`. It is chosen when its turn comes. */
   request(to: NodeId): void {
-    // The follower has caught up, or the term has changed.
+    // A pending failure report is obsolete: the follower has caught up, or the term has changed.
     this.#failed.get(to)?.report.cancel()
     this.#waiting.add(to)
     this.#next()
@@ -100,10 +100,10 @@ export class SnapshotSends {
     const delayMs = Math.min(snapshotRetryMs * 2 ** (failures - 1), snapshotRetryMaxMs)
     logger.warn(
       { to, index: snapshot.index, failures, delayMs, error: errorMessage(error) },
-      'snapshot transfer failed',
+      'snapshot transfer failed; will retry',
     )
     if (isUnreadable(error)) this.#init.onUnreadable(snapshot)
-    // The core has moved on, and has asked again.
+    // The core has already requested another transfer.
     if (this.#waiting.has(to)) return
     const interrupted = hasErrorCode(error, 'SNAPSHOT_INTERRUPTED')
     const report = clock.after(delayMs, () => this.#init.onEnded(message, interrupted))

@@ -43,7 +43,7 @@ export class StateLoss {
     if (!this.#isLost) {
       this.#components.logger.error(
         { error: errorMessage(error) },
-        'this node has lost its state, but not its log: it gets what it lacks from the leader',
+        'the applied state of this node is unusable, but its Raft log is intact; requesting a snapshot from the leader',
       )
     }
     this.#isLost = true
@@ -54,13 +54,14 @@ export class StateLoss {
 
   /** Call this when the state is complete again. */
   end(): void {
-    if (this.#isLost) this.#components.logger.info({}, 'this node has its state again')
+    if (this.#isLost)
+      this.#components.logger.info({}, 'recovered the state of this node from a snapshot sent by the leader')
     this.#isLost = false
     this.#received = undefined
     this.#isTaken = false
   }
 
-  /** Asks the leader for a snapshot, in a response that it expects anyway. */
+  /** Piggybacks the request for a snapshot on a heartbeat response. */
   withRequest(message: Message, core: RaftCore): Message {
     if (!this.#isLost || message.type !== 'heartbeat-response') return message
     if (this.#received !== undefined || this.#isTaken) return message
@@ -113,17 +114,20 @@ export class StateShares {
     this.#settings = settings
   }
 
-  /** `to` asks for a state as of `after` or later. It asks again until it has one. */
+  /** Handles a follower's request for a snapshot at `after` or later. The follower retries until it has one. */
   asked(core: RaftCore, to: NodeId, after: number): void {
     if (core.role !== 'leader' || this.#served.has(to)) return
     const { clock, transport, logger } = this.#components
-    const snapshot = this.#keeper.lend(core, after)
+    const snapshot = this.#keeper.snapshotToSend(core, after)
     if (snapshot === undefined) return
     this.#served.add(to)
     const message = { type: 'snapshot', from: core.status().id, to, term: core.term, snapshot } as const
     transport.sendSnapshot(message, (error) => {
       if (error !== undefined) {
-        logger.warn({ to, index: snapshot.index, error: errorMessage(error) }, 'snapshot transfer failed')
+        logger.warn(
+          { to, index: snapshot.index, error: errorMessage(error) },
+          'snapshot transfer failed; will retry',
+        )
         if (isUnreadable(error)) this.#keeper.replace(snapshot)
       }
       clock.after(this.#settings.snapshotRetryMs, () => this.#served.delete(to))

@@ -117,13 +117,13 @@ export interface StateMachine {
    * have to be able to restore it.
    */
   snapshot(isForAll: boolean, done: Callback<StateSnapshot>): void
-  /** Whether this node's own snapshots cost less than those for all. @default false */
+  /** Whether local snapshots cost less than full ones. @default false */
   readonly hasOwnSnapshots?: boolean
-  /** Bytes that are kept only for this node's last local snapshots, or were written since. @default 0 */
+  /** Bytes freed since the last local snapshots but still held by them, or written since. @default 0 */
   readonly staleBytes?: number
   /** Whether only this node can restore a stored snapshot. @default false */
   isOwn?(snapshot: SnapshotMeta): boolean
-  /** Replaces the state with the stored snapshot, also after an error. */
+  /** Replaces the state with the stored snapshot, even after an error. */
   restore(snapshot: SnapshotMeta, done: Callback): void
   /**
    * Whether the state can be replaced by that of another member after this error of `apply`, `snapshot` or `restore`.

@@ -70,7 +70,7 @@ export interface TestCluster extends AsyncDisposable {
   wipe(position: number): void
   /** Adds a node and returns its position. */
   add(): Promise<number>
-  /** Cuts every link between nodes of different groups. Nodes that are in no group form another one. */
+  /** Cuts every link between nodes of different groups. Each node in no group is isolated. */
   partition(...groups: readonly (readonly number[])[]): void
   /** Cuts one node off from all others. */
   isolate(position: number): void
@@ -271,8 +271,8 @@ class InProcessCluster implements TestCluster {
   async close(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.disconnect()))
     const running = this.#places.filter((place) => place.running)
-    // One node is enough to show a clean stop. A leader would first wait for another node to take over, and the others
-    // are gone.
+    // Stop one node gracefully, which is enough to check shutdown, and kill the rest. Prefer a follower, because a
+    // leader would wait in vain to transfer leadership.
     const isFollower = ({ node }: Place): boolean => node.cluster.leader()?.id !== node.id
     const stopping = running.find(isFollower) ?? running[0]
     const ended = await Promise.allSettled(

@@ -1,28 +1,28 @@
 /**
- * Decodes messages with a faster reader than the runtime's. That one makes a list of the characters of every text, and
- * goes through two halves for every integer: a good part of what it takes to decode a small message.
+ * Decodes messages with a faster reader. The one in `protons-runtime` builds a character array for every string and
+ * splits every integer into two halves, which is much of the cost of decoding a small message.
  *
- * Replaced if the reader of `protons-runtime` does the same for texts and small integers.
+ * Remove this once `protons-runtime` has fast paths for strings and small integers.
  */
 import { type Codec, type DecodeOptions as Options, type Reader, reader } from 'protons-runtime'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-/** The runtime only knows limits of lists that may be changed. */
-type Changeable<T> = T extends Uint8Array
+/** Strips `readonly` from arrays, because the runtime's type for limits only supports mutable ones. */
+type Mutable<T> = T extends Uint8Array
   ? T
   : T extends readonly (infer Item)[]
-    ? Changeable<Item>[]
-    : { [Key in keyof T]: Changeable<T[Key]> }
+    ? Mutable<Item>[]
+    : { [Key in keyof T]: Mutable<T[Key]> }
 
-export type DecodeOptions<T> = Options<Changeable<T>>
+export type DecodeOptions<T> = Options<Mutable<T>>
 
 const RuntimeReader = reader(new Uint8Array()).constructor as new (bytes: Uint8Array) => Reader
 
-/** Up to this length, a text is put together here. */
+/** Strings up to this length are decoded in a loop instead of by `TextDecoder`. */
 const SHORT = 24
 
 class QuickReader extends RuntimeReader {
-  /** The runtime reads invalid UTF-8 and short texts that are not ASCII, so halves of surrogate pairs stay as they are. */
+  /** Falls back to the runtime for invalid UTF-8 and short non-ASCII strings, which preserves lone surrogates. */
   override string(): string {
     const begin = this.pos
     const length = this.uint32()
@@ -50,8 +50,8 @@ class QuickReader extends RuntimeReader {
   }
 }
 
-/** A later version of the runtime may have another kind of reader. Then it is used as it is. */
-const isKnown = canRead()
+/** False if the runtime's reader has changed incompatibly, in which case the fast paths are skipped. */
+const isCompatible = canRead()
 
 function canRead(): boolean {
   try {
@@ -85,5 +85,5 @@ export function decodeMessage<T>(
   options?: DecodeOptions<T>,
 ): T {
   const whole = bytes instanceof Uint8Array ? bytes : bytes.subarray()
-  return codec.decode(isKnown ? new QuickReader(whole) : reader(whole), undefined, options as Options<T>)
+  return codec.decode(isCompatible ? new QuickReader(whole) : reader(whole), undefined, options as Options<T>)
 }

@@ -22,7 +22,7 @@ export function errorToWire(error: DebrosError): RpcError {
   }
 }
 
-/** The reverse. An error without one of our codes becomes `RPC_INTERNAL`. */
+/** The inverse of `errorToWire`. An error without one of our codes becomes `RPC_INTERNAL`. */
 export function errorFromWire(error: RpcError): DebrosError {
   const code = CODE_PATTERN.test(error.code) ? error.code : 'RPC_INTERNAL'
   const { details } = error

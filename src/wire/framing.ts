@@ -36,9 +36,9 @@ export class FrameDecoder {
   #frameBytes: number | undefined
   #missingBytes = 0
   /**
-   * The data so far, if it did not arrive at once. The pieces are copied, because each may be a single byte.
+   * The data so far, if it did not arrive in one piece. The pieces are copied, because each may be a single byte.
    */
-  #begun: Uint8Array | undefined
+  #partial: Uint8Array | undefined
 
   constructor(init: { readonly frameBytesMax: number }) {
     this.#frameBytesMax = init.frameBytesMax
@@ -105,14 +105,14 @@ export class FrameDecoder {
   #add(part: Uint8Array, frameBytes: number): Uint8Array | undefined {
     const isWhole = part.length === frameBytes
     if (!isWhole) {
-      this.#begun ??= new Uint8Array(frameBytes)
-      this.#begun.set(part, frameBytes - this.#missingBytes)
+      this.#partial ??= new Uint8Array(frameBytes)
+      this.#partial.set(part, frameBytes - this.#missingBytes)
     }
     this.#missingBytes -= part.length
     if (this.#missingBytes > 0) return undefined
-    const frame = isWhole ? part : this.#begun
+    const frame = isWhole ? part : this.#partial
     this.#frameBytes = undefined
-    this.#begun = undefined
+    this.#partial = undefined
     return frame
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The maximum sizes of everything that is sent over the network, in bytes unless the name says otherwise.
- * Receivers check an announced size before they buffer anything, and senders reject what would be rejected.
+ * Receivers check an announced size before they buffer anything, and senders enforce the same limits.
  */
 
 const KIB = 1024
@@ -27,7 +27,7 @@ export const SNAPSHOT_CHUNK_BYTES_MAX = 64 * KIB
 /** A frame of a snapshot transfer: a chunk, or the header with the snapshot's configuration. */
 export const SNAPSHOT_FRAME_BYTES_MAX = 256 * KIB
 
-/** Snapshot data that is sent but not accepted yet: the initial window, and all that released versions allow. */
+/** Unacknowledged snapshot data: the initial window, which is also the maximum in older releases. */
 export const SNAPSHOT_WINDOW_BYTES = 512 * KIB
 
 /** The size to which a window between members can grow: enough for 110 MB/s with a round trip of 150 ms. */
@@ -49,8 +49,7 @@ export const RPC_PART_BYTES = 64 * KIB
 export const RPC_FRAME_BYTES_MAX = RPC_PART_BYTES_MAX + 16 * KIB
 
 /**
- * For frames from a peer that is not a member. Our own frames always fit, because the other side may not know yet that
- * we are a member.
+ * A frame from a non-member. Every frame we send must fit, because the receiver may not know yet that we are a member.
  */
 export const RPC_STRANGER_FRAME_BYTES_MAX = RPC_PART_BYTES + 16 * KIB
 

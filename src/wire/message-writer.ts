@@ -2,7 +2,7 @@
  * Writes protobuf messages for the generated codecs. The runtime of protons creates an object for each value and joins
  * all of them at the end, which takes several times as long.
  *
- * Replaced if the writer of `protons-runtime` writes into one buffer.
+ * Remove this once the writer of `protons-runtime` writes into one buffer.
  */
 
 import { type Codec, encodeMessage as encodeByRuntime, enumeration, type Writer } from 'protons-runtime'
@@ -17,7 +17,7 @@ const SCRATCH_BYTES_MAX = 256 * 1024
 const VARINT_BYTES_MAX = 10
 /**
  * Up to this length, a loop is faster than a native call. It keeps incomplete surrogate pairs, like the runtime does
- * for such short texts.
+ * for such short strings.
  */
 const SHORT_TEXT = 39
 
@@ -124,7 +124,7 @@ class MessageWriter {
         continue
       }
       if (code >= 0x1_0000) {
-        i++ // it takes two
+        i++ // a surrogate pair
         bytes[this.#length++] = 0xf0 | (code >>> 18)
         bytes[this.#length++] = 0x80 | ((code >>> 12) & 0x3f)
       } else if (code >= 0x800) bytes[this.#length++] = 0xe0 | (code >>> 12)
@@ -140,7 +140,7 @@ class MessageWriter {
     return this
   }
 
-  /** Ends it, and inserts its length before it. */
+  /** Ends the nested message, and inserts its length prefix. */
   ldelim(): this {
     const begin = this.#begun.pop() ?? 1
     const length = this.#length - begin

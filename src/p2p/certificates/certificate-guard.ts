@@ -52,9 +52,9 @@ export interface NodeCertificateInit extends CertificatePaths {
   readonly noVerify?: boolean
   /** Require that certificates of connecting nodes are also valid for TLS clients. @default false */
   readonly verifyClient?: boolean
-  /** The common name that connecting nodes must have; implies `verifyClient`. @default any */
+  /** The name that other nodes' certificates must be valid for. @default the host that was dialed */
   readonly verifyServerName?: string
-  /** Common name that nodes which connect must have; implies `verifyClient`. @default any */
+  /** The common name that connecting nodes must have; implies `verifyClient`. @default any */
   readonly verifyCommonName?: string
 }
 
@@ -84,8 +84,8 @@ export class CertificateGuard {
   readonly #warnings: PeerWarnings
   /** This node's checks of the other ends. */
   readonly #proofs = new WeakMap<Connection, Proof>()
-  /** This node's own proofs to them. */
-  readonly #answers = new WeakMap<Connection, Promise<void>>()
+  /** This node's proofs of its own certificate to the other ends. */
+  readonly #inboundProofs = new WeakMap<Connection, Promise<void>>()
   /** Connections whose other end may open streams. */
   readonly #admitted = new WeakSet<Connection>()
 
@@ -112,7 +112,7 @@ export class CertificateGuard {
       const files = await CertificateFiles.open(components, { ...paths, pollMs })
       files.watch()
       const { validTo } = files
-      components.logger.info({ certFile, validTo }, 'this node proves a certificate to others')
+      components.logger.info({ certFile, validTo }, 'loaded the certificate for node-to-node connections')
       return new CertificateGuard(components, init, files)
     } catch (cause) {
       throw new DebrosError('P2P_CERTIFICATE_INVALID', errorMessage(cause), { cause })
@@ -124,12 +124,12 @@ export class CertificateGuard {
   }
 
   /**
-   * Call this before opening a stream on a connection. Rejects, also with the signal's reason, if the other end is not
-   * trusted. `host` is the name or IP address by which it is known.
+   * Call this before opening a stream. Rejects if the peer is not trusted or the signal aborts. `host` is the peer's
+   * name or IP address.
    */
   async verify(connection: Connection, host: string, signal: AbortSignal): Promise<void> {
     const certificate = await unlessAborted(this.#proof(connection, host).proven, signal)
-    // The other end may have connected to us, or may be in use by another name.
+    // The cached proof may not cover this host name: the peer may have dialed us, or been dialed by another name.
     const problem = certificate && this.#nameProblem(certificate, host)
     if (problem === undefined) return
     const error = new DistrustError('theirs', problem)
@@ -142,18 +142,22 @@ export class CertificateGuard {
     if (this.#admitted.has(connection)) return true
     if (this.#init.noVerify === true && !this.#verifiesClients) return true
     const fields = { address: String(connection.remoteAddr) }
-    this.#warnings.warn(String(connection.remotePeer), fields, 'refused a node that proves no certificate')
+    this.#warnings.warn(
+      String(connection.remotePeer),
+      fields,
+      'rejected a peer that presented no certificate; start that node with -node-cert (cluster.tls_cert_file)',
+    )
     return false
   }
 
   /** Serves the certificate stream of another node. */
   async accept(stream: Stream, connection: Connection): Promise<void> {
-    const answered = this.#answer(stream, connection)
-    this.#answers.set(connection, answered)
+    const answered = this.#serveProof(stream, connection)
+    this.#inboundProofs.set(connection, answered)
     await answered.catch((error: unknown) => this.#failed(connection, error))
   }
 
-  async #answer(stream: Stream, connection: Connection): Promise<void> {
+  async #serveProof(stream: Stream, connection: Connection): Promise<void> {
     if (this.#admitted.has(connection)) throw new Error('it proves itself twice')
     await proveAsServer(duplexOf(stream), {
       material: this.#files.material,
@@ -175,7 +179,7 @@ export class CertificateGuard {
     if (begun !== undefined) return begun
     const judged = Promise.withResolvers<string | undefined>()
     const proven = this.#prove(connection, host, judged.resolve)
-    // If it ends without a judgement, it has failed, or none was needed.
+    // A proof that ends without a verdict has either failed or was not required.
     proven.then(
       () => judged.resolve(undefined),
       (error: unknown) => judged.resolve(errorMessage(error)),
@@ -258,12 +262,12 @@ export class CertificateGuard {
     } else {
       const message =
         error.whose === 'theirs'
-          ? 'the certificate of a node is not trusted'
-          : 'a node does not trust the certificate of this one'
+          ? 'the certificate of a peer is not trusted; closing the connection'
+          : 'a peer rejected the certificate of this node; closing the connection'
       this.#warnings.warn(peerId, { address, reason: error.message }, message)
     }
     // The other end may still be waiting for the reason.
-    const answered = this.#answers.get(connection) ?? Promise.resolve()
+    const answered = this.#inboundProofs.get(connection) ?? Promise.resolve()
     void answered.catch(() => {}).then(() => connection.abort(toError(error)))
   }
 }

@@ -68,13 +68,13 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
     checkServerIdentity: () => undefined,
   })
   const verdicts = new Verdicts(socket)
-  // The other end may also just end the stream. Only the verdicts treat that as an error.
+  // The peer may end the stream during the handshake. Only `verdicts.received` rejects in that case.
   await Promise.race([once(socket, 'secureConnect'), verdicts.received]).catch(explained)
   const certificate = socket.getPeerCertificate()
   const problem = bindingProblem(socket, protocol) ?? init.judge(socket)
   verdicts.send(problem)
   if (problem !== undefined) {
-    // The other end answers once it has read this.
+    // The peer responds once it has read our verdict.
     await verdicts.received.catch(() => {})
     socket.end()
     throw new DistrustError('theirs', problem)
@@ -85,7 +85,7 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
   return certificate
 }
 
-/** For the other end. */
+/** Runs the proof on the end that accepted the stream. */
 export async function proveAsServer(stream: Duplex, init: ServerProofInit): Promise<void> {
   const protocol = protocolOf(init)
   const server = createServer({
@@ -118,7 +118,7 @@ export async function proveAsServer(stream: Duplex, init: ServerProofInit): Prom
     : new DistrustError('ours', refusal)
 }
 
-/** About 115 of the 255 bytes that are possible. */
+/** The ALPN protocol name. Takes about 115 of the 255 bytes allowed. */
 function protocolOf({ client, server }: ProofInit): string {
   return `debros ${client} ${server}`
 }
@@ -129,7 +129,7 @@ function bindingProblem(socket: TLSSocket, protocol: string): string | undefined
   return socket.alpnProtocol === protocol ? undefined : OTHER_CONNECTION
 }
 
-/** OpenSSL ends the handshake if the protocols differ, and names that on both sides. */
+/** Converts an ALPN mismatch, which OpenSSL reports on both sides, into a `DistrustError`. */
 function explained(error: unknown): never {
   const isOther =
     hasErrorCode(error, 'ERR_SSL_NO_APPLICATION_PROTOCOL') ||
@@ -191,12 +191,12 @@ export class StreamDuplex extends Duplex {
     this.#stream = stream
     this.#bytesLeft = bytesMax
     this.#timer = setTimeout(() => this.destroy(new Error(`not complete within ${timeoutMs} ms`)), timeoutMs)
-    // Users see errors in the protocol above, but only until they have finished.
+    // Callers get errors through the TLS layer. Ignore any that occur after they have finished.
     this.on('error', () => {})
     stream.addEventListener('message', this.#onMessage)
     stream.addEventListener('end', this.#onEnd)
     stream.addEventListener('close', this.#onClose)
-    // The event comes only once, and may have come before.
+    // 'end' fires only once, possibly before the listener was added.
     if (stream.readableEnded) this.#onEnd()
   }
 

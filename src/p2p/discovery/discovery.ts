@@ -1,8 +1,7 @@
 /**
- * Finds the nodes of the cluster, even if they have moved. Members connect to each other at the addresses in the log.
- * That fails once both have moved. So nodes exchange their addresses, remember them across restarts, and connect to
- * members at their new addresses. Everything that uses a connection to a member can then use this one, and the member
- * itself reports its new address to the cluster.
+ * Peer discovery. Members dial each other at the addresses in the log, which fails once both have moved. So nodes
+ * exchange addresses, persist them across restarts, and dial members at their new addresses. All protocols can then
+ * use that connection, and the member that moved reports its new address to the cluster.
  *
  * A known address gives no rights. Nodes that connect verify each other's keys, and only the log determines the
  * members.
@@ -60,10 +59,10 @@ export class Discovery {
   readonly #exchange: Exchange
   /** The attempts that have failed, and when each is retried. */
   readonly #retries = new Map<string, { readonly backoff: Backoff; readonly dueMs: number }>()
-  /** The peer that has answered at an address whose peer id was not known. */
-  readonly #answered = new Map<string, string>()
+  /** The peer id found at each seed address. */
+  readonly #peerIdsBySeed = new Map<string, string>()
   /** Nodes to stay connected with, besides members. */
-  readonly #kept: Map<string, string>
+  readonly #pinnedPeers: Map<string, string>
   readonly #stopping = new AbortController()
   #init: DiscoveryInit
   readonly #waker = new Waker()
@@ -75,7 +74,7 @@ export class Discovery {
     this.#init = init
     const { peerId } = components.host
     this.#exchange = new Exchange(components, init)
-    this.#kept = new Map(
+    this.#pinnedPeers = new Map(
       init.bootstrapPeers.flatMap((peer) => (peer.peerId === peerId ? [] : [[peer.peerId, peer.address]])),
     )
   }
@@ -86,7 +85,7 @@ export class Discovery {
     this.#undo = [
       members.watch(() => this.#waker.wake()),
       host.onConnectionEvent(({ type, peerId }) => {
-        if (type === 'close' && (members.has(peerId) || this.#kept.has(peerId))) this.#waker.wake()
+        if (type === 'close' && (members.has(peerId) || this.#pinnedPeers.has(peerId))) this.#waker.wake()
       }),
     ]
     this.#running = this.#run()
@@ -106,7 +105,7 @@ export class Discovery {
     return book.newest().flatMap(({ peerId, address }) => (members.has(peerId) ? [address] : []))
   }
 
-  /** Changes how often nodes ask each other. */
+  /** Changes the interval between discovery rounds. */
   set intervalMs(intervalMs: number) {
     this.#init = { ...this.#init, intervalMs }
     this.#waker.wake()
@@ -126,16 +125,17 @@ export class Discovery {
     try {
       await this.#exchange.ask({ peerId: found, address }, signal)
     } catch (error) {
-      if (!this.#components.members.has(found) && !this.#kept.has(found)) connection.abort(toError(error))
+      if (!this.#components.members.has(found) && !this.#pinnedPeers.has(found))
+        connection.abort(toError(error))
       throw error
     }
-    this.#kept.set(found, address)
+    this.#pinnedPeers.set(found, address)
     return found
   }
 
   /** Stops reconnecting to the node. */
   leave(peerId: string): void {
-    this.#kept.delete(peerId)
+    this.#pinnedPeers.delete(peerId)
     this.#components.book.forget(peerId)
   }
 
@@ -147,7 +147,10 @@ export class Discovery {
         await this.#round(signal)
         await this.#components.book.save()
       } catch (error) {
-        this.#components.logger.warn({ error: errorMessage(error) }, 'a round of discovery failed')
+        this.#components.logger.warn(
+          { error: errorMessage(error) },
+          'peer discovery failed; retrying in the next round',
+        )
       }
       if (signal.aborted) return
       const timer = setTimeout(() => this.#waker.wake(), this.#pauseMs())
@@ -168,7 +171,7 @@ export class Discovery {
     const { host } = this.#components
     const members = this.#components.members.list().filter(({ peerId }) => peerId !== host.peerId)
     const isMissing = ({ peerId }: PeerAddress): boolean => host.connection(peerId) === undefined
-    const kept = [...this.#kept].map(([peerId, address]) => ({ peerId, address }))
+    const kept = [...this.#pinnedPeers].map(([peerId, address]) => ({ peerId, address }))
     const present = shuffled(new Map([...members, ...kept].map((peer) => [peer.peerId, peer])).values())
       .filter((peer) => !isMissing(peer))
       .slice(0, ASKED_PER_ROUND)
@@ -205,7 +208,10 @@ export class Discovery {
           this.#retries.delete(what)
         } catch (error) {
           this.#retryLater(what)
-          this.#components.logger.debug({ peer: what, error: errorMessage(error) }, 'did not find a node')
+          this.#components.logger.debug(
+            { peer: what, error: errorMessage(error) },
+            'could not reach a peer during discovery',
+          )
         }
       }),
     )
@@ -220,16 +226,16 @@ export class Discovery {
   async #seeds(): Promise<string[]> {
     const addresses = (await this.#init.seeds()).filter((address) => address !== this.#init.address)
     return addresses.filter((address) => {
-      const peerId = this.#answered.get(address)
+      const peerId = this.#peerIdsBySeed.get(address)
       return peerId === undefined || this.#components.host.connection(peerId) === undefined
     })
   }
 
   async #trySeed(address: string, signal: AbortSignal): Promise<void> {
     const { host } = this.#components
-    const connection = await host.connectAddress(address, { signal: limited(signal) })
+    const connection = await host.connectAddress(address, { signal: withDialTimeout(signal) })
     const peerId = connection.remotePeer.toString()
-    this.#answered.set(address, peerId)
+    this.#peerIdsBySeed.set(address, peerId)
     const isSecond = host.libp2p.getConnections(connection.remotePeer).length > 1
     // Callers pick the newest connection, so one may have opened a stream on it during the check.
     if (isSecond && connection.streams.length === 0)
@@ -239,9 +245,9 @@ export class Discovery {
   }
 
   async #tryPeer(peer: PeerAddress, signal: AbortSignal): Promise<void> {
-    await this.#components.host.connect(peer, { signal: limited(signal) })
+    await this.#components.host.connect(peer, { signal: withDialTimeout(signal) })
     await this.#exchange.ask(peer, signal)
-    this.#components.logger.info({ ...peer }, 'found a node')
+    this.#components.logger.info({ ...peer }, 'discovered a peer and connected to it')
     this.#waker.wake()
   }
 
@@ -251,13 +257,13 @@ export class Discovery {
     } catch (error) {
       this.#components.logger.debug(
         { ...peer, error: errorMessage(error) },
-        'a node did not say where others are',
+        'address exchange with a peer failed',
       )
     }
   }
 }
 
-function limited(signal: AbortSignal): AbortSignal {
+function withDialTimeout(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(DISCOVERY_LIMITS.dialTimeoutMs)])
 }
 
@@ -291,8 +297,8 @@ class Exchange {
   }
 
   /**
-   * Asks a connected node. Errors: `PEER_NOT_IN_CLUSTER`, or as for `Rpc.call`. A member whose version cannot respond
-   * counts as asked.
+   * Exchanges addresses with a connected node. Succeeds without effect for a member too old to support discovery.
+   * Errors: `PEER_NOT_IN_CLUSTER`, or as for `Rpc.call`.
    */
   async ask(peer: PeerAddress, signal: AbortSignal): Promise<void> {
     const { peerId } = peer
@@ -315,7 +321,7 @@ class Exchange {
     return PeerExchange.encode({ news, proof: proofOf(secret, [`${PROOF_LABEL}/${role}`, by, to, news]) })
   }
 
-  /** The nodes seen most recently, if there are too many. */
+  /** The known peers to send to `to`, limited to the most recently seen. */
   #known(to: string): PeerNews['peers'] {
     const nowMs = Date.now()
     return this.#components.book

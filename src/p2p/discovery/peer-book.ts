@@ -56,7 +56,10 @@ export class PeerBook {
     try {
       await this.#store.write(`${text}\n`)
     } catch (error) {
-      this.#logger.warn({ error: errorMessage(error) }, 'cannot remember where other nodes are')
+      this.#logger.warn(
+        { error: errorMessage(error) },
+        'cannot save peer addresses; after a restart, members that have moved may be harder to find',
+      )
     }
   }
 

@@ -60,10 +60,7 @@ export type JoinResponse =
       readonly type: 'accepted'
       readonly clusterId: string
       readonly members: readonly Member[]
-      /**
-       * For a lookup: the response of a leader that has asked a majority. Nodes that are not listed are not
-       * members.
-       */
+      /** For a lookup: a leader confirmed the list with a quorum, so unlisted nodes are certainly not members. */
       readonly confirmed?: boolean
       /** Whether entries before feature level 5 enforce foreign keys. Older versions do not say. */
       readonly olderForeignKeys?: boolean | undefined
@@ -75,7 +72,7 @@ export type JoinResponse =
 export interface WaitingNode {
   readonly type: 'waiting'
   readonly nodeId: string
-  /** The bootstrap that it claims or has consented to, or the cluster it belongs to. */
+  /** The id of the cluster that the node is bootstrapping, has agreed to bootstrap, or belongs to. */
   readonly foundingId: string | undefined
   /** Whether it is already a member of a cluster. */
   readonly member: boolean

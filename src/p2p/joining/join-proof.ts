@@ -43,7 +43,7 @@ export function sealingKey(secret: string, exchange: Parties): Uint8Array {
   return prove(secret, 'debros/join/1/credentials', { ...exchange, request: new Uint8Array() })
 }
 
-/** Takes the same time wherever the two differ. */
+/** Constant-time comparison. */
 export function proofsEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && timingSafeEqual(a, b)
 }
@@ -64,7 +64,7 @@ export function proofOf(secret: string, parts: readonly (string | Uint8Array)[])
   const length = Buffer.alloc(4)
   for (const part of parts) {
     const bytes = typeof part === 'string' ? Buffer.from(part, 'utf8') : part
-    // With its length in front, no part can be mistaken for the end of another.
+    // The length prefix makes the boundaries between parts unambiguous.
     length.writeUInt32BE(bytes.length)
     hmac.update(length).update(bytes)
   }

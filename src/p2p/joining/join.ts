@@ -40,7 +40,7 @@ export interface JoinServerComponents {
 }
 
 export interface JoinServerInit {
-  /** The cluster's secret: better long and random. Undefined while this node does not have it. */
+  /** The cluster's secret, which should be long and random. Undefined while this node does not have it. */
   readonly secret: () => string | undefined
   /**
    * Handles a request whose sender has proven that it knows the secret. The joiner receives its DebrosErrors.
@@ -52,8 +52,8 @@ const CHALLENGE_METHOD = 'join/challenge'
 const REQUEST_METHOD = 'join/request'
 
 /**
- * Answers nodes that want to join, once they have proven that they know the secret. A wrong proof is answered
- * with `JOIN_SECRET_WRONG`, and too many from one peer or address with `JOIN_RATE_LIMITED`.
+ * Serves join requests from nodes that prove knowledge of the secret. A wrong proof fails with `JOIN_SECRET_WRONG`, and
+ * too many from one peer or address with `JOIN_RATE_LIMITED`.
  */
 export function createJoinServer(components: JoinServerComponents, init: JoinServerInit): void {
   const server = new JoinServer(components, init)
@@ -123,7 +123,10 @@ class JoinServer {
     if (!proofsEqual(proof, joinerProof(secret, exchange))) {
       this.#countFailure(context)
       const { peerId, remoteHost } = context
-      this.#components.logger.warn({ peerId, remoteHost }, 'refused a join: wrong cluster secret')
+      this.#components.logger.warn(
+        { peerId, remoteHost },
+        'rejected a join request: wrong cluster secret; give the joining node the secret of this cluster',
+      )
       throw new DebrosError(
         'JOIN_SECRET_WRONG',
         'the cluster secret is wrong: copy cluster.secret from the data directory of a member',
@@ -280,9 +283,7 @@ export interface JoinOptions {
   readonly address: string
   readonly secret: string
   readonly request: Omit<JoinRequest, 'peerId'>
-  /**
-   * Called with the key of each node that is asked. The result, even an error, comes from the last of them.
-   */
+  /** Called with the peer id of each node contacted. The result or error comes from the last one. */
   readonly onAsked?: (peerId: string) => void
   /** For the whole operation, including redirects. */
   readonly timeoutMs: number
@@ -290,9 +291,8 @@ export interface JoinOptions {
 }
 
 /**
- * Asks a member, and after its redirects the leader, to let this node join. The response comes from a node that
- * has proven to know the secret. Joining twice with the same ids is harmless, so retryable failures, and
- * those with unknown outcome, can simply be retried.
+ * Sends a join request to a member, following redirects to the leader. The responding node must prove that it knows
+ * the secret. Joining is idempotent, so both retryable failures and unknown outcomes can be retried.
  *
  * Errors: `JOIN_SECRET_WRONG` (on either side), `JOIN_RATE_LIMITED`, `JOIN_CHALLENGE_EXPIRED`,
  * `JOIN_TOO_MANY_REDIRECTS`, those of the leader's `onJoin`, and those of an RPC call.

@@ -104,9 +104,14 @@ export class RaftInbound {
     const { host, members } = this.#components
     const peerId = connection.remotePeer.toString()
     if (!members.has(peerId)) {
-      // Members greet a node that joins before it has learned who they are. They try again.
+      // Members open streams to a joining node before it knows the membership. They will retry.
       const isJoining = members.list().length === 0
-      if (!isJoining) this.#warnings.warn(peerId, { protocol: kind }, 'refused a Raft stream: not a member')
+      if (!isJoining)
+        this.#warnings.warn(
+          peerId,
+          { protocol: kind },
+          'rejected a Raft stream from a peer that is not a member; if that node was removed, stop it',
+        )
       stream.abort(new Error('not a member'))
       return
     }
@@ -138,10 +143,10 @@ export class RaftInbound {
     const identity = decodeHello(hello)
     // Checked again, because the members may have changed since the stream was opened.
     const member = this.#components.members.byPeerId(peerId)
-    if (identity.clusterId !== clusterId) throw strange(`it belongs to cluster ${identity.clusterId}`)
+    if (identity.clusterId !== clusterId) throw helloRejected(`it belongs to cluster ${identity.clusterId}`)
     if (identity.from !== member?.id)
-      throw strange(`it claims to be ${identity.from}, but has the key of ${member?.id}`)
-    if (identity.to !== nodeId) throw strange(`it is for ${identity.to}, and this is ${nodeId}`)
+      throw helloRejected(`it claims to be ${identity.from}, but has the key of ${member?.id}`)
+    if (identity.to !== nodeId) throw helloRejected(`it is for ${identity.to}, and this is ${nodeId}`)
     frames.onFrame = this.#reader(kind, frames, { group, from: member.id, to: nodeId })
     const streams = this.#inUse.get(peerId) ?? { id: member.id, byKind: new Map<Kind, FrameStream>() }
     const previous = streams.byKind.get(kind)
@@ -184,13 +189,18 @@ export class RaftInbound {
 
   #report(peerId: string, kind: Kind, error: Error): void {
     const fields = { protocol: kind, error: errorMessage(error) }
-    // Failures of the network and restarts are nobody's fault, but an invalid message is the peer's.
+    // Only warn about invalid messages. Network failures and restarts are routine.
     const isFault = error instanceof DebrosError && /^(WIRE_|P2P_HELLO_)/.test(error.code)
-    if (isFault) this.#warnings.warn(peerId, fields, 'reset a Raft stream: unexpected content')
+    if (isFault)
+      this.#warnings.warn(
+        peerId,
+        fields,
+        'reset a Raft stream because the peer sent malformed data or a wrong cluster or node id',
+      )
     else this.#components.logger.debug({ peerId, ...fields }, 'a Raft stream ended')
   }
 }
 
-function strange(why: string): DebrosError {
+function helloRejected(why: string): DebrosError {
   return new DebrosError('P2P_HELLO_REFUSED', `the stream is not for this node: ${why}`)
 }

@@ -30,7 +30,7 @@ interface LinkSession {
 
 /**
  * This node's outbound link to one member: a stream for control messages and one for entries, opened again
- * whenever they are lost, for as long as the member is one.
+ * whenever they are lost, until the member is removed.
  *
  * ```
  *   connecting --both welcomed--> up --a stream lost--> waiting --delay, or the member connects--+
@@ -42,7 +42,7 @@ interface LinkSession {
  */
 export class RaftLink {
   readonly member: MemberPeer
-  /** From the member's last Welcome. 0 if its version knows no dedicated connections. */
+  /** From the member's last Welcome. 0 if its version does not support dedicated connections. */
   snapshotWindowBytes = 0
 
   readonly #components: RaftLinkComponents
@@ -135,7 +135,7 @@ export class RaftLink {
       logger.debug({ member: this.member.id }, 'linked to a member')
       const sinceMs = performance.now()
       const reason = await this.#useSession(session, ended.promise)
-      // A member that accepts us and disconnects immediately is not tried more often because of that.
+      // Keep backing off from a member that accepts the link and drops it immediately.
       if (performance.now() - sinceMs > this.#init.timings.retryDelayMaxMs) this.#backoff.reset()
       logger.debug({ member: this.member.id, reason: reason?.message }, 'lost the link to a member')
     } catch (error) {
@@ -174,7 +174,7 @@ export class RaftLink {
     }
     if (control.status === 'fulfilled') control.value.abort(new Error('the other stream failed'))
     if (append.status === 'fulfilled') append.value.abort(new Error('the other stream failed'))
-    // A connection without any responses is dead, whatever its state is here.
+    // The connection is unresponsive, so treat it as dead even if it looks open.
     if (timeout.aborted) connection.abort(new Error('the member does not answer'))
     throw control.status === 'rejected' ? control.reason : (append as PromiseRejectedResult).reason
   }

@@ -43,7 +43,7 @@ class MemberCounts {
   snapshotsSent = 0
   /** Transfers that continued an interrupted one, whatever their result. */
   snapshotsResumed = 0
-  /** Bytes that did not have to be sent again because of that. */
+  /** Bytes that did not have to be sent again thanks to resumed transfers. */
   snapshotBytesResumed = 0
   /** Bytes that did not have to be sent because the member had the same in its own state. */
   snapshotBytesKnown = 0
@@ -61,7 +61,7 @@ interface MemberTransportStats extends Readonly<Omit<MemberCounts, 'unsendable'>
 export class RaftTransport implements Transport {
   /** Messages for this node, already checked: the sender is a member, and uses its own id. */
   onMessage: ((message: Message) => void) | undefined
-  /** The system closed the connection to this member: its process probably died. */
+  /** The member closed the connection: its process probably died. */
   onConnectionLost: ((id: string) => void) | undefined
   /** Bulk data from this member is arriving, so its messages may be late. */
   onDataArriving: ((id: string) => void) | undefined
@@ -141,13 +141,15 @@ export class RaftTransport implements Transport {
       return
     }
     try {
-      // Also messages without entries: one that arrives before earlier entries would be rejected because of
-      // the gap.
+      // Empty appends use this stream, too. One that overtook earlier entries would be rejected because of the gap.
       for (const frame of this.#encoder.encode(message)) link.send('append', frame)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
       this.#countsOf(message.to).unsendable += 1
-      this.#components.logger.error({ member: message.to, error: error.message }, 'cannot send entries')
+      this.#components.logger.error(
+        { member: message.to, error: error.message },
+        'cannot encode log entries for a member; replication to it is stalled',
+      )
     }
   }
 
@@ -282,7 +284,7 @@ export class RaftTransport implements Transport {
     } catch (error) {
       this.#components.logger.error(
         { type: message.type, error: errorMessage(error) },
-        'a message could not be handled',
+        'failed to handle a Raft message; closing its stream',
       )
       throw error
     }

@@ -17,7 +17,7 @@ export const SNAPSHOT_BLOCK_BYTES = 32 * 1024
 const DIGEST_BYTES = 32
 /** A shorter block costs no more to send than to list with its digest. */
 const DIGESTED_BYTES_MIN = 256
-/** A list ends after so many bytes of blocks, which are in memory until it is answered, or so many blocks. */
+/** Limits per list, in bytes and blocks. The blocks stay in memory until the receiver responds. */
 const LISTED_BYTES = 4 * 1024 * 1024
 const LISTED_MAX = 2048
 
@@ -86,9 +86,9 @@ export function isLacking(bits: Uint8Array, i: number): boolean {
 }
 
 interface AssemblyComponents {
-  /** Each follows after the previous one was answered, and its lacking blocks have arrived. */
+  /** The block lists. Each is sent only after the missing blocks of the previous one. */
   readonly lists: AsyncIterable<Uint8Array>
-  /** The lacking blocks, in pieces of any size. */
+  /** The missing blocks, in pieces of any size. */
   readonly arriving: AsyncIterable<Uint8Array>
   readonly known: KnownBlocks
   /** Responds to a list. `bytes`: the size of all blocks that are lacking. */

@@ -90,7 +90,10 @@ export class SnapshotReceiver {
       this.#deliver(transfer.message())
       transfer.reply({ snapshotStored: {} })
     } catch (error) {
-      logger.warn({ ...fields, error: errorMessage(error) }, 'did not receive a snapshot')
+      logger.warn(
+        { ...fields, error: errorMessage(error) },
+        'failed to receive a snapshot; the leader will retry',
+      )
       transfer.reply({ snapshotRefused: errorMessage(error).slice(0, 1_000) })
     } finally {
       known?.end()
@@ -135,7 +138,7 @@ class Transfer {
     return this.#chunks
   }
 
-  /** The same, but only requests the blocks that are not known. */
+  /** Like `askFrom`, but requests only the blocks that this node is missing. */
   askForList(offset: number, known: KnownBlocks): AsyncIterable<Uint8Array> {
     if (this.#ended !== undefined) throw this.#ended
     this.#leftBytes = 0

@@ -35,7 +35,7 @@ export interface SnapshotSendInit {
   /** The size to which the window may grow. */
   readonly windowBytesMax: number
   readonly openTimeoutMs: number
-  /** How long the receiver may accept nothing. */
+  /** How long the receiver may go without progress. */
   readonly stallMs: number
   /** The receiver has sent the offset from which to continue. */
   readonly onOffset: (offset: number) => void
@@ -127,7 +127,7 @@ async function* lackingOf(
     const known = listed.filter((_, i) => !isLacking(lacking, i)).reduce((sum, { length }) => sum + length, 0)
     transfer.skip(known)
     onKnown(known)
-    // Together, because there may be many short ones.
+    // Concatenated, because there may be many short blocks.
     yield Buffer.concat(listed.filter((_, i) => isLacking(lacking, i)))
   }
 }
@@ -161,7 +161,7 @@ class OutboundTransfer {
   #skippedBytes = 0
   /** The receiver wants to know the blocks before they are sent. */
   isListed = false
-  /** Its response to the last list. */
+  /** The receiver's bitmap of missing blocks for the last list. */
   #lacking: Uint8Array | undefined
   #sentBytes = 0
   #consumedBytes = 0
@@ -295,7 +295,7 @@ class OutboundTransfer {
 }
 
 interface BytePacerInit {
-  /** 0: no limit, but with a turn of the event loop for other work in between. */
+  /** 0: no limit, but `take` still yields to the event loop. */
   readonly bytesPerSecond: number
   /** How much can be sent at once after a pause. */
   readonly burstBytes: number
@@ -322,7 +322,7 @@ export class BytePacer {
 
   /**
    * Resolves when this many bytes may be sent, never within the same turn of the event loop. An abort rejects
-   * with the signal's reason, and returns the bytes.
+   * with the signal's reason, and refunds the tokens.
    */
   take(bytes: number, signal: AbortSignal): Promise<void> {
     const costMs = bytes / this.#bytesPerMs

@@ -160,7 +160,7 @@ export class ConfigHistory {
     return this.#last.config
   }
 
-  /** Index of the entry that brought {@link current}. */
+  /** Index of the entry that introduced {@link current}. */
   get currentIndex(): number {
     return this.#last.index
   }
@@ -209,7 +209,7 @@ export class ConfigHistory {
     return [...members.values()]
   }
 
-  /** Drops versions that no index at or above `index` can ask for. */
+  /** Drops configurations that were superseded at or before `index`. */
   compactTo(index: number): void {
     const base = this.at(index)
     this.#versions = this.#versions.filter((version) => version.index >= base.index)

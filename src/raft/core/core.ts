@@ -11,8 +11,8 @@
 import { assert, assertNever, DebrosError } from '../../base/index.ts'
 import { type ConfigChange, changeConfig, isVoter } from './config.ts'
 import {
-  askAroundAfterRestart,
   campaign,
+  campaignEarlyAfterRestart,
   checkQuorum,
   countOwnVote,
   dataArriving,
@@ -165,7 +165,7 @@ export class RaftCore {
         if (state.role === 'leader') this.#receiveHeartbeatResponse(message)
         return
       case 'timeout-now':
-        // Only followers of the current leader. A node that already campaigns does not need this.
+        // Only obey the current leader. A node that is already campaigning ignores this.
         if (state.role === 'follower' && state.leader === message.from) campaign(state, true)
         return
       case 'read-index':
@@ -180,14 +180,14 @@ export class RaftCore {
   }
 
   /**
-   * Compares terms (Raft §5.1) and returns whether to process the message. A message with a later term makes
-   * this node a follower, unless it hears from a leader, which it does not help to depose.
+   * Compares terms (Raft §5.1) and returns whether to process the message. A later term makes this node a follower,
+   * except that vote requests are ignored while it hears from a leader (leader stickiness).
    */
   #settleTerm(message: Message): boolean {
     const state = this.#state
     const isRequest = message.type === 'pre-vote' || message.type === 'vote'
     if (message.term > state.term) {
-      // A leader that campaigns has stepped down, so its data excuses nothing.
+      // A leader that campaigns has stepped down, so its bulk data must no longer postpone an election.
       if (isRequest && message.from === state.leader) state.excusedTicks = Number.POSITIVE_INFINITY
       if (message.type === 'pre-vote' && state.hearsLeader)
         state.earlyPreVote = { request: message, ticks: 0 }
@@ -275,9 +275,9 @@ export class RaftCore {
     }
   }
 
-  /** Call this if an earlier process left the state; see {@link askAroundAfterRestart}. */
+  /** Call this after a restart; see {@link campaignEarlyAfterRestart}. */
   restarted(): void {
-    askAroundAfterRestart(this.#state)
+    campaignEarlyAfterRestart(this.#state)
   }
 
   /** See {@link dataArriving}. */
@@ -285,7 +285,7 @@ export class RaftCore {
     dataArriving(this.#state, id)
   }
 
-  /** The system closed the connection to `id`; see {@link leaderConnectionLost}. */
+  /** Call this when `id` has closed its connection; see {@link leaderConnectionLost}. */
   connectionLost(id: NodeId): void {
     peerUnreachable(this.#state, id)
     leaderConnectionLost(this.#state, id)
@@ -345,21 +345,21 @@ export class RaftCore {
   }
 
   /**
-   * Asks for a read index; the answer comes in `reads` or `readsAborted` under the same id. Ids must
-   * not repeat, not even after a restart: a late answer to an earlier read would confirm the new one.
+   * Requests a read index; the result comes in `reads` or `readsAborted` under the same id. Ids must
+   * not repeat, not even after a restart: a late response to an earlier read would confirm the new one.
    */
   readIndex(id: number): void {
     requestRead(this.#state, id)
   }
 
-  /** Leader: whoever answers the returned round or a later one has followed this leader after this call. */
+  /** Leader: starts a heartbeat round. A response to it or a later round confirms leadership as of this call. */
   beginRound(): number {
     this.#state.readRound++
-    confirmReads(this.#state) // a single voter needs no answer
+    confirmReads(this.#state) // a single voter needs no response
     return this.#state.readRound
   }
 
-  /** Leader: the latest round that a quorum has answered. */
+  /** Leader: the latest round that a quorum has acknowledged. */
   get confirmedRound(): number {
     return this.#state.confirmedRound
   }
@@ -375,7 +375,7 @@ export class RaftCore {
     return round
   }
 
-  /** Leader: the other voters with the last round that each has answered, by their logs and then by that round. */
+  /** Leader: the other voters and their last acknowledged rounds, highest match index first, then highest round. */
   get successors(): { readonly id: NodeId; readonly round: number }[] {
     const { progress, config } = this.#state
     return [...progress]
@@ -385,8 +385,8 @@ export class RaftCore {
   }
 
   /**
-   * Leader: hands over to `target`. Refuses proposals until that node has taken over or an election timeout has passed
-   * (thesis §3.10). Returns whether it can take over.
+   * Leader: starts a leadership transfer (thesis §3.10). Proposals are rejected until `target` has taken over or an
+   * election timeout has passed. Returns false if `target` is not eligible.
    */
   transferLeadership(target: NodeId): boolean {
     const state = this.#state
@@ -430,8 +430,8 @@ export class RaftCore {
   }
 
   /**
-   * Call this when a transfer that a `snapshot` message asked for starts after having waited. Returns the message for
-   * the snapshot to send now, or undefined if none is needed.
+   * Call this when a queued snapshot transfer starts. Returns the message for the snapshot to send now, or undefined if
+   * none is needed.
    */
   beginSnapshot(to: NodeId): Extract<Message, { type: 'snapshot' }> | undefined {
     return beginSnapshot(this.#state, to)

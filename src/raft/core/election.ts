@@ -9,26 +9,26 @@ import { appendEntries, maybeCommit } from './replication.ts'
 import type { CoreState } from './state.ts'
 import type { Message, NodeId } from './types.ts'
 
-/** How often a follower campaigns early after the leader's system closed its connection. */
+/** How many early campaigns a follower makes after the leader's connection closes. */
 const HINTED_CAMPAIGNS = 8
-/** After the first of them, others may notice the crash only now. A pre-vote costs little, so these follow at once. */
+/** Early pre-votes that are retried on the next tick. They are cheap, and other voters may notice the crash late. */
 const QUICK_PRE_VOTES = 2
 /**
- * Who has won a pre-vote after a crash almost certainly wins the election, too. So it gives the voters this many times as
- * long to write their votes: on a busy machine, it would otherwise start over again and again, just before they arrive.
+ * After a crash, the winner of a pre-vote almost certainly wins the election. So it waits this many times longer for
+ * the voters to persist their votes. On a busy machine, it would otherwise keep restarting just before they arrive.
  */
 const VOTE_PATIENCE = 5
 
-/** Arriving data puts off an election for at most this many timeouts, because its sender may no longer lead. */
+/** Incoming bulk data postpones an election for at most this many timeouts, because its sender may no longer lead. */
 const EXCUSED_TIMEOUTS = 10
 
 type VoteRequest = Extract<Message, { type: 'pre-vote' | 'vote' }>
 type VoteResponse = Extract<Message, { type: 'pre-vote-response' | 'vote-response' }>
 
-/** Asks whether an election could be won. */
+/** Starts a pre-vote. */
 export function preCampaign(state: CoreState): void {
   if (!state.canCampaign) {
-    // There is no election to win, but the leader is gone, and so are its answers to forwarded reads.
+    // This node cannot campaign. Still clear the leader, which aborts the reads forwarded to it.
     state.setLeader(undefined)
     return
   }
@@ -77,11 +77,10 @@ export function receiveVoteRequest(state: CoreState, message: VoteRequest): void
     (message.type === 'pre-vote' && message.term > state.term)
   const granted = mayVote && log.isUpToDate(message.lastIndex, message.lastTerm)
   if (message.type === 'pre-vote') {
-    // A granted vote contains the requested term, and a refusal our own, so that an outdated candidate
-    // catches up (B6).
+    // A grant carries the requested term. A rejection carries ours, so that a stale candidate catches up (B6).
     const term = granted ? message.term : state.term
     state.send({ type: 'pre-vote-response', from: state.id, to: message.from, term, granted })
-    if (state.role === 'follower' && state.hintedCampaigns > 0) answerCampaign(state, { granted })
+    if (state.role === 'follower' && state.hintedCampaigns > 0) reactToPreVote(state, { granted })
     return
   }
   if (granted) {
@@ -138,8 +137,8 @@ export function checkQuorum(state: CoreState): void {
 }
 
 /**
- * Bulk data from `id` is arriving, and its heartbeats or responses may be queued behind that. So it counts as alive. A
- * follower answers in place of an overdue heartbeat, with a round that confirms nothing.
+ * Counts `id` as alive while its bulk data is arriving, since heartbeats or responses may be queued behind the data. If
+ * a heartbeat is overdue, a follower responds anyway, with round 0, which confirms no reads.
  */
 export function dataArriving(state: CoreState, id: NodeId): void {
   const progress = state.progress.get(id)
@@ -153,9 +152,9 @@ export function dataArriving(state: CoreState, id: NodeId): void {
 }
 
 /**
- * The system of `id` closed its connection: its process probably died. If it was the leader, do not wait for the
- * timeout. The voters take turns, so that votes are rarely split: the one after the leader campaigns at once, and each
- * further one only if those before it have not won by then. PreVote makes a false alarm harmless.
+ * `id` closed its connection, so its process probably died. If it was the leader, skip the election timeout. Campaigns
+ * are staggered to avoid split votes: the voter after the leader in id order starts immediately, and each later one
+ * only if there is still no leader. PreVote makes a false alarm harmless.
  */
 export function leaderConnectionLost(state: CoreState, id: NodeId): void {
   if (state.role !== 'follower' || state.leader !== id) return
@@ -170,7 +169,7 @@ export function leaderConnectionLost(state: CoreState, id: NodeId): void {
 
 /**
  * Another voter may notice a crash slightly earlier, and ask for our pre-vote while we still seem to hear the leader. It
- * gets its answer as soon as we notice, too, as if its request had taken longer.
+ * gets its response as soon as we notice, too, as if its request had taken longer.
  */
 function takeEarlyPreVote(state: CoreState): VoteRequest | undefined {
   const early = state.earlyPreVote
@@ -188,10 +187,10 @@ function turnAfter(state: CoreState, id: NodeId): number {
 }
 
 /**
- * Another voter campaigns after a crash. If it cannot win because its log is behind, this node does not wait for its turn.
- * Otherwise, it lets the other one finish.
+ * Reacts to another voter's pre-vote after a crash. If we rejected it because its log is behind, campaign now.
+ * Otherwise, give that voter time to win.
  */
-function answerCampaign(state: CoreState, { granted }: { readonly granted: boolean }): void {
+function reactToPreVote(state: CoreState, { granted }: { readonly granted: boolean }): void {
   if (!granted) {
     preCampaign(state)
     return
@@ -205,7 +204,7 @@ function answerCampaign(state: CoreState, { granted }: { readonly granted: boole
  * restarted, there is none, and waiting for the timeout would only cost time. PreVote makes an early attempt
  * safe.
  */
-export function askAroundAfterRestart(state: CoreState): void {
+export function campaignEarlyAfterRestart(state: CoreState): void {
   if (state.role !== 'follower' || state.leader !== undefined) return
   state.hintedCampaigns = HINTED_CAMPAIGNS - QUICK_PRE_VOTES
   campaignWithin(state, state.settings.crashHintTicks + earlyPause(state))

@@ -209,7 +209,7 @@ export class RaftLog {
     return this.#nextToWrite <= this.lastIndex || this.#snapshotToInstall !== undefined
   }
 
-  /** Returns what has to be written under the number `seq`. */
+  /** Returns the snapshot and entries to persist as write `seq`. */
   takeUnwritten(seq: number): { snapshot: SnapshotMeta | undefined; entries: Entry[] } {
     const snapshot = this.#snapshotToInstall
     const entries = this.#entries.slice(this.#nextToWrite - this.firstIndex)

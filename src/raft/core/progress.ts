@@ -33,11 +33,11 @@ export class Progress {
   /** Heard from since the last check-quorum, and in the period before that one. */
   recentActive = false
   #wasActive = false
-  /** Has answered a heartbeat of this leader. `recentActive` is true at first even if it is down. */
+  /** The follower has responded to a heartbeat of this leader. Unlike `recentActive`, this starts as false. */
   responded = false
-  /** Number of periods without a message from it, up to the last check-quorum. */
+  /** Consecutive check-quorum periods without a message from the follower. */
   silentPeriods = 0
-  /** Highest round of heartbeats it has answered. */
+  /** Highest heartbeat round that the follower has acknowledged. */
   ackedRound = 0
   /** The last commit index that was sent to it. */
   sentCommit = 0
@@ -56,7 +56,7 @@ export class Progress {
     this.#limits = limits
   }
 
-  /** It has everything up to this index, or will get it with a snapshot that is being sent. */
+  /** The follower has everything up to this index, or will get it with a snapshot that is being sent. */
   get reaches(): number {
     return Math.max(this.match, this.sending?.index ?? 0, this.interrupted?.index ?? 0)
   }
@@ -74,13 +74,13 @@ export class Progress {
 
   /**
    * Heard from within one to two election timeouts. The time since the last check-quorum is not enough,
-   * because nobody has answered right after it.
+   * because each check resets `recentActive`.
    */
   get heardLately(): boolean {
     return this.recentActive || this.#wasActive
   }
 
-  /** Call this when check-quorum has counted the answers. */
+  /** Call this when check-quorum has counted the responses. */
   beginPeriod(): void {
     this.#wasActive = this.recentActive
     this.silentPeriods = this.recentActive ? 0 : this.silentPeriods + 1
@@ -122,7 +122,7 @@ export class Progress {
 
   /**
    * The follower rejected the entries after `rejected`. Its log may agree up to `hint`. Returns false for an
-   * outdated refusal.
+   * outdated rejection.
    */
   rejected(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -138,14 +138,14 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // The snapshot may have arrived without a confirmation. If not, the follower's refusal corrects this.
+    // The snapshot may have arrived without a confirmation. If not, the follower's rejection corrects this.
     this.next = this.reaches + 1
     this.#become('probe')
   }
 
   becomeReplicate(): void {
     this.next = this.match + 1
-    // It continues from its own log, so the kept part of a snapshot is useless.
+    // The follower continues from its own log, so its partial snapshot is useless.
     this.interrupted = undefined
     this.#become('replicate')
   }

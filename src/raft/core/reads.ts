@@ -4,8 +4,8 @@
  * follower asks the leader for the index and then reads its own database, so followers add read capacity, and
  * the leader pays one small message for a batch of reads.
  *
- * Every message wakes a process, so a round asks no more voters than it needs: those that answered last. The others are
- * asked at the next tick if it is still incomplete.
+ * Every message wakes a process, so a round goes only to a minimal quorum: the voters that responded most recently.
+ * The others get it at the next tick if it is still unconfirmed.
  */
 import { assert } from '../../base/index.ts'
 import { isVoter } from './config.ts'
@@ -37,7 +37,7 @@ function enqueue(state: CoreState, from: NodeId, id: number): void {
     return
   }
   const read = { from, id, index: state.log.commit, round: 0 }
-  // Its sender was in this term after the read had begun, which is what an answer to a heartbeat would show.
+  // Like a heartbeat response, a forwarded read proves that its sender was in this term after the read began.
   if (from !== state.id && isQuorum(state, new Set([from]))) answer(state, read)
   else state.reads.push(read)
 }
@@ -128,7 +128,7 @@ function answer(state: CoreState, { from: to, id, index }: PendingRead): void {
     return
   }
   respond(state, to, { id, index, reject: false })
-  // The follower waits until it has applied that much.
+  // The follower must apply up to the read index, so send it the commit index now.
   const progress = state.progress.get(to)
   if (progress !== undefined) progress.commitDue = progress.sentCommit < state.log.commit
 }
@@ -161,7 +161,7 @@ export function receiveReadIndexResponse(
   }
 }
 
-/** Follower, per tick: a request or its answer may have been lost; asking twice is harmless. */
+/** Follower, per tick: a request or its response may have been lost; retrying is harmless. */
 export function retryForwardedReads(state: CoreState): void {
   for (const [id, waited] of state.readsForwarded) {
     const ticks = waited + 1

@@ -29,7 +29,7 @@ export function appendEntries(
   state.log.append(entries)
   if (!changesConfig) return
   state.syncProgress()
-  // With a smaller quorum, the answers that reads wait for may already have arrived.
+  // With a smaller quorum, the responses that reads wait for may already have arrived.
   confirmReads(state)
 }
 
@@ -132,7 +132,7 @@ export function probeInflight(state: CoreState, to: NodeId, progress: Progress):
 }
 
 function sendSnapshot(state: CoreState, to: NodeId, progress: Progress): void {
-  // A node that does not answer is not sent a snapshot. Its next heartbeat answer triggers another attempt.
+  // Send no snapshot to an unresponsive node. Its next heartbeat response triggers another attempt.
   if (!progress.recentActive) {
     progress.becomeProbe()
     progress.probeSent = true
@@ -144,8 +144,8 @@ function sendSnapshot(state: CoreState, to: NodeId, progress: Progress): void {
 }
 
 /**
- * Chooses the newest snapshot, unless the transfer of another one was interrupted and entries that follow it are still
- * in the log. The follower has kept a part of that one, and while writes continue, the newest one keeps changing.
+ * Chooses the newest snapshot, unless an interrupted transfer can be resumed and the log still has the entries after
+ * it. Under continuous writes, always switching to the newest snapshot might never finish.
  */
 function snapshotFor({ log }: CoreState, { interrupted }: Progress): SnapshotMeta {
   assert(log.snapshot !== undefined, 'a compacted log has a snapshot')
@@ -173,7 +173,7 @@ export function snapshotEnded(state: CoreState, to: NodeId, interrupted: boolean
   if (progress === undefined || progress.state !== 'snapshot') return
   progress.interrupted = interrupted ? progress.sending : undefined
   progress.becomeProbe()
-  // Wait for its answer (or that to the next heartbeat) before sending more.
+  // Wait for a response to the snapshot or to the next heartbeat before sending more.
   progress.probeSent = true
 }
 
@@ -236,7 +236,7 @@ export function receiveAppend(state: CoreState, message: Append): void {
   }
   // Committed entries are compared, too: a leader with different ones is not a valid leader (B20).
   const replacedFrom = log.merge(entries.filter((entry) => entry.index >= log.firstIndex))
-  // Entries that were not on disk yet will never be, so nobody may be told that they are.
+  // Replaced entries that are still unwritten will never reach the disk, so drop their acknowledgements.
   if (replacedFrom !== undefined) {
     state.messagesAfterPersist = withoutConfirmations(state.messagesAfterPersist, replacedFrom)
   }
@@ -310,14 +310,14 @@ function configCommitted(state: CoreState): void {
     // This configuration may have a different quorum, which may already be reached.
     maybeCommit(state)
   } else if (!isVoter(configs.current, state.id)) {
-    // The others must learn that it is committed. This is the last thing that this leader does.
+    // Tell the followers that the configuration is committed before stepping down.
     tellCommit(state)
     replicate(state)
     state.becomeFollower(state.term, undefined)
   }
 }
 
-/** Leader: once the target of a transfer has all entries, it can campaign at once. */
+/** Leader: once the target of a transfer has all entries, it can campaign immediately. */
 export function maybeFinishTransfer(state: CoreState, id: NodeId, progress: Progress): void {
   if (state.transferTarget !== id || progress.match !== state.log.lastIndex) return
   state.send({ type: 'timeout-now', from: state.id, to: id, term: state.term })

@@ -22,7 +22,7 @@ export interface CoreSettings {
   /** A follower campaigns after this many ticks without a leader, drawn from `[n, 2n)`. */
   readonly electionTicks: number
   readonly heartbeatTicks: number
-  /** Followers that are sent nothing else learn of a new commit index after this many ticks. 0: at once. */
+  /** Followers that are sent nothing else learn of a new commit index after this many ticks. 0: immediately. */
   readonly commitNoticeTicks: number
   /** The time between the campaigns of followers after the leader's system closed its connection. */
   readonly crashHintTicks: number
@@ -72,7 +72,7 @@ export class CoreState {
   role: Role = 'follower'
   leader: NodeId | undefined
   electionElapsed = 0
-  /** Ticks by which arriving data has put off an election since the leader's last message. */
+  /** Ticks by which incoming bulk data has postponed an election since the leader's last message. */
   excusedTicks = 0
   heartbeatElapsed = 0
   commitNoticeElapsed = 0
@@ -83,7 +83,7 @@ export class CoreState {
   earlyPreVote:
     | { readonly request: Extract<Message, { type: 'pre-vote' | 'vote' }>; ticks: number }
     | undefined
-  /** Answers to the running (pre-)election. */
+  /** Votes received in the current election or pre-vote. */
   readonly votes = new Map<NodeId, boolean>()
 
   /** Leader only: the progress of every other replica. */
@@ -100,7 +100,7 @@ export class CoreState {
   readRound = 0
   /** The latest round that a quorum has answered. */
   confirmedRound = 0
-  /** The latest round asked only as many voters as it needs. */
+  /** The latest round went only to a minimal quorum. */
   readRoundIsSmall = false
   /** Follower only: reads sent to the leader, with the ticks they have waited. */
   readonly readsForwarded = new Map<number, number>()
@@ -150,8 +150,8 @@ export class CoreState {
   }
 
   /**
-   * A node that lost its disk comes back with its old id and a new key. While it replays the log, it finds
-   * configurations that list its former self, whose promises it does not know.
+   * A node that lost its disk rejoins with its old id and a new key. It must not act as a voter in older configurations
+   * that list its old key, because it has lost the votes and entries of that identity.
    */
   #mayVoteIn(config: ClusterConfig): boolean {
     if (!isVoter(config, this.id)) return false
@@ -269,7 +269,7 @@ export class CoreState {
       if (this.progress.has(id)) continue
       const { inflightMessagesMax: messagesMax, inflightBytesMax: bytesMax } = this.settings
       const progress = new Progress(this.log.lastIndex + 1, { messagesMax, bytesMax })
-      // A new replica has an election timeout to answer before it counts as gone.
+      // A new replica has an election timeout to respond before it counts as inactive.
       progress.recentActive = true
       this.progress.set(id, progress)
     }

@@ -100,7 +100,7 @@ export type Message =
   | (MessageHeader & {
       readonly type: 'heartbeat-response'
       readonly round: number
-      /** From the driver, for the leader's: it has lost its state, and needs one as of this index or later. */
+      /** Set by the follower's driver: it has lost its state, and needs a snapshot at this index or later. */
       readonly lacksStateAfter?: number | undefined
     })
   /**
@@ -126,7 +126,7 @@ export interface ConfirmedRead {
 
 /**
  * The core's output after one or more inputs. The caller handles it in this order:
- * 1. send `messages` at once (they depend on nothing unwritten);
+ * 1. send `messages` immediately (they depend on nothing unwritten);
  * 2. write `hardState`, `snapshot` and `entries` in one durable step, then call `persisted(seq)`; writes are
  *    made in the order of their `seq`, and may be merged;
  * 3. only once that and every earlier write is done, send `messagesAfterPersist`;
@@ -144,6 +144,6 @@ export interface Ready {
   readonly messagesAfterPersist: readonly Message[]
   readonly committed: readonly Entry[]
   readonly reads: readonly ConfirmedRead[]
-  /** Reads that can no longer be confirmed here: leadership changed. Safe to ask again. */
+  /** Reads that can no longer be confirmed here: leadership changed. Safe to retry. */
   readonly readsAborted: readonly number[]
 }

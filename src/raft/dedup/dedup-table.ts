@@ -7,10 +7,10 @@
  * was first made (`since`): its entry, if there is one, comes after that. If all evicted outcomes are at or before
  * that index, an unknown request was never applied. Otherwise it may have been, and it is rejected.
  *
- * A request with a caller-chosen id cannot say that: when it is retried, perhaps minutes later, it counts as new
- * unless it is known. So a wrong clock must not expire outcomes too early, and a separate log entry says which ones
- * have expired. At the first feature level, the time of the newest request decided. Limits on number and size alone
- * would not do: with few writes, an id would stand for its first request for months.
+ * A request with a caller-chosen id has no reliable `since`: a retry, perhaps minutes later, counts as new unless its
+ * outcome is still recorded. A wrong clock must therefore not expire outcomes early, so expiry has its own log entry.
+ * (At the first feature level, the newest request's timestamp drove expiry.) Count and size limits alone are not
+ * enough: with few writes, an id would return its first outcome for months.
  *
  * SQL and the key-value store each have a table, because the key-value store is on disk and may be ahead of the log
  * that is replayed after a restart.
@@ -155,7 +155,7 @@ export class DedupTable {
     this.#forgottenThrough = 0
   }
 
-  /** Replaces everything with the `entries` (oldest first) and `forgottenThrough` of another history. */
+  /** Replaces everything with the `entries` (oldest first) and `forgottenThrough` of another table. */
   replace(entries: Iterable<RecordedOutcome>, forgottenThrough: number): void {
     this.clear()
     for (const entry of entries) this.#add(entry)
@@ -176,7 +176,7 @@ export class DedupTable {
     return true
   }
 
-  /** Replaces everything with the content of another history, which must not be used afterwards. */
+  /** Replaces everything with the content of another table, which must not be used afterwards. */
   takeOver(other: DedupTable, forgottenThrough: number): void {
     this.#store = other.#store
     this.#bytes = other.#bytes

@@ -26,7 +26,7 @@ export const STORED_OUTCOME_BYTES_MAX = CHUNK_BYTES - OUTCOME_HEADER_BYTES
 
 interface Chunk {
   readonly view: DataView
-  /** The rest was too small for the next outcome. */
+  /** Bytes in use. A chunk's tail stays unused if the next outcome does not fit. */
   used: number
 }
 
@@ -63,7 +63,7 @@ class OutcomeBytes {
     return this.#added(bytes)
   }
 
-  /** The same for one that is encoded. */
+  /** Like `add`, for an already encoded outcome. */
   addEncoded(bytes: Uint8Array): number {
     const { view, used } = this.#chunkFor(bytes.byteLength)
     new Uint8Array(view.buffer, used).set(bytes)
@@ -144,7 +144,7 @@ interface OutcomeList extends Iterable<RecordedOutcome> {
 }
 
 export interface EncodedOutcomes extends OutcomeList {
-  /** The same as bytes, which are not copied. */
+  /** The encoded outcomes, without copying. */
   encoded(): Iterable<EncodedOutcome>
 }
 

@@ -3,9 +3,8 @@
  * 5 to 12 µs per batch, and the data survives the process. After a power failure the file may be about half a minute
  * old, or corrupt, in which case it is ignored.
  *
- * Rejected: keeping the commit index in the record of term and vote. That costs nothing, but misses the last writes
- * before a crash, which are the ones that somebody has just seen. Writing in another thread takes 50 µs, and
- * milliseconds during other syncs.
+ * Rejected alternatives: storing the commit index with term and vote is free, but misses the last writes before a
+ * crash, which clients have just seen. Writing from another thread takes 50 µs, or milliseconds during other syncs.
  */
 import { closeSync, constants, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs'
 
@@ -15,13 +14,13 @@ import { decodeAppliedNote, encodeAppliedNote } from './codec.ts'
 import { storageFailed } from './errors.ts'
 
 export interface AppliedFile extends AppliedNote {
-  /** Ends all writing. Repeatable. */
+  /** Ends all writing. Idempotent. */
   close(): void
 }
 
 interface AppliedFileInit {
   readonly path: string
-  /** The note of another cluster is ignored: after a manual recovery, entries that were committed may no longer be. */
+  /** A record from another cluster is ignored: after a manual recovery, entries that were committed may no longer be. */
   readonly clusterId: string
 }
 
@@ -38,7 +37,7 @@ export function openAppliedFile({ path, clusterId }: AppliedFileInit): AppliedFi
   const descriptor = file
   const stored = attempt(() => readFileSync(descriptor))
   const left = readNote(stored, clusterId)
-  // A note of another length would leave its end behind the next one.
+  // Truncate an unusable record, or its tail would remain after a shorter new one.
   if (left === undefined) attempt(() => ftruncateSync(descriptor))
   return {
     left,

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Callback, CatchUpStore } from '../types.ts'
 import { decodeBatch, encodeBatch } from './segments/batch.ts'
 
-/** Left for the log and the databases, because a full disk stops the node. */
+/** Disk space reserved for the log and the databases, because a full disk stops the node. */
 const FREE_BYTES_MIN = 1024 ** 3
 
 export interface CatchUpFiles extends CatchUpStore {
@@ -12,7 +12,7 @@ export interface CatchUpFiles extends CatchUpStore {
   close(): Promise<void>
 }
 
-/** Removes what an earlier process has left. The directory is created when it is needed. */
+/** Removes files left by an earlier process. The directory is created when it is needed. */
 export async function openCatchUpFiles(
   directory: string,
   freeBytesMin = FREE_BYTES_MIN,

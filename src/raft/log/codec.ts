@@ -232,13 +232,13 @@ export function decodeIdentity(bytes: Uint8Array): NodeIdentity {
   })
 }
 
-/** A cluster bootstrap to which this node has consented or, on its initiator, to which the others have. */
+/** A cluster bootstrap that this node has agreed to, or has initiated with the others' agreement. */
 export interface FoundingRecord {
   /** The id of the future cluster. */
   readonly clusterId: string
   /** Peer id of the node that bootstraps the cluster. */
   readonly founder: string
-  /** `host:port` of the founder when it asked. Other nodes may know it by another address. */
+  /** `host:port` of that node at the time of its request. Other nodes may know it by another address. */
   readonly address: string
 }
 
@@ -264,7 +264,7 @@ export interface RecoveryRecord {
   readonly ancestors: readonly string[]
   /** The cluster's id since the last recovery. */
   readonly clusterId: string
-  /** False until the request for the recovery is put away. Until then, the same request means the same recovery. */
+  /** False until the recovery request is marked as done. Until then, the same request resumes this recovery. */
   readonly finished: boolean
 }
 

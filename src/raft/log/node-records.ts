@@ -135,7 +135,7 @@ export function readRecovery(store: OrderedStore): Promise<RecoveryRecord | unde
   return readRecord(store, recoveryKey(), decodeRecovery, corrupt('the last recovery'))
 }
 
-/** Records that the request for the recovery has been put away. From now on, the same request means a new recovery. */
+/** Marks the recovery as finished. From now on, an identical request starts a new recovery. */
 export function finishRecovery(store: OrderedStore, recovery: RecoveryRecord): Promise<void> {
   return store.batch([putRecord(recoveryKey(), encodeRecovery({ ...recovery, finished: true }))])
 }

@@ -17,7 +17,7 @@ export interface OpenDirectory<T extends LogDirectory> {
   readonly directory: T
   /** The data was converted from an older version, which can no longer open it. */
   readonly isConverted: boolean
-  /** Waits for operations in progress. Repeatable. */
+  /** Waits for operations in progress. Idempotent. */
   close(): Promise<void>
 }
 

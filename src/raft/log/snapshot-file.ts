@@ -253,7 +253,7 @@ export class OverwritingWriter {
   }
 }
 
-/** Runs of blocks that differ from the old bytes. Beyond the end of these, all blocks do. */
+/** Runs of blocks that differ from `old` or lie beyond its end. */
 function* differences(bytes: Uint8Array, old: Uint8Array): Generator<{ from: number; to: number }> {
   let from: number | undefined
   for (let at = 0; at < bytes.byteLength; at += BLOCK_BYTES) {
@@ -359,7 +359,7 @@ export class PartialFile implements TransferSink {
     }
   }
 
-  /** At most one step waits to be synced. */
+  /** Syncs after every `SYNC_STEP_BYTES`. */
   async append(chunk: Uint8Array): Promise<void> {
     await this.#file.writeFile(chunk) // continues where the last one ended, and retries short writes
     this.#unsyncedBytes += chunk.byteLength

@@ -79,7 +79,7 @@ class SnapshotDirectory implements Snapshots {
   readonly #maxBytes: number
   /** Name of the file that receives a transfer. */
   #receiving: string | undefined
-  /** The snapshot for which older ones were last dropped. */
+  /** The newest snapshot passed to `retain` or `reap`. */
   #retained: SnapshotMeta | undefined
   /**
    * Snapshots that have been read completely since they were stored, with their sizes. They need not be read again
@@ -211,7 +211,7 @@ class SnapshotDirectory implements Snapshots {
     })
   }
 
-  /** One at a time, because two would list the same file, and one of them would fail to delete it. */
+  /** Calls are serialized, because concurrent ones would race to delete the same file. */
   async reap(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): Promise<number> {
     if (snapshot.index >= (this.#retained?.index ?? 0)) this.#retained = snapshot
     const used = new Set(inUse.map(nameOf))
@@ -354,7 +354,10 @@ class SnapshotDirectory implements Snapshots {
   #inBackground(run: () => Promise<void>): void {
     this.#track(run()).catch((error: unknown) => {
       // This only costs disk space, and the next `retain` tries again.
-      this.#logger.warn({ dir: this.#dir, error: errorMessage(error) }, 'old snapshots could not be deleted')
+      this.#logger.warn(
+        { dir: this.#dir, error: errorMessage(error) },
+        'could not delete old snapshots; will retry after the next snapshot',
+      )
     })
   }
 

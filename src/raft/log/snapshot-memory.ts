@@ -60,7 +60,7 @@ class MemorySnapshots implements Snapshots {
   readonly #maxBytes: number
   #lifetime = new AbortController()
   #receiving = false
-  /** The snapshot for which older ones were last dropped. */
+  /** The newest snapshot passed to `retain` or `reap`. */
   #retained: SnapshotMeta | undefined
 
   constructor(

@@ -46,7 +46,7 @@ export interface ListedBlock {
 
 /** The blocks of an incoming snapshot that this node already has. For one caller, one call at a time. */
 export interface KnownBlocks {
-  /** The bytes of each listed block that is here, which have this digest. */
+  /** For each listed block, the local bytes with that digest, or undefined if there are none. */
   find(listed: readonly ListedBlock[]): Promise<readonly (Uint8Array | undefined)[]>
   end(): void
 }
@@ -121,7 +121,7 @@ interface ReceiveInit {
 export async function receiveTransfer(sink: TransferSink, init: ReceiveInit): Promise<void> {
   const { check, chunks, superseded, signal } = init
   let broken = false
-  const source = noticing(until(signal, chunks), () => {
+  const source = reportSourceErrors(until(signal, chunks), () => {
     broken = true
   })
   try {
@@ -147,7 +147,7 @@ export function supersedes(here: SnapshotMeta, partial: Pick<SnapshotMeta, 'inde
 }
 
 /** Passes the chunks on, and reports if their source throws, but not if their reader does. */
-async function* noticing(
+async function* reportSourceErrors(
   chunks: AsyncIterable<Uint8Array>,
   onThrow: () => void,
 ): AsyncGenerator<Uint8Array, void> {
@@ -171,7 +171,7 @@ export async function* until(
   try {
     for (;;) {
       signal.throwIfAborted()
-      // Not a race with one promise for all rounds, because that would hold on to every chunk until it settles.
+      // Racing against one long-lived abort promise would retain every chunk until that promise settles.
       const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
         interrupt = reject
         source.next().then(resolve, reject)

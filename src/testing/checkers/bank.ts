@@ -1,6 +1,6 @@
 /**
  * Checks transfers between accounts: money is neither created nor lost, no account is overdrawn, and acknowledged
- * transfers have happened. Reads return all balances at once. The order of transfers is left to the linearizability
+ * transfers have happened. Reads return all balances atomically. The order of transfers is left to the linearizability
  * checker. Only the final check needs a search, so this suits long runs.
  */
 import { boundsOf, type Change } from './bounds.ts'
@@ -217,7 +217,7 @@ function sumsOf(
   return sums
 }
 
-/** `-0` and `0` result in the same text. */
+/** `-0` and `0` result in the same string. */
 function keyOf(vector: readonly number[]): string {
   return vector.join()
 }

@@ -1,9 +1,9 @@
 /**
  * The input and the result of every checker. A history lists each operation with the time of its call, the time of its
- * answer, and its outcome. The checkers in this folder use nothing else, so they work for simulated clusters,
+ * response, and its outcome. The checkers in this folder use nothing else, so they work for simulated clusters,
  * in-process clusters and real processes alike.
  *
- * Times are numbers on one clock, virtual or real, in any unit. Two operations are ordered only if the answer
+ * Times are numbers on one clock, virtual or real, in any unit. Two operations are ordered only if the response
  * of one came strictly before the call of the other. Equal times count as overlapping, which can hide an
  * anomaly but never invents one.
  */

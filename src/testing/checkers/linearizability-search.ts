@@ -8,11 +8,11 @@
  * the candidates are the calls before that return.
  *
  * Operations with an unknown outcome have no return: they stay candidates forever, and need never be placed. Each would
- * double the work. Four rules limit that. They only drop an order if another one is still tried that is no longer and
- * has no more unknown operations:
- * - an answered operation that only reads and fits the state goes first, and nothing else is tried there;
+ * double the work. Four rules limit that. They prune an order only if the search still tries another that has
+ * at most as many operations, and at most as many unknown ones:
+ * - a completed operation that only reads and fits the state goes first, and nothing else is tried there;
  * - of unknown operations with equal inputs, the earliest goes first;
- * - a configuration is dropped if another one was seen with the same answered operations and state, and with
+ * - a configuration is dropped if another one was seen with the same completed operations and state, and with
  *   a subset of its unknown operations;
  * - an unknown operation must matter: if the operations since would have led to the same state without it,
  *   the branch is dropped.
@@ -26,7 +26,7 @@ export type SearchResult<Input, Output> =
       readonly found: false
       /** Whether every order was tried. If not, the budget ran out. */
       readonly exhausted: boolean
-      /** The largest number of answered operations, counted in order of return, that could be placed together. */
+      /** The largest number of completed operations, counted in order of return, that could be placed together. */
       readonly placeable: number
     }
   | {
@@ -39,7 +39,7 @@ export type SearchResult<Input, Output> =
 interface Item<Input, Output> {
   readonly operation: Operation<Input, Output>
   readonly output: Output | undefined
-  /** Position among the answered operations by time of return. -1 if unknown. */
+  /** Position among the completed operations by time of return. -1 if unknown. */
   readonly rank: number
   /** The bit that represents an unknown operation in a set. */
   readonly bit: bigint
@@ -70,7 +70,7 @@ interface Known<State, Input, Output> {
 interface Move<State, Input, Output> {
   readonly call: Entry<Input, Output>
   readonly state: Known<State, Input, Output>
-  /** The state without the last unknown operation. Undefined once that has mattered. */
+  /** The state without the last unknown operation. Undefined once that operation has proved necessary. */
   readonly without: Known<State, Input, Output> | undefined
   /** Whether no alternatives need to be tried. */
   readonly isForced: boolean
@@ -79,7 +79,7 @@ interface Move<State, Input, Output> {
 interface Configuration<State, Input, Output> {
   readonly state: Known<State, Input, Output>
   readonly without: Known<State, Input, Output> | undefined
-  /** All answered operations of a lower rank are placed. */
+  /** All completed operations of a lower rank are placed. */
   readonly target: number
   /** Placed ranks above the target, ascending. */
   readonly ahead: readonly number[]
@@ -102,25 +102,25 @@ type Untried<State, Input, Output> = Omit<
 export interface SearchOptions {
   /** The most steps of the model before giving up. */
   readonly stepsMax: number
-  /** Approximate limit for the remembered bytes before giving up. */
+  /** Approximate memory limit in bytes before giving up. */
   readonly bytesMax: number
   /** Stop as soon as all operations below this rank are placed, and return the order. */
   readonly stopAt?: number
 }
 
-/** The size of a map entry besides its text. */
-const BYTES_PER_MEMORY = 60
+/** The size of a map entry besides its key string. */
+const MAP_ENTRY_BYTES = 60
 
 export class LinearizationSearch<State extends object | Value, Input, Output> {
   readonly #model: Model<State, Input, Output>
   readonly #head: Link<Input, Output> = { next: undefined }
   readonly #returns = new Map<Item<Input, Output>, Entry<Input, Output>>()
-  readonly #answered: number
+  readonly #completed: number
   readonly #stepsMax: number
   readonly #bytesMax: number
   readonly #stopAt: number
   readonly #states = new Map<string, Known<State, Input, Output>>()
-  /** By answered operations and state: the sets of unknown operations seen with them. */
+  /** By completed operations and state: the sets of unknown operations seen with them. */
   readonly #seen = new Map<string, bigint[]>()
   #steps = 0
   #bytes = 0
@@ -134,15 +134,15 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     this.#stepsMax = options.stepsMax
     this.#bytesMax = options.bytesMax
     const items = itemsOf(model, operations)
-    this.#answered = items.filter(({ rank }) => rank !== -1).length
-    this.#stopAt = options.stopAt ?? this.#answered
+    this.#completed = items.filter(({ rank }) => rank !== -1).length
+    this.#stopAt = options.stopAt ?? this.#completed
     this.#link(items)
   }
 
   run(): SearchResult<Input, Output> {
     const path: Configuration<State, Input, Output>[] = []
     const enter = (made: Untried<State, Input, Output>): void => {
-      const moves = this.#answeredMoves(made)
+      const moves = this.#completedMoves(made)
       path.push({ ...made, moves, movesTried: 0, unknownsLeft: !moves.some(({ isForced }) => isForced) })
     }
     let placeable = 0
@@ -151,7 +151,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     for (let current = path.at(-1); current !== undefined; current = path.at(-1)) {
       placeable = Math.max(placeable, current.target)
       if (current.target >= this.#stopAt) {
-        return this.#stopAt === this.#answered ? { found: true } : this.#describe(path, current)
+        return this.#stopAt === this.#completed ? { found: true } : this.#describe(path, current)
       }
       if (this.#steps > this.#stepsMax || this.#bytes > this.#bytesMax)
         return { found: false, exhausted: false, placeable }
@@ -172,7 +172,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
       const unknownPlaced = current.unknownPlaced | call.item.bit
       if (this.#seenBefore(`${target}:${ahead.join()}:${state.number}`, unknownPlaced)) continue
       this.#takeOut(call)
-      if (!this.#hasHope(state.state)) {
+      if (!this.#isViable(state.state)) {
         this.#putBack(call)
         continue
       }
@@ -181,7 +181,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     return { found: false, exhausted: true, placeable }
   }
 
-  #answeredMoves(from: Untried<State, Input, Output>): Move<State, Input, Output>[] {
+  #completedMoves(from: Untried<State, Input, Output>): Move<State, Input, Output>[] {
     const moves: Move<State, Input, Output>[] = []
     for (let entry = this.#head.next; entry?.isCall; entry = entry.next) {
       if (entry.item.rank === -1) continue
@@ -220,8 +220,8 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     return { call, state: next, without: nextWithout, isForced }
   }
 
-  /** Whether every pending answered operation can still become possible. */
-  #hasHope(state: State): boolean {
+  /** Whether the model may still allow every completed operation that is a candidate. */
+  #isViable(state: State): boolean {
     if (this.#model.mayFollow === undefined) return true
     for (let entry = this.#head.next; entry?.isCall; entry = entry.next) {
       const { operation, output } = entry.item
@@ -239,7 +239,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     const next = this.#model.step(from.state, item.operation.input, item.output)
     const known = next === undefined ? undefined : this.#known(next)
     from.after.set(item, known)
-    this.#bytes += BYTES_PER_MEMORY
+    this.#bytes += MAP_ENTRY_BYTES
     return known
   }
 
@@ -249,12 +249,12 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     if (old !== undefined) return old
     const known = { state, key, number: this.#states.size, after: new Map() }
     this.#states.set(key, known)
-    this.#bytes += key.length + BYTES_PER_MEMORY
+    this.#bytes += key.length + MAP_ENTRY_BYTES
     return known
   }
 
   #seenBefore(key: string, unknownPlaced: bigint): boolean {
-    this.#bytes += key.length + BYTES_PER_MEMORY
+    this.#bytes += key.length + MAP_ENTRY_BYTES
     const sets = this.#seen.get(key)
     if (sets === undefined) {
       this.#seen.set(key, [unknownPlaced])

@@ -17,18 +17,18 @@ export interface NotLinearizable extends Anomaly {
   /** The part, as named by the model's `partition`. Undefined for the whole object. */
   readonly part: string | undefined
   /**
-   * The longest linearizable prefix, in a valid order: everything answered before `blocked`, and other operations that
-   * had to be placed. After none of its orders can `blocked` follow.
+   * The longest linearizable prefix, in a valid order: everything completed before `blocked`, and other operations that
+   * had to be placed. No order of the prefix allows `blocked` next.
    */
   readonly prefix: readonly AnyOperation[]
   /** The model's key of the state after the prefix. */
   readonly state: string
   /**
-   * The first operation, by time of answer, that cannot be placed, or only in a way that rules out an answered
+   * The first operation, by completion time, that cannot be placed, or only in a way that rules out a completed
    * operation of `pending`.
    */
   readonly blocked: AnyOperation
-  /** The operations that overlap with it and are not placed. They do not help. */
+  /** Unplaced operations that overlap with `blocked`. Placing them first does not help. */
   readonly pending: readonly AnyOperation[]
 }
 

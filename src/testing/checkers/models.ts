@@ -1,5 +1,5 @@
 /**
- * Models that answer like a single copy of each object. They are pure: they never change a state, and the same state,
+ * Sequential specifications of the checked objects. They are pure: they never change a state, and the same state,
  * input and output always lead to the same state.
  */
 
@@ -151,7 +151,7 @@ function holdsExactly(state: ReadonlySet<string>, output: SetOutput): boolean {
   return isSubset(state, output)
 }
 
-/** With as many elements in the output as in the state, this also makes them equal. */
+/** If both have the same size, a subset is also equal. */
 function isSubset(state: ReadonlySet<string>, output: readonly string[]): boolean {
   const elements = new Set(output)
   return [...state].every((element) => elements.has(element))

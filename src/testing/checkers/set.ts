@@ -41,7 +41,10 @@ export function checkSet(history: History<SetInput, SetOutput>): CheckResult<Set
     if (additions.has(element)) throw new TypeError(`${element} is added more than once`)
     additions.set(element, operation)
   }
-  const anomalies = [...reads.flatMap((read) => strangers(read, additions)), ...missing(reads, additions)]
+  const anomalies = [
+    ...reads.flatMap((read) => unexpectedElements(read, additions)),
+    ...missing(reads, additions),
+  ]
   const lastRead = reads.at(-1)
   const unread = [...additions.values()].filter(
     (addition) => isOk(addition) && !(lastRead && precedes(addition, lastRead)),
@@ -51,7 +54,7 @@ export function checkSet(history: History<SetInput, SetOutput>): CheckResult<Set
 }
 
 /** Elements that the read should not have returned. */
-function strangers(read: Read, additions: ReadonlyMap<string, AnyOperation>): SetAnomaly[] {
+function unexpectedElements(read: Read, additions: ReadonlyMap<string, AnyOperation>): SetAnomaly[] {
   const seen = new Set<string>()
   return read.output.flatMap((element): SetAnomaly[] => {
     const addition = additions.get(element)

@@ -8,7 +8,7 @@ import type { CallHead } from './caller.ts'
 import { FrameStream, type FrameStreamComponents } from './frame-stream.ts'
 import { IncomingMessage, OutgoingMessage, OutgoingStream, TurnSender } from './messages.ts'
 
-/** The most bytes of refusals that a peer may leave unread. */
+/** The most bytes of error responses that a peer may leave unread. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
 /** Callers of all versions ignore a frame for a call that does not exist, but count its bytes as a sign of life. */
@@ -62,9 +62,9 @@ export interface AnswererInit {
   readonly other?: OtherAnswerer
 }
 
-/** It sends its frames with `Answerer.send`. */
+/** A second server for calls on the same stream. It sends its frames with `Answerer.send`. */
 export interface OtherAnswerer {
-  /** Whether this call is for it. It also gets all frames of calls that are not known here. */
+  /** Whether the other thread serves this call. It also gets all frames of calls that are unknown here. */
   answers(call: number, request: RpcRequest): boolean
   receive(frame: Uint8Array): void
   /** Called when everything has been passed to the connection. */
@@ -78,7 +78,7 @@ interface Call {
   readonly request: IncomingMessage
   readonly requestBytes: number
   readonly abort: AbortController
-  /** The handler is running. The call counts until it has finished, answered or not. */
+  /** The handler is running. The call counts until it has finished, even if it was cancelled. */
   running: boolean
   response: OutgoingMessage | undefined
   responseBytes: number
@@ -126,7 +126,7 @@ export class Answerer {
     return this.#stream.bytesSent
   }
 
-  /** How long the caller has neither sent nor read anything, as far as earlier calls of this have shown. */
+  /** How long the caller has neither sent nor read anything. Activity is only sampled when this method is called. */
   silentMs(): number {
     const nowMs = performance.now()
     const bytes = this.bytesSent + this.#stream.bytesReceived
@@ -135,8 +135,9 @@ export class Answerer {
   }
 
   /**
-   * Call this regularly. Tells the caller that a long request is arriving: buffers hide that from it, and its pings wait
-   * behind the request. Complete requests do not count, or a node that no longer handles any would seem alive.
+   * Call this regularly. Sends a keepalive while a long request is arriving, because buffers hide the progress from the
+   * caller, and its pings queue behind the request. Complete requests trigger none, or a node that has stopped handling
+   * them would seem alive.
    */
   reportProgress(): void {
     const { bytesReceived, queuedBytes, isWithinFrame } = this.#stream
@@ -145,7 +146,7 @@ export class Answerer {
     this.#reportedBytes = bytesReceived
   }
 
-  /** Sends a frame of the other answerer. Returns false if that should wait for `onDrained`. */
+  /** Sends a frame of the other answerer. Returns false if the sender should wait for `onDrained`. */
   send(frame: Uint8Array): boolean {
     this.#stream.send(frame)
     return this.#stream.queuedBytes < RPC_PART_BYTES
@@ -196,7 +197,7 @@ export class Answerer {
       const sizeBytes = checkInteger(frame.request.sizeBytes, 'request size')
       this.#begin(id, { method, sizeBytes, namespace, timeoutMs, requestId, caller: undefined }, data)
     } else if (frame.requestPart !== undefined) {
-      // The rest of a rejected call that was already on its way.
+      // Parts of a rejected call may still be in flight. They are ignored.
       if (call !== undefined) this.#take(call, frame.requestPart)
     } else if (frame.cancel !== undefined) {
       if (call !== undefined) this.#end(call, new Error('the caller cancelled'))
@@ -286,7 +287,7 @@ export class Answerer {
     this.#end(call, undefined)
   }
 
-  /** Forgets a call. With a reason, its caller has left, and the handler is aborted. */
+  /** Removes a call. With a reason, its caller has left, and the handler is aborted. */
   #end(call: Call, reason: Error | undefined): void {
     if (!this.#calls.delete(call.id)) return
     if (reason !== undefined) call.abort.abort(reason)

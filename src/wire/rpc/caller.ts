@@ -56,7 +56,7 @@ interface Call {
   sent: boolean
   response: IncomingMessage | undefined
   chunks: ReceivedStream | undefined
-  /** Answers the caller with a response, a stream or an error. */
+  /** Settles the caller's promise with a response, a stream or an error. */
   readonly settle: (result: unknown) => void
   /** Stops listening to the caller's signal. */
   readonly release: () => void
@@ -197,7 +197,7 @@ export class RpcCaller {
     }
   }
 
-  /** If the greeting fails, the other side answers every call with the same error. */
+  /** If the greeting fails, the other side fails every call with the same error. */
   #greet(sender: TurnSender): void {
     const greeting = this.#init.greeting?.()
     if (greeting === undefined) return
@@ -221,7 +221,7 @@ export class RpcCaller {
     if (this.#session === undefined && !this.#opening && this.#calls.size === 0) this.#init.onIdle?.()
   }
 
-  /** Forgets a call. Passes the result to its caller, or the error to the reader of its stream. */
+  /** Removes a call. Passes the result to its caller, or the error to the reader of its stream. */
   #end(call: Call, result: unknown): void {
     if (!this.#calls.delete(call.id)) return
     call.release()
@@ -234,7 +234,7 @@ export class RpcCaller {
     return this.#calls.delete(call.id)
   }
 
-  /** Removes an abandoned call from the stream, and informs the other side if that knows the call. */
+  /** Removes an abandoned call from the stream, and informs the other side if any of it was sent. */
   #cancel(call: Call): void {
     const session = this.#session
     if (session === undefined) return
@@ -350,7 +350,7 @@ function lost(call: Call, why: string): DebrosError {
 }
 
 function timedOut(method: string, call: Call, timeoutMs: number, isOpen: boolean): DebrosError {
-  // On an open stream, it waited behind other calls. The cause tells that from a peer that is down.
+  // On an open stream, an unsent request was queued behind other calls. `cause` distinguishes that from a dead peer.
   const cause = isOpen ? callTimeout(timeoutMs, 'not-applied') : undefined
   if (!call.sent) return unreachable(`not within ${timeoutMs} ms`, cause)
   const message = `${method} was not answered within ${timeoutMs} ms`

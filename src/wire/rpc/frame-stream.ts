@@ -133,7 +133,7 @@ export class FrameStream {
     this.#scheduleWrite()
   }
 
-  /** Resets the stream, which the other side notices at once. */
+  /** Resets the stream, which the other side notices immediately. */
   abort(reason: Error): void {
     if (this.#closed) return
     this.#finish(reason)
@@ -206,7 +206,7 @@ export class FrameStream {
       this.#writing = true
       try {
         this.#stream.send(this.#takeBytes())
-        // The rest in another microtask, or the connection would join the writes again.
+        // Send the rest in another microtask, or the connection would coalesce the writes again.
         if (this.#queuedBytes > 0) this.#scheduleWrite()
       } catch (error) {
         this.abort(toError(error))
@@ -219,7 +219,7 @@ export class FrameStream {
     this.#onDrained?.()
   }
 
-  /** The next bytes of the queue together, so that each write is encrypted once, instead of each frame. */
+  /** Takes the next bytes of the queue as one write, so that encryption runs per write instead of per frame. */
   #takeBytes(): Uint8Array | Uint8ArrayList {
     const number = Math.floor(performance.now() / 1_000)
     if (number !== this.#second.number) this.#second = { number, bytesBefore: this.#bytesSent }
@@ -241,7 +241,7 @@ export class FrameStream {
     this.#queue.splice(0, isSplit ? pieces.length - 1 : pieces.length)
     this.#queuedBytes -= length
     this.#bytesSent += length
-    // Whoever encrypts them puts them together anyway. Only for small ones, a list costs more than another copy.
+    // Encryption concatenates the pieces anyway. Copy only small writes, for which a list costs more than the copy.
     return length < COPIED_BYTES ? concat(pieces, length) : new Uint8ArrayList(...pieces)
   }
 

@@ -66,7 +66,7 @@ const TAGS = {
   streamPart: (8 << 3) | 2,
 }
 
-/** A frame in pieces. Its data is the last one, as it is. */
+/** Encodes a message's first frame as pieces. Large data is the last piece, and is not copied. */
 function beginningOf(call: number, head: MessageHead, data: Uint8Array): readonly Uint8Array[] {
   if (data.length < COPIED_BYTES) {
     if ('request' in head) return [RpcFrame.encode({ call, request: { ...head.request, data } })]
@@ -122,7 +122,7 @@ export class TurnSender {
 export class IncomingMessage {
   readonly #sizeBytes: number
   /** The data so far, if it did not arrive in one part. The parts are copied, because each may be a single byte. */
-  #begun: Uint8Array | undefined
+  #partial: Uint8Array | undefined
   #receivedBytes = 0
 
   constructor(sizeBytes: number) {
@@ -142,9 +142,9 @@ export class IncomingMessage {
     if (data.length === this.#sizeBytes) return data
     // Each part must contain data, or the message might never end.
     if (data.length === 0) throw malformed('an empty part')
-    this.#begun ??= new Uint8Array(this.#sizeBytes)
-    this.#begun.set(data, at)
-    return this.#receivedBytes === this.#sizeBytes ? this.#begun : undefined
+    this.#partial ??= new Uint8Array(this.#sizeBytes)
+    this.#partial.set(data, at)
+    return this.#receivedBytes === this.#sizeBytes ? this.#partial : undefined
   }
 }
 

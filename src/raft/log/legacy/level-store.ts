@@ -37,11 +37,11 @@ export interface LevelDatabase {
 }
 
 export interface LevelStore extends OrderedStore {
-  /** Rejects with `DATA_DIR_IN_USE` or `DATA_DIR_UNREADABLE`. Repeatable. */
+  /** Rejects with `DATA_DIR_IN_USE` or `DATA_DIR_UNREADABLE`. Idempotent. */
   open(): Promise<void>
   /** Frees the disk space of deleted records, if possible. */
   reclaim(): Promise<void>
-  /** Waits for operations in progress. Repeatable. */
+  /** Waits for operations in progress. Idempotent. */
   close(): Promise<void>
 }
 

@@ -38,7 +38,7 @@ export interface LogBatch {
   /** Undefined if it is the same as before. */
   readonly snapshot: SnapshotMeta | undefined
   readonly writesBefore: number
-  /** They replace the log's entries from the first one's index on. */
+  /** These entries replace the stored ones from the first one's index on. */
   readonly entries: readonly Entry[]
 }
 

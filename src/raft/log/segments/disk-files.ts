@@ -25,11 +25,11 @@ declare const WebAssembly: {
 }
 
 /**
- * Linux (6.18) keeps what was written at once as one unit in its cache. It later treats all of it as changed when a part is
- * overwritten. So zeros bypass the cache. Where the file system does not support that, they are written in pieces of the
- * size that the log's writes will have, which costs as much as these writes.
+ * Linux (6.18) caches a large write as one unit, and marks all of it dirty when any part is overwritten. So files are
+ * zero-filled with O_DIRECT. Where that is unsupported, zeros are written in pieces the size of the log's writes,
+ * which costs as much as those writes.
  *
- * To bypass the cache, memory must be aligned. A page of WebAssembly is: 64 KiB.
+ * O_DIRECT needs aligned memory, which a WebAssembly page (64 KiB) provides.
  */
 let zeros: Uint8Array | undefined
 function alignedZeros(): Uint8Array {
@@ -64,7 +64,7 @@ class DiskFiles implements LogFiles {
 
   create(name: string, size: number, writeBytes: number): Promise<LogFile> {
     return this.#run(`make ${name} in`, async () => {
-      if (!(await this.#fillPastCache(name, size))) {
+      if (!(await this.#fillDirect(name, size))) {
         const blocks = Math.max(1, Math.floor(writeBytes / BLOCK_BYTES))
         const piece = alignedZeros().subarray(0, blocks * BLOCK_BYTES)
         await this.#writeNew(name, (file) => this.#fill(file, size, piece))
@@ -73,8 +73,8 @@ class DiskFiles implements LogFiles {
     })
   }
 
-  /** Returns false if the file system does not support it. */
-  async #fillPastCache(name: string, size: number): Promise<boolean> {
+  /** Zero-fills a new file with O_DIRECT. Returns false if the file system does not support that. */
+  async #fillDirect(name: string, size: number): Promise<boolean> {
     if (process.platform !== 'linux' || size % BLOCK_BYTES !== 0) return false
     try {
       await this.#writeNew(
@@ -235,7 +235,7 @@ class DiskFile implements LogFile {
   }
 
   async #close(): Promise<void> {
-    // The system may give the descriptor to another file at once.
+    // Finish the write first, because the OS may reuse a closed descriptor immediately.
     await this.#writing
     await this.#handle.close().finally(this.#onClose)
   }

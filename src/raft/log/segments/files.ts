@@ -1,15 +1,14 @@
 /**
- * The files of a log: their names, and the interface that it needs of a file system. That is so small that tests and
- * the simulator can provide it on a disk that fails. After an error, it is unknown what was written, and the caller
- * must not write again.
+ * The log's file names and file system interface. The interface is small, so that tests and the simulator can implement
+ * it with a faulty disk. After an error, it is unknown what was written, and the caller must not write again.
  */
 
 import { assert } from '../../../base/index.ts'
 import type { Callback } from '../../types.ts'
 
-/** A disk writes this much completely or not at all. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512
-/** Writes start and end at multiples of this, like those of the file system, which then need not read anything first. */
+/** Writes are aligned to file system blocks, which avoids a read-modify-write. */
 export const BLOCK_BYTES = 4096
 
 /** A file of a fixed size. There is one write at a time. */
@@ -19,7 +18,7 @@ export interface LogFile {
   write(position: number, bytes: Uint8Array, done: Callback): void
   /** Fills `target`, which lies within the file. */
   read(position: number, target: Uint8Array): Promise<void>
-  /** Writes to disk what a killed process has left in the system's cache. What is read afterwards is durable. */
+  /** Flushes data that a killed process left in the page cache, so that later reads return only durable data. */
   sync(): Promise<void>
   close(): Promise<void>
 }
@@ -41,7 +40,7 @@ export interface LogFiles {
   rename(from: string, to: string): Promise<void>
   /** Removes files in this order. Missing ones are ignored. */
   remove(names: readonly string[]): Promise<void>
-  /** Waits for operations in progress. Later ones fail. Repeatable. */
+  /** Waits for operations in progress. Later ones fail. Idempotent. */
   close(): Promise<void>
 }
 
@@ -51,7 +50,7 @@ export async function readWhole(file: LogFile): Promise<Uint8Array> {
   return bytes
 }
 
-/** Ending of a file's name while it is being made. */
+/** Suffix of a file that is still being created. */
 export const TEMPORARY_ENDING = '.new'
 
 /** A directory can hold several logs: of other groups, or new versions of the same log. */

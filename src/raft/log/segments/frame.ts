@@ -122,7 +122,7 @@ const MEMORY_BYTES = 64 * 1024
 export class ContentMemory {
   #free: Uint8Array = new Uint8Array(0)
 
-  /** Contains old data, so the caller must overwrite it completely. */
+  /** Returns uninitialized memory, which the caller must overwrite completely. */
   take(bytes: number): Uint8Array {
     if (bytes > MEMORY_BYTES / 4) return allocate(bytes)
     if (bytes > this.#free.byteLength) this.#free = allocate(MEMORY_BYTES)
@@ -197,8 +197,8 @@ function gather(file: Uint8Array, position: number, content: Uint8Array): Uint8A
 }
 
 /**
- * Determines why there is no complete frame. Only what an interrupted write can have left behind counts as torn.
- * Treating anything else like that would cut off entries that others rely on (Protocol-Aware Recovery, FAST '18).
+ * Classifies an incomplete frame. It counts as torn only if an interrupted write can explain it. Treating corruption as
+ * a torn write would truncate acknowledged entries (Protocol-Aware Recovery, FAST '18).
  */
 function judge(file: Uint8Array, view: DataView, position: number, name: FrameName): FoundFrame {
   if (isOf(view, position, name) && lengthAt(view, position, name) === undefined) {

@@ -31,7 +31,7 @@ export class SegmentFiles {
   #next: OpenSegment | undefined
   /** Never rejects. */
   #work: Promise<void> | undefined
-  /** The last background work failed. It starts again after a write has got the file it needed. */
+  /** The last background maintenance failed. It resumes once `next` has succeeded. */
   #failed = false
   #retiredThrough = 0
 

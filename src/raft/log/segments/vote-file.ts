@@ -3,7 +3,7 @@
  * term or vote change or the log continues in another file. It also identifies the log write that it belongs to, so
  * that the loss of this write is noticed.
  *
- * Two places are written alternately, so that an interrupted write leaves the previous copy intact.
+ * Two slots are written alternately, so that an interrupted write leaves the previous copy intact.
  */
 import { viewOf } from '../../../base/index.ts'
 import type { HardState } from '../../core/types.ts'
@@ -15,7 +15,7 @@ import { findFrame, sealFrame, writeAt } from './frame.ts'
 /** No file of the log reaches this number. */
 const FILE_NUMBER = 0xffff_ffff
 
-export interface Noted {
+export interface VoteRecord {
   readonly hardState: HardState | undefined
   /** The log write that it belongs to: the numbers of the file and of the write. */
   readonly segment: number
@@ -24,7 +24,7 @@ export interface Noted {
 
 export interface ReadVote {
   readonly exists: boolean
-  readonly newest: Noted | undefined
+  readonly newest: VoteRecord | undefined
   /** False if a copy is corrupt or missing, so that the newest one may be lost. */
   readonly whole: boolean
 }
@@ -48,13 +48,13 @@ export class VoteFile {
     this.#file = file
     await file.sync()
     const bytes = await readWhole(file)
-    let newest: Noted | undefined
+    let newest: VoteRecord | undefined
     let whole = true
     for (const place of [0, BLOCK_BYTES]) {
       const write = writeAt(bytes, place)
       const found = findFrame(bytes, place, { log: this.#log, file: FILE_NUMBER, write })
       if (found.kind === 'whole') {
-        if (write > this.#writes) newest = decodeNoted(found.content)
+        if (write > this.#writes) newest = decodeVoteRecord(found.content)
         this.#writes = Math.max(this.#writes, write)
       } else if (bytes.subarray(place, place + BLOCK_BYTES).some((byte) => byte !== 0)) {
         whole = false
@@ -63,7 +63,7 @@ export class VoteFile {
     return { exists: true, newest, whole: whole && newest !== undefined }
   }
 
-  write(noted: Noted, done: Callback): void {
+  write(noted: VoteRecord, done: Callback): void {
     if (this.#file !== undefined) {
       this.#write(this.#file, noted, done)
       return
@@ -81,23 +81,23 @@ export class VoteFile {
     await this.#file?.close()
   }
 
-  #write(file: LogFile, noted: Noted, done: Callback): void {
+  #write(file: LogFile, noted: VoteRecord, done: Callback): void {
     this.#writes++
     const place = (this.#writes % 2) * BLOCK_BYTES
     const name = { log: this.#log, file: FILE_NUMBER, write: this.#writes }
-    file.write(place, sealFrame(encodeNoted(noted), name, place), done)
+    file.write(place, sealFrame(encodeVoteRecord(noted), name, place), done)
   }
 }
 
 /** The numbers of file and write, 4 bytes each, then term and vote as a record (see codec.ts). */
-function encodeNoted({ hardState, segment, write }: Noted): Uint8Array[] {
+function encodeVoteRecord({ hardState, segment, write }: VoteRecord): Uint8Array[] {
   const head = new Uint8Array(8)
   viewOf(head).setUint32(0, segment)
   viewOf(head).setUint32(4, write)
   return [head, encodeLogState({ hardState, lastIndex: 0 })]
 }
 
-function decodeNoted(bytes: Uint8Array): Noted {
+function decodeVoteRecord(bytes: Uint8Array): VoteRecord {
   const view = viewOf(bytes)
   const { hardState } = decodeLogState(bytes.subarray(8))
   return { hardState, segment: view.getUint32(0), write: view.getUint32(4) }

@@ -43,7 +43,7 @@ export function withNativeCipher(noise: ConnectionEncrypter): ConnectionEncrypte
  * Noise's cipher, implemented with Node.js. Noise passes the key as bytes, which Node.js would convert to a key object
  * for every record. That takes several times as long as encrypting a small record.
  *
- * Replaced if Noise keeps a key object for each of its keys.
+ * Remove this once Noise keeps a key object for each of its keys.
  */
 function nativeCipher(crypto: Cipher, node: typeof NodeCrypto): Cipher {
   const keys = new WeakMap<Uint8Array, NodeCrypto.KeyObject>()
@@ -62,7 +62,7 @@ function nativeCipher(crypto: Cipher, node: typeof NodeCrypto): Cipher {
       if (ad.length > 0) cipher.setAAD(ad, { plaintextLength: plaintext.byteLength })
       const encrypted = cipher.update(plaintext.subarray())
       cipher.final()
-      // They are copied once, when all of it is written. Noise has another version of this class, and accepts ours.
+      // A list avoids a copy until the write. Noise has another version of this class, but accepts ours.
       return new Uint8ArrayList(encrypted, cipher.getAuthTag()) as unknown as ReturnType<Cipher['encrypt']>
     },
     decrypt(ciphertext, nonce, ad, key, into) {
@@ -96,7 +96,7 @@ interface NoiseStream {
  * another record after the last one and learns from an exception that there is none, once for every piece of data that
  * arrives. That takes longer than decrypting a small record.
  *
- * Replaced if `LengthPrefixedDecoder` of `@libp2p/utils` checks the length of its buffer first.
+ * Remove this once `LengthPrefixedDecoder` of `@libp2p/utils` checks the length of its buffer first.
  */
 export function readingCheaply(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   const secureInbound = encrypter.secureInbound.bind(encrypter)
@@ -134,7 +134,7 @@ function lookBeforeReading({ decoder }: NoiseStream): void {
   }
 }
 
-/** Noise passes each record through several lists of buffers. A single one needs none. Optional, like the above. */
+/** Bypasses Noise's buffer lists for records in a single buffer. No effect if Noise's internals change. */
 function skipLists(stream: NoiseStream): void {
   const { encrypt: seal, decrypt: open } = stream.handshake ?? {}
   const [encrypt, decrypt] = [stream.encrypt?.bind(stream), stream.decrypt?.bind(stream)]

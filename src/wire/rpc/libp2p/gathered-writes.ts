@@ -3,18 +3,18 @@
  * record, a record for each yamux frame, and for each frame received, a frame that grants the sender new
  * credit. Each of them is a system call here, and a packet and a wakeup at the other end.
  *
- * So all data that a connection gets in one turn of the event loop is encrypted and written at once. A little
- * credit causes no write: it is sent with the next data, whenever that comes.
+ * So all data that a connection gets in one turn of the event loop is encrypted and written together. Small window
+ * updates cause no write: they are piggybacked on the next data.
  *
- * This only replaces public methods of libp2p's streams. It would go if `@libp2p/tcp` corked its sockets until the end of
- * a turn, and yamux sent credit with the next data.
+ * This only overrides public methods of libp2p's streams. Remove it once `@libp2p/tcp` corks its sockets until the end
+ * of a turn, and yamux piggybacks window updates.
  */
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { toError } from '../../../base/index.ts'
 import { takeShortcuts } from './shortcuts.ts'
 
-/** More than this is written within the turn, so that the waiting data is limited. */
+/** This much buffered data is flushed immediately, which bounds the buffer. */
 const GATHERED_BYTES_MAX = 64 * 1024
 
 /**

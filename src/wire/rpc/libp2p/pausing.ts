@@ -1,7 +1,7 @@
 /**
- * Makes the sender of a stream wait. libp2p's own methods throw if the stream is being closed.
+ * Applies backpressure to a stream. libp2p's own methods throw if the stream is being closed.
  *
- * Replaced if `resume` of `AbstractMessageStream` (`@libp2p/utils`) notices a pause that begins during it.
+ * Remove this once `resume` of `AbstractMessageStream` (`@libp2p/utils`) notices a pause that begins during it.
  */
 import type { Stream } from '@libp2p/interface'
 
@@ -9,8 +9,8 @@ import type { Stream } from '@libp2p/interface'
 const PAUSING = new WeakSet<Stream>()
 
 /**
- * Not at once, because this may be called while `resume` delivers what has waited. Yamux would grant credit again after that,
- * until the stream is reset for the size of its buffer.
+ * Pauses in a microtask, because this may be called while `resume` delivers buffered data. Yamux would then keep
+ * granting credit, until the read buffer overflows and the stream is reset.
  */
 export function pauseReading(stream: Stream): void {
   PAUSING.add(stream)

@@ -4,7 +4,7 @@
  * small message costs far more than its encryption. If nothing is waiting and there is one listener, this simply calls
  * it. In every other case, such as a paused or full stream, libp2p's own path is used.
  *
- * Replaced if `AbstractMessageStream` of `@libp2p/utils` skips its buffers while they are empty, and if yamux's
+ * Remove this once `AbstractMessageStream` of `@libp2p/utils` skips its buffers while they are empty, and yamux's
  * streams grant credit only after a part of the window has been used.
  */
 import type { MessageStream } from '@libp2p/interface'
@@ -22,8 +22,8 @@ type Public =
   | ('readStatus' | 'writeStatus' | 'remoteWriteStatus' | 'writableNeedsDrain' | 'maxMessageSize')
   | ('onData' | 'sendData' | 'send' | 'abort')
 
-/** A stream with what is only meant for libp2p's own classes. */
-interface Inside extends Pick<AbstractMessageStream, Public> {
+/** A libp2p stream, including its private members. */
+interface Internals extends Pick<AbstractMessageStream, Public> {
   readonly readBuffer: Uint8ArrayList
   readonly writeBuffer: Uint8ArrayList
   sendingData: boolean
@@ -42,14 +42,14 @@ interface Inside extends Pick<AbstractMessageStream, Public> {
 
 /** If a later version of libp2p has a different structure, this has no effect except that it is slower. */
 export function takeShortcuts(stream: MessageStream): void {
-  const inside = stream as unknown as Inside
+  const inside = stream as unknown as Internals
   if (!isKnown(inside)) return
   grantRarely(stream)
   receiveDirectly(inside)
   sendDirectly(inside)
 }
 
-function isKnown(stream: Inside): boolean {
+function isKnown(stream: Internals): boolean {
   const { onData, sendData, send, abort, listenerCount } = stream
   const { readStatus, writeStatus, remoteWriteStatus, sendingData, writableNeedsDrain } = stream
   return (
@@ -61,11 +61,11 @@ function isKnown(stream: Inside): boolean {
 }
 
 /**
- * Yamux grants new credit for each piece of data. As long as the amount is well below the smallest window (64 KiB), no
- * sender has to wait for it.
+ * Batches window updates, which yamux would send for each piece of data. The withheld credit stays well below the
+ * smallest window (64 KiB), so no sender stalls.
  */
 export function grantRarely(ofYamux: MessageStream): void {
-  const stream = ofYamux as unknown as Inside
+  const stream = ofYamux as unknown as Internals
   const grant = stream.sendWindowUpdate?.bind(stream)
   const numbers = [stream.state, stream.recvWindow, stream.recvWindowCapacity]
   if (grant === undefined || !numbers.every(Number.isSafeInteger)) return
@@ -75,7 +75,7 @@ export function grantRarely(ofYamux: MessageStream): void {
   }
 }
 
-function receiveDirectly(stream: Inside): void {
+function receiveDirectly(stream: Internals): void {
   const listeners = new Set<Listener>()
   const add = stream.addEventListener.bind(stream)
   const remove = stream.removeEventListener.bind(stream)
@@ -98,7 +98,7 @@ function receiveDirectly(stream: Inside): void {
   }
 }
 
-function sendDirectly(stream: Inside): void {
+function sendDirectly(stream: Internals): void {
   const send = stream.send.bind(stream)
   stream.send = (data) => {
     const isFree = stream.writeStatus === 'writable' && !stream.writableNeedsDrain && !stream.sendingData
@@ -120,7 +120,7 @@ function sendDirectly(stream: Inside): void {
 }
 
 /** Yamux cuts data into frames with several more lists, even if it fits in one. */
-function sendData(stream: Inside, data: Data): ReturnType<Inside['sendData']> {
+function sendData(stream: Internals, data: Data): ReturnType<Internals['sendData']> {
   const { state, streamId: streamID, sendWindowCapacity = 0 } = stream
   const length = data.byteLength
   const fits = state === YAMUX_ESTABLISHED && length > 0 && length <= sendWindowCapacity
