@@ -13,7 +13,7 @@ const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const ID = new RegExp(`^ak_[a-z2-7]{${ID_LENGTH}}$`)
 const TEXT = new RegExp(`^(ak_[a-z2-7]{${ID_LENGTH}})_([a-z2-7]{${SECRET_LENGTH}})(?::(.+))?$`)
 const HASH_BYTES = 32
-const OF_WALLET = /^ak_([es])([0-9]{1,9})x([0-9A-Za-z]{32,44})_([a-z2-7]{32}):(.+)$/
+const WALLET_KEY = /^ak_([es])([0-9]{1,9})x([0-9A-Za-z]{32,44})_([a-z2-7]{32}):(.+)$/
 
 /** The form in which nodes store and compare a key. */
 export interface KeyHash {
@@ -38,7 +38,7 @@ export async function makeApiKey(namespace: string): Promise<NewKey> {
   return { id, text: `${id}_${secret}:${namespace}`, hash }
 }
 
-/** Undefined if the text has another form. Nodes hash the secret themselves, because Web Crypto takes a thread's round trip. */
+/** Undefined if the key is malformed. Nodes hash the secret themselves, to avoid Web Crypto's thread pool round trip. */
 export function parseApiKey(text: string): PresentedKey | undefined {
   const [, id, secret, namespace] = TEXT.exec(text) ?? []
   return id === undefined || secret === undefined ? undefined : { id, secret, namespace }
@@ -65,6 +65,6 @@ export interface WalletKeyParts {
 
 /** Undefined if the text has another form. */
 export function splitWalletKey(text: string): WalletKeyParts | undefined {
-  const [, kind, number, address = '', code = '', namespace = ''] = OF_WALLET.exec(text) ?? []
+  const [, kind, number, address = '', code = '', namespace = ''] = WALLET_KEY.exec(text) ?? []
   return kind === undefined ? undefined : { kind, number: Number(number), address, code, namespace }
 }

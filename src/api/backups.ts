@@ -46,8 +46,8 @@ export interface ArchiveMoment {
 
 export interface FoundMoment extends ArchiveMoment {
   /**
-   * Set if clocks went backwards, so that the time matches several log positions, of which this is the last: an earlier
-   * entry with a later time.
+   * An earlier entry with a later timestamp. Set if clocks went backwards, so that the requested time matches several
+   * log positions. The last match is returned.
    */
   readonly laterBefore?: ArchiveMoment
 }

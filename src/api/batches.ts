@@ -20,7 +20,7 @@ export type TransactionHandle = string
 /** The handle after a failed COMMIT. Drivers send ROLLBACK then, which succeeds: its error would hide the real one. */
 export const COMMIT_FAILED: TransactionHandle = 'commit-failed'
 
-/** The handle after a rollback that the caller did not ask for. Its further steps must not be applied one by one. */
+/** The handle after an automatic rollback. It keeps the transaction's remaining steps from autocommitting. */
 export function abortedHandle({ code, message }: Pick<StepError, 'code' | 'message'>): TransactionHandle {
   return `aborted ${code} ${message.slice(0, 1000)}`
 }
@@ -31,7 +31,7 @@ export function abortOf(handle: TransactionHandle = ''): StepError | undefined {
   return code === undefined ? undefined : { kind: 'error', code, message }
 }
 
-/** Whether the handle refers to a draft at some node. */
+/** Whether the handle refers to an open transaction (a draft) on some node. */
 export function hasDraft(handle: TransactionHandle | undefined): boolean {
   return handle !== undefined && handle !== COMMIT_FAILED && abortOf(handle) === undefined
 }
@@ -51,7 +51,7 @@ export interface InTransaction {
 }
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
-  /** Set if the steps have turned foreign keys off, although DROP TABLE on libSQL streams would keep child rows anyway. */
+  /** Set if the steps disabled foreign keys, although on libSQL streams DROP TABLE keeps child rows even without that. */
   readonly safeDrops?: boolean | undefined
 }
 

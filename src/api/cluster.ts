@@ -17,7 +17,7 @@ export interface NodeRegistration {
   /** Number of connections of peers and clients. */
   readonly connections: number
   readonly uptimeMs: number
-  /** Leadership moves to the healthy voter with the highest one. */
+  /** Leadership moves to the healthy voter with the highest priority. */
   readonly leaderPriority: number
 }
 
@@ -90,7 +90,7 @@ export interface ClusterService {
   leader(): LeaderAddress | undefined
   /** Whether this node has a leader, but has not caught up with it since it started. */
   readonly catchingUp?: boolean
-  /** As of the last second. Undefined in memory. */
+  /** Disk space, measured within the last second. Undefined for an in-memory node. */
   readonly disk?: NodeStatus['disk']
   /** Full URL of the leader's HTTP API. Asks the leader if necessary. */
   leaderApiAddress(options?: CallOptions): Promise<string | undefined>

@@ -1,7 +1,6 @@
 /**
- * Copies of tables on devices, which work without a connection: what a device and the cluster say to each other. A
- * device applies its writes optimistically, and sends them in order. The confirmed state comes back with the changes that it
- * follows.
+ * The offline sync protocol between local replicas and the cluster. A sync client applies its writes optimistically,
+ * and sends them in order. The confirmed state comes back through its change feed.
  */
 import type { Events } from '../base/index.ts'
 import type { RefusalRecord, TableDigests } from '../sql/index.ts'
@@ -94,8 +93,8 @@ export interface CopyRequest {
   /** Whether large events may be compressed in transit. @default false */
   readonly acceptsGzip?: boolean
   /**
-   * In place of `from`, the cursor of each table. The replica is then not consistent before `live`. Also set a `from` without
-   * its scope, so that earlier versions respond with a `reset`.
+   * One cursor per table, which overrides `from`. The replica is then inconsistent until `live`. Also set `from`, with
+   * its scope stripped, so that older nodes respond with a `reset`.
    */
   readonly cursors?: readonly Cursor[]
 }
@@ -103,10 +102,10 @@ export interface CopyRequest {
 /** Larger events are not compressed, and clients reject any that inflates to more. */
 export const COPY_INFLATED_BYTES_MAX = 4 * 1024 * 1024
 
-/** A sync cursor has a position in the log, a hash of everything that selects its rows, and one of only the caller. */
+/** Separates the parts of a sync cursor: log position, hash of everything that selects its rows, hash of the caller. */
 export const SCOPE_MARK = '~'
 
-/** Whether the node that gave this cursor takes {@link CopyRequest.cursors}. */
+/** Whether the node that issued this cursor supports {@link CopyRequest.cursors}. */
 export function isJoinable(cursor: Cursor | undefined): cursor is Cursor {
   return cursor?.split(SCOPE_MARK)[2] !== undefined
 }
@@ -138,7 +137,7 @@ export interface CopiedSchema {
 export type CopyEvent =
   /** The tables whose definitions differ from the replica's, if any. Precedes all rows. */
   | { readonly type: 'schema'; readonly tables: readonly CopiedSchema[] }
-  /** Remove your rows in the `differing` of these `parts`. Their rows follow. */
+  /** The table is split into `parts` hash buckets. Delete the local rows in the `differing` ones; new rows follow. */
   | {
       readonly type: 'parts'
       readonly table: string
@@ -178,9 +177,9 @@ export type CopyEvent =
   | { readonly type: 'reset'; readonly reason: string }
 
 /**
- * What a transaction has done to a table in the end, once for each row. First remove the rows with the keys `removed`. Then
- * add `rows`, each in place of the one with its key, if there is one. (Another row can still have its value of a UNIQUE
- * column; that row is also among `rows`, so `REPLACE` is right.) When tables themselves change, there is a `reset` instead.
+ * A transaction's net changes to a table, one per row. First delete the keys in `removed`, then upsert `rows`.
+ * (`REPLACE` is safe: any row that conflicts on a UNIQUE column is itself among `rows`.) Schema changes cause a `reset`
+ * instead.
  */
 export interface CopyChange {
   readonly table: string
@@ -204,7 +203,7 @@ export interface DeviceState {
   readonly mark: string
   /** The last writes that were rejected. */
   readonly refused: readonly RefusalRecord[]
-  /** The last applied writes whose statements changed other numbers of rows than on the device. */
+  /** Recent writes whose affected-row counts in the cluster differ from the local counts. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }
 

@@ -298,7 +298,7 @@ export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions 
   boot(source: AsyncIterable<Uint8Array>, options?: LoadOptions): Promise<DatabaseResponse>
 }
 
-/** The database as servers get it. It decides from the principal, which for a restricted caller replaces `caller`. */
+/** The server-facing database. It authorizes the principal, which overrides `caller` if it is a restricted caller. */
 export type GuardedDatabase = Guarded<DatabaseService, SqlAccessOptions>
 
 export interface QueueOptions extends Omit<CallOptions, 'timeoutMs'>, RequestOptions {
@@ -311,7 +311,7 @@ export interface QueuedWrite {
   readonly sequenceNumber: bigint
   /**
    * Settles once this write and all earlier ones are done. As with `execute`, errors in statements do not reject it. If
-   * the write was given up, it rejects with `QUEUE_STOPPED` or like `execute`.
+   * the write was dropped, it rejects with `QUEUE_STOPPED` or like `execute`.
    */
   readonly written: Promise<void>
 }

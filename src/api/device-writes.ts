@@ -1,6 +1,6 @@
 /**
- * Writes that a device made while it was offline. On their way to the cluster, they are one request with all of their
- * statements, which says how many belong to each.
+ * A sync client's offline writes. On the wire, they are one SQL request with all their statements, plus a statement
+ * count for each write.
  */
 import { DebrosError } from '../base/index.ts'
 import type { DeviceBatch, SqlStatement, WriteEffects } from '../sql/index.ts'
@@ -22,7 +22,7 @@ export interface DeviceWrite {
    * it registers the sync client, and must be confirmed before any other write is sent.
    */
   readonly number: number
-  /** The write before it, if the cluster has lost those in between. @default number - 1 */
+  /** The number of the preceding write, if the cluster has lost the writes in between. @default number - 1 */
   readonly after?: number
   /** When the write was applied locally, in milliseconds since the epoch. */
   readonly timeMs: number
@@ -30,7 +30,7 @@ export interface DeviceWrite {
   readonly seed: Uint8Array
   /** SELECT, INSERT, UPDATE and DELETE only. */
   readonly statements: readonly SqlStatement[]
-  /** What the write did on the device, and to which part of the tables. @default it is applied unchecked */
+  /** The write's local effects, and the rows and columns in its scope. @default it is applied unchecked */
   readonly effects?: WriteEffects | undefined
 }
 
@@ -39,7 +39,7 @@ interface DeviceRequest {
   readonly statements: readonly SqlStatement[]
 }
 
-/** `owner`: the caller that uses the device. Clients need not say that. */
+/** `owner`: the caller that owns the sync client. Clients may omit it. */
 export function deviceRequestOf({ device: id, known, writes }: DeviceWrites, owner = ''): DeviceRequest {
   const batch = writes.map(({ number, after = number - 1, timeMs, seed, statements, effects }) => {
     const json = effects === undefined ? undefined : { effects: JSON.stringify(effects) }
@@ -61,7 +61,7 @@ export function deviceWritesOf({ device, statements }: DeviceRequest): DeviceWri
   return { device: device.id, known: device.known, writes }
 }
 
-/** Their fields are checked when the write is applied. */
+/** Only parses. The fields are checked when the write is applied. */
 function effectsOf(json: string): WriteEffects {
   try {
     const effects: WriteEffects = JSON.parse(json)

@@ -94,7 +94,7 @@ function rowFromWire(bytes: Uint8Array): RowValues {
   const { columns } = result
   const [values = []] = result.values
   const valueAt = (i: number): SqlValue => ownValue(values[i] ?? null)
-  // An assignment would lose this one.
+  // Assigning to `__proto__` would lose the column.
   if (columns.includes('__proto__'))
     return Object.fromEntries(columns.map((column, i) => [column, valueAt(i)]))
   const row: Record<string, SqlValue> = {}
@@ -102,7 +102,7 @@ function rowFromWire(bytes: Uint8Array): RowValues {
   return row
 }
 
-/** Copied, because decoding returns Buffers that keep everything that arrived with them in memory. */
+/** Copies a blob, because a decoded Buffer keeps its whole network message in memory. */
 export function ownValue(value: SqlValue): SqlValue {
   return value instanceof Uint8Array ? new Uint8Array(value) : value
 }

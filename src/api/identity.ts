@@ -104,7 +104,7 @@ export interface IdentityService {
    * @internal @deprecated Only for the node's own servers.
    */
   succeed(principal: Principal, next: Principal): void
-  /** @internal @deprecated For servers: whose fair share of the node's connections the caller uses. */
+  /** @internal @deprecated For servers: the fair share that the caller's connections count against. */
   holderOf?(principal: Principal): Holder
   /** Creates a key. Needs `admin` in the whole namespace. Also rejects with `KEY_INVALID` and `KEY_LIMIT_REACHED`. */
   issue(init?: KeyInit, options?: CallOptions): Promise<IssuedKey>

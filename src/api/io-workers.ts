@@ -1,12 +1,12 @@
 /**
- * The service that takes reads off the main thread, which runs Raft. I/O workers run them themselves. The main thread only
- * says, once for many reads, which version of the databases is fresh enough, and which callers may read it.
+ * Offloads point reads from the main thread, which runs Raft, to I/O workers. For each batch of reads, the main thread
+ * only decides which database version is fresh enough, and which callers may read it.
  */
 import type { SqlMode } from '../sql/index.ts'
 import type { Principal } from './access/index.ts'
 import type { ReadLevel } from './database.ts'
 
-/** How long many reads wait together. After that, each waits on its own, as long as its caller wants to. */
+/** How long a batch of reads waits for its grant. After that, each read waits separately, up to its own timeout. */
 export const LOOKUP_WAIT_MS = 500
 
 /** A permit ends this long after it was requested. For `weak` reads, the leader's lease must outlast it. */
@@ -14,7 +14,7 @@ export const LOOKUP_PERMIT_MS = 100
 
 export type LookupLevel = Exclude<ReadLevel, 'strong'>
 
-/** A restricted caller, or the principal of another end user. Undefined for all others. */
+/** A restricted caller, or the principal of an unrestricted end user. Undefined for all others. */
 export type LookupCaller = { readonly id: string | undefined } | Principal | undefined
 
 export interface LookupRequest {
@@ -28,9 +28,9 @@ export interface LookupRequest {
 }
 
 export interface LookupGrant {
-  /** For the thread's `BudgetedReader`. It continues from the last one, so send it immediately. */
+  /** For the thread's `BudgetedReader`. It is a delta on the previous update, so send it immediately. */
   readonly update: unknown
-  /** For each caller. Undefined: the read was not counted, and the main thread has to serve it. */
+  /** One entry per caller. Undefined: the read was not counted, and the main thread has to serve it. */
   readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
   /** If set, reads without a {@link LookupCaller} need no request while the version and this revision are current. */
   readonly permitRevision?: number | undefined
@@ -38,7 +38,7 @@ export interface LookupGrant {
 }
 
 export interface LookupService {
-  /** For one thread. */
+  /** Creates the handle for one I/O worker. */
   share(): LookupShare
   /** Whether the credentials file allows such requests. */
   permits(principal: Principal, mode: SqlMode): boolean
@@ -48,13 +48,13 @@ export type LookupShare = {
   /** `init` is for the thread's `BudgetedReader`. `revision` is that of the identity service. */
   describe(): { readonly init: unknown; readonly revision: Int32Array }
   /**
-   * Resolves when the newest version is fresh enough for reads that were requested before this call. Undefined: the main
-   * thread has to serve them, or knows why nobody can.
+   * Resolves when the newest version is fresh enough for reads that were requested before this call. Undefined: the
+   * main thread has to serve them, or report the error.
    */
   grant(request: LookupRequest): Promise<LookupGrant | undefined>
   /** Adds the thread's work to the usage of a namespace. */
   count(usage: { readonly namespace: string; readonly requests: number; readonly readTimeMs: number }): void
-  /** Whether the thread keeps memory that nobody uses any more, until it gets the next version. */
+  /** Whether the worker pins memory of an obsolete version, which it releases when it gets the next one. */
   isStale(): boolean
   /** Call this when the thread has ended. */
   close(): void

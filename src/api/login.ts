@@ -19,7 +19,7 @@ export interface Challenge {
   readonly issuedMs: number
   readonly expiresMs: number
   /**
-   * The same in a form that wallets display well (EIP-4361, or "Sign in with Solana"). It can be signed instead.
+   * The challenge in a form that wallets display well (EIP-4361, or "Sign in with Solana"). It can be signed instead.
    * Undefined unless both wallet and site are known.
    */
   readonly message?: string
@@ -101,7 +101,10 @@ export interface LoginService {
    * `AUTH_THROTTLED` (retryable).
    */
   verify(proof: WalletProof, options?: LoginOptions): Promise<Login>
-  /** Returns a new access token. Rejects with `REFRESH_TOKEN_INVALID`, also if the token is for another namespace. */
+  /**
+   * Returns a new access token. Rejects with `REFRESH_TOKEN_INVALID`, including when the token is for another
+   * namespace.
+   */
   refresh(refreshToken: string, options?: CallOptions): Promise<AccessToken>
   /** Revokes a refresh token. Access tokens stay valid until they expire. */
   logout(refreshToken: string, options?: CallOptions): Promise<void>

@@ -1,4 +1,4 @@
-/** The nodes of a cluster, as programs and pages see them. */
+/** The nodes of a cluster, as clients see them. */
 import type { NodeRegistration } from './cluster.ts'
 import type { CallOptions } from './options.ts'
 import type { Checkup } from './status.ts'
@@ -16,7 +16,7 @@ export interface PeerInfo {
   readonly lastSeen: Date | undefined
   readonly leader: boolean
   readonly voter: boolean
-  /** Leadership moves to the healthy voter with the highest one. Undefined if it is unknown. */
+  /** Leadership moves to the healthy voter with the highest priority. Undefined if it is unknown. */
   readonly leaderPriority?: number | undefined
   readonly version: string
   /** Base URL of its HTTP API; "" if it does not respond. */
@@ -55,7 +55,7 @@ export interface NetworkStatus {
   readonly uptimeMs: number
 }
 
-/** What a gateway shows of the cluster. Nodes and clients offer it. */
+/** The cluster information that a gateway exposes. Both nodes and clients implement it. */
 export interface NetworkView {
   getPeers(
     options?: CallOptions,
@@ -84,7 +84,7 @@ export interface NetworkInfo {
   useNode(address: string, options?: CallOptions): Promise<void>
 }
 
-// Connections of a node to single other nodes. Members of a cluster connect by themselves.
+// Manual peer connections. Members of a cluster connect automatically.
 
 export interface PeerService {
   /**
@@ -95,8 +95,8 @@ export interface PeerService {
    */
   connect(address: string, options?: CallOptions): Promise<string>
   /**
-   * Closes the connections to a peer, and does not connect to it again. The peer still can. Rejects with
-   * `PEER_ID_INVALID`, `PEER_IS_MEMBER`, `NOT_AUTHORIZED` (not-applied).
+   * Closes the connections to a peer, and does not connect to it again. The peer can still connect to this node.
+   * Rejects with `PEER_ID_INVALID`, `PEER_IS_MEMBER`, `NOT_AUTHORIZED` (not-applied).
    */
   disconnect(peerId: string, options?: CallOptions): Promise<void>
 }
@@ -110,7 +110,7 @@ export interface ClientTunnel {
 }
 
 export interface TunnelCaller {
-  /** As `IdentityService.authenticate` takes it. It only counts for limits. */
+  /** The caller's address, in the form that `IdentityService.authenticate` takes. Used only for limits. */
   readonly address: string
   /** The gateway's own namespace, which the caller must not claim. */
   readonly gatewayNamespace: string

@@ -173,7 +173,7 @@ export interface NodePubSub extends PubSubService {
   publishAll(topic: string, messages: readonly Uint8Array[], options?: PublishOptions): Promise<void>
 }
 
-/** Topics as servers get them. `Guarded` would keep only the last overload of `subscribe`. */
+/** The server-facing pub/sub service. `Guarded` would keep only the last overload of `subscribe`. */
 export type GuardedPubSub<Service = PubSubService> = Guarded<Omit<Service, 'subscribe'>> & {
   subscribe(topic: string, options: ReplayOptions & Authenticated): Promise<TopicSubscription<ReplayEvent>>
   subscribe(topic: string, options: SubscribeOptions & Authenticated): Promise<TopicSubscription>
@@ -230,20 +230,17 @@ export function topicMessageFromWire(message: ClientTopicMessage): TopicMessage 
     publishedMs,
     data: ownData(data),
     ...(run !== 0 && { origin: { run, number } }),
-    // Programs print messages, so nothing is there without need.
+    // Omit unset fields, because applications print messages.
     ...(cursor !== undefined && { cursor }),
   }
 }
 
-/**
- * Decoding returns Buffers that keep everything that arrived with them in memory. So a message is copied, unless it is a
- * good part of that.
- */
-const KEPT_PART = 1 / 8
+/** A decoded Buffer keeps its whole backing buffer in memory, so a message smaller than this fraction of it is copied. */
+const COPY_BELOW_FRACTION = 1 / 8
 
 function ownData(data: Uint8Array): Uint8Array {
   const { buffer, byteOffset, byteLength } = data
-  return byteLength < KEPT_PART * buffer.byteLength
+  return byteLength < COPY_BELOW_FRACTION * buffer.byteLength
     ? new Uint8Array(data)
     : new Uint8Array(buffer, byteOffset, byteLength)
 }
@@ -300,9 +297,9 @@ export const PUBSUB_LIMITS = Object.freeze({
   allUnreadBytesMax: 256 * MIB,
   /** Messages waiting to be sent to other nodes. */
   unsentBytesMax: 64 * MIB,
-  /** Topics that remember their messages, in the whole cluster. */
+  /** Durable topics in the whole cluster. */
   keptTopicsMax: 100_000,
-  /** Messages that a durable topic remembers. */
+  /** Messages that a durable topic retains. */
   keptMessagesMax: 100_000,
   /** The total size of these messages. */
   keptBytesMax: 1024 * MIB,

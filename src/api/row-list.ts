@@ -7,7 +7,7 @@ export interface RowList {
   readonly rows: readonly RowValues[]
   /** A string for each row. Two rows have equal values exactly if their strings are equal. */
   readonly keys: readonly string[]
-  /** The names of the columns, which a change of the schema may change without the values. */
+  /** The column names. A schema change can alter them while the values stay the same. */
   readonly columns: string
 }
 
@@ -49,7 +49,7 @@ export function rowKeyOf(row: readonly SqlValue[]): string {
   )
 }
 
-/** Has a character of its own for each byte. */
+/** Maps each byte to a distinct character. */
 const LATIN = new TextDecoder('latin1')
 
 /**
@@ -98,13 +98,13 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
   }
   const kept: [number, number][] = []
   for (let at = 0; at < start; at++) kept.push([at, at])
-  kept.push(...longestRise(pairs))
+  kept.push(...longestIncreasing(pairs))
   for (let left = end; left > 0; left--) kept.push([before.length - left, after.length - left])
   return kept
 }
 
 /** The pairs ascend by their first number. Returns the longest subsequence that also ascends by the second. */
-function longestRise(pairs: readonly [number, number][]): [number, number][] {
+function longestIncreasing(pairs: readonly [number, number][]): [number, number][] {
   /** For each length, the pair that ends such a subsequence with the lowest second number. */
   const ends: number[] = []
   const previous: number[] = []
@@ -124,7 +124,7 @@ function longestRise(pairs: readonly [number, number][]): [number, number][] {
   return rise.reverse()
 }
 
-/** Applies a change to the list of rows that it is about. */
+/** Applies a change to `rows` in place. */
 export function applyLiveChange<Row>(rows: Row[], change: LiveChange<Row>): void {
   if (change.kind === 'add') rows.splice(change.at, 0, change.row)
   else if (change.kind === 'change') rows[change.at] = change.row

@@ -15,7 +15,7 @@ export interface QueryResult<Row = RowValues, Values extends readonly unknown[] 
   readonly values: readonly Values[]
   /** Rows changed by a write; 0 for other statements. */
   readonly rowsAffected: number
-  /** Id of the last inserted row. Undefined if the statement does not write, and may be with RETURNING. */
+  /** Id of the last inserted row. Undefined if the statement does not write, and possibly also with RETURNING. */
   readonly lastInsertId: number | bigint | undefined
 }
 
@@ -76,7 +76,10 @@ export async function* rowsOfParts<Row>(
   }
 }
 
-/** Throws for the first error. `text`: the request, if it was no transaction. `statements` are needed if they may write. */
+/**
+ * Throws for the first error. `text`: the request, if it was not a transaction. `statements` are needed if they may
+ * write.
+ */
 export function queryResultsOf(
   results: readonly SqlResult[],
   text: string | undefined,

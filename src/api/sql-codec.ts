@@ -118,7 +118,7 @@ export function modeFromWire(mode: WireMode): SqlMode {
   }
 }
 
-/** Most requests with many statements use the same text for all. */
+/** Omits SQL that equals the previous statement's (`before`), as it does in most bulk requests. */
 export function statementToWire({ sql, positional, named }: SqlStatement, before: string): WireStatement {
   const sameSql = sql !== '' && sql === before
   return {
@@ -184,7 +184,7 @@ export function sqlResultToWire(result: AnySqlResult): WireResult {
   }
 }
 
-/** A whole REAL in a result needs no mark, because it is not bound to a statement again. */
+/** An integer-valued REAL in a result needs no type tag, because it is not bound to a statement again. */
 function resultValueToWire(value: SqlValue): WireValue {
   return typeof value === 'number'
     ? Number.isSafeInteger(value)

@@ -4,7 +4,10 @@ import type { SqlParameter, SqlStatement } from '../sql/index.ts'
 import type { StatementInput, StatementParameters } from './database.ts'
 import { type SqlTemplate, templateOf } from './sql-template.ts'
 
-/** Only what the tag has made is spliced as SQL. JSON has no symbols, so a request's body cannot pose as a fragment. */
+/**
+ * Only fragments created by the tag are spliced as SQL. JSON has no symbols, so a request's body cannot pose as a
+ * fragment.
+ */
 const FRAGMENT = Symbol.for('debros.sql')
 
 type Fragment = SqlStatement & { readonly [FRAGMENT]: Omit<SqlTemplate, 'before'> }
@@ -75,7 +78,7 @@ function isFragment(value: unknown): value is Fragment {
   return typeof value === 'object' && value !== null && FRAGMENT in value
 }
 
-/** A single statement with its parameters. Throws `REQUEST_INVALID`, also if the text is empty. */
+/** A single statement with its parameters. Throws `REQUEST_INVALID`, including when the text is empty. */
 export function statementOf(input: StatementInput, parameters?: StatementParameters): SqlStatement {
   const statement = withParameters(nativeOf(input), parameters)
   if (statement.sql === '') throw invalid('the text of the statement is empty')

@@ -31,7 +31,7 @@ export interface NodeStatus {
   readonly dataDirBytes: number
   /** The earliest expiry of an app's automatic certificate. 0 if one is missing. */
   readonly appCertificateExpiresMs?: number | undefined
-  /** Undefined in memory. */
+  /** Undefined for an in-memory node. */
   readonly disk?: DiskSpace | undefined
   readonly leader: LeaderAddress | undefined
   readonly raft: {
@@ -140,7 +140,7 @@ export interface AutoBackupStatus {
   readonly leftOut?: readonly string[]
   /** Undefined until this process has made a backup. */
   readonly last: { readonly timeMs: number; readonly durationMs: number; readonly bytes: number } | undefined
-  /** Name of the backup of the whole cluster next to it. Undefined: none is made. */
+  /** Name of the full cluster backup stored alongside. Undefined if none is made. */
   readonly full?: string | undefined
   /** Time of the newest good backup by any node, in milliseconds since the epoch. Undefined: unknown, or none. */
   readonly newestMs?: number | undefined
@@ -226,7 +226,10 @@ export interface CheckupFindings {
   readonly loginProviders?: readonly string[]
   /** Namespaces with rules or a login provider in which every wallet may read or write all rows. */
   readonly openToWallets?: readonly string[]
-  /** Such namespaces that a wallet has claimed by logging in, each followed by a space and the wallet. */
+  /**
+   * Namespaces with rules or a login provider that a wallet has claimed by logging in, each followed by a space and the
+   * wallet.
+   */
   readonly claimedByWallets?: readonly string[]
   /** Namespaces with rules, while the feature level in force lets restricted callers get around them. */
   readonly unsafeRules?: readonly string[]
@@ -236,7 +239,7 @@ export interface CheckupFindings {
   readonly unenforcedKeys?: readonly string[]
   /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */
   readonly orphanedRows?: readonly string[]
-  /** Undefined in memory, and on older versions. */
+  /** Undefined for an in-memory node, and on older versions. */
   readonly disk?: DiskSpace | undefined
   /** Problems of deployed apps. Each begins with the namespace. */
   readonly appProblems?: readonly string[]
@@ -277,7 +280,7 @@ export interface SlowStatement {
   readonly timeMs: number
 }
 
-/** Takes microseconds, so it can be polled. */
+/** A Raft status summary that takes microseconds to collect, so it can be polled. */
 export interface Pulse {
   readonly term: number
   /** Id of the leading node. Undefined if none is known. */
@@ -303,6 +306,6 @@ export interface ActivityService {
 /** The file system of a node's data directory. */
 export interface DiskSpace {
   readonly availableBytes: number
-  /** A leader with less available rejects writes that add data. */
+  /** A leader with less free space than this rejects writes that add data. */
   readonly reserveBytes: number
 }

@@ -65,14 +65,14 @@ export interface StorageService {
   batch(operations: readonly KvOperation[], options?: StorageWriteOptions): Promise<KvResult>
 }
 
-/** The store as servers get it. It checks the principal's rights for every key. */
+/** The server-facing store. It checks the principal's rights for every key. */
 export type GuardedStorage = Guarded<StorageService, KvAccessOptions>
 
 export function kvCommandToWire(command: KvCommand): WireCommand {
   return { namespace: command.namespace, operations: command.operations.map(kvOperationToWire) }
 }
 
-/** Whether the caller learns something about what the key holds. */
+/** Whether the operation reveals anything about the key's value. */
 export function readsKey(operation: KvOperation): boolean {
   return definitionOf(operation).readsKey
 }

@@ -109,7 +109,7 @@ class Attempt {
     throw error
   }
 
-  /** The error to report after a rollback, which has also undone what a failed statement had kept. */
+  /** The error to report after a rollback, which has also undone a failed statement's partial changes. */
   undone(error: unknown): unknown {
     if (!(error instanceof DebrosError && this.#partial.has(error))) return error
     const details = { ...error.details, keptChanges: false }
@@ -201,7 +201,10 @@ class Scope implements SqlTransaction {
   }
 }
 
-/** The link calls the outcome of every lost request unknown, even if its retry then finds the transaction expired. */
+/**
+ * The link reports every lost request's outcome as unknown, even if the retry finds the transaction expired. Only
+ * COMMIT can really be in doubt.
+ */
 function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
   const { retryable, details } = cause
   if (!isCommit) return new DebrosError(cause.code, cause.message, { retryable, details, cause })

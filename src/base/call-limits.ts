@@ -39,7 +39,10 @@ export function withinLimits<T>(
   })
 }
 
-/** Waits for work that changes nothing for the caller. The work itself continues, because others may share it. */
+/**
+ * Waits for work that makes no changes on the caller's behalf. The work continues after a timeout or abort, because
+ * others may share it.
+ */
 export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> {
   work.catch(() => {}) // nobody waits if the signal is already aborted
   return withinLimits<void>(limits, 'not-applied', (done) => {
@@ -48,7 +51,7 @@ export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> 
   }).then(() => work)
 }
 
-/** Returns a function that gives what is left of the limits. */
+/** Returns a function that gives the limits with the remaining timeout. */
 export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
   const deadlineMs = performance.now() + timeoutMs
   return () => ({ timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())), signal })

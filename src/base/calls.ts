@@ -25,7 +25,7 @@ export interface Remote<Type extends Callable<Type>> {
     signal?: AbortSignal,
     transfer?: ArrayBuffer,
   ): Promise<ResultOf<Type[Name]>>
-  /** Like `call`, but the result stays in the other thread until it is closed. The signal applies for as long. */
+  /** Like `call`, but the result stays in the other thread until it is closed. The signal applies until then. */
   open<Name extends keyof Type & string>(
     method: Name,
     args: ArgsOf<Type[Name]>,

@@ -17,7 +17,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const DURATION = /^[-+]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/
 const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
 
-/** Go stores a duration as 64 bits of nanoseconds, and also refuses longer ones. */
+/** Go stores a duration as 64 bits of nanoseconds, and also rejects longer ones. */
 const DURATION_MAX_MS = 9_223_372_036_854
 
 /** Milliseconds, or undefined if `text` is not a duration. */
@@ -50,8 +50,5 @@ function decimal(value: number): string {
   return String(Number(value.toFixed(9)))
 }
 
-/**
- * The longest delay of a JavaScript timer, in milliseconds: about 25 days. A timer with a longer one fires at
- * once.
- */
+/** The longest delay of a JavaScript timer, in milliseconds: about 25 days. A timer with a longer one fires immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1

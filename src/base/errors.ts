@@ -28,14 +28,14 @@ const SQLITE_CODES: Readonly<Record<number, string>> = {
   25: 'SQLITE_RANGE',
 }
 
-const OF_STATEMENTS = new Set(['SQL_FAILED', 'SQL_ERROR', 'SQL_REFUSED'])
+const STATEMENT_ERRORS = new Set(['SQL_FAILED', 'SQL_ERROR', 'SQL_REFUSED'])
 
 export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExtendedCode'>
 
 /** The fields that describe a failed statement. Undefined for other errors. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  // Conflicts and limits can have details, too. But applications take these codes for a fault of the statement.
-  if (!OF_STATEMENTS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
+  // Conflicts and limits can have details, too. They get no SQL codes, which applications would blame on the statement.
+  if (!STATEMENT_ERRORS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   const constraint = CONSTRAINTS[extendedCode]
   const sqliteCode = SQLITE_CODES[extendedCode & 0xff]
@@ -62,7 +62,7 @@ export interface DebrosErrorOptions {
   /** @default 'not-applied' */
   readonly outcome?: Outcome
   readonly cause?: unknown
-  /** Those of a failed statement. Without them, its codes are guessed from the message, as for nodes up to 0.2.0. */
+  /** Details of a failed statement. Without them, its codes are guessed from the message, as for nodes up to 0.2.0. */
   readonly details?: SqlErrorDetails | undefined
 }
 

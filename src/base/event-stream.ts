@@ -6,18 +6,18 @@ export interface Events<Event> extends AsyncIterable<Event>, AsyncDisposable {
   /** Returns all events that have arrived, at least one. Returns none when the stream has been closed. */
   read(): Promise<readonly Event[]>
   /**
-   * Like `read`, but keeps together what arrived together. Several readers may get the same lists, so that each can be
-   * encoded once for all of them.
+   * Like `read`, but preserves batch boundaries. Readers may share the same arrays, so a batch can be encoded once for
+   * all of them.
    */
   readBatches?(): Promise<readonly EventBatch<Event>[]>
-  /** Ends the stream, and releases its resources. Repeatable. */
+  /** Ends the stream, and releases its resources. Idempotent. */
   close(): Promise<void>
 }
 
 /** Events that arrived together. Never changed. */
 export type EventBatch<Event> = readonly Event[]
 
-/** Also reads streams that do not keep them together. Returns none at the end. */
+/** Reads batches, falling back to `read` if the stream has no `readBatches`. Empty at the end of the stream. */
 export async function batchesFrom<Event>(
   stream: Pick<Events<Event>, 'read' | 'readBatches'>,
 ): Promise<readonly EventBatch<Event>[]> {
@@ -34,7 +34,7 @@ export abstract class EventStream<Event> implements Events<Event> {
   abstract read(): Promise<readonly Event[]>
   abstract close(): Promise<void>
 
-  /** Whether the reader wants no more, not even of what `read` has already returned. */
+  /** Whether iteration must stop, even in the middle of a batch that `read` has returned. */
   protected get isOver(): boolean {
     return false
   }

@@ -50,7 +50,7 @@ export interface FailoverRequest<Node, Result> {
 }
 
 export class Failover<Node> {
-  /** Called when requests start at another node from now on. */
+  /** Called after a failover, with the new current node. */
   onMoved: (node: Node) => void = () => {}
   #nodes: readonly Node[]
   #at = 0

@@ -9,7 +9,7 @@ export interface Sharer {
   readonly caller: string
 }
 
-/** Whose share of a node's threads, streams and connections a request uses. */
+/** Identifies the fair share that a request's threads, streams and connections count against. */
 export interface Holder {
   readonly share: string
   /** Undefined for trusted callers, who may use all of their share. */
@@ -33,8 +33,8 @@ export class FairSlots {
   }
 
   /**
-   * Returns an idempotent release function, or undefined if `who` has its share. Without `who`, any free slot is taken.
-   * Whoever may take one slot may take `count`, so that nothing is too large forever.
+   * Returns an idempotent release function, or undefined if `who` has used up its share. Without `who`, any free slot
+   * is taken. Admission ignores `count`, so that large requests do not starve.
    */
   take(who?: Holder, count = 1): (() => void) | undefined {
     const share = who && this.#shares.get(who.share)
@@ -61,7 +61,7 @@ export class FairSlots {
   }
 }
 
-/** A limit that one share may reach alone, and an untrusted caller half of. As many slots again are left for the others. */
+/** One share may hold up to `max` slots, and an untrusted caller half as many. Another `max` remain for other shares. */
 export class SharedLimit {
   readonly #slots: FairSlots
   readonly #busy: () => Error
@@ -71,7 +71,10 @@ export class SharedLimit {
     this.#busy = busy
   }
 
-  /** Returns an idempotent release function, or throws `busy`. Without `holder`, the node itself is one. */
+  /**
+   * Returns an idempotent release function, or throws `busy`. Without `holder`, the slot counts against the node's own
+   * share.
+   */
   take(holder: Holder = { share: '' }): () => void {
     const release = this.#slots.take(holder)
     if (release !== undefined) return release
@@ -84,13 +87,13 @@ interface FairSchedulerInit {
   /** The total weight that may run concurrently: of all shares, and of one. A heavier turn runs alone. */
   readonly capacity: number
   readonly shareCapacity: number
-  /** The same for one caller. @default that of its share */
+  /** The capacity of one caller. @default that of its share */
   readonly callerCapacity?: number
   /** The fraction of the time that a share may use while others are active; a caller gets half. @default no pauses */
   readonly dutyCycle?: number
   /** Places in the queue, divided by {@link FairSlots}. */
   readonly waitingMax: number
-  /** Makes the error for a caller who gets no place. */
+  /** Creates the error for a caller that finds the queue full. */
   readonly busy: () => Error
 }
 
@@ -101,7 +104,10 @@ type EndTurn = (usedMs: number) => void
 const WINDOW_MS = 1_000
 /** How soon paused callers are considered again. */
 const RECHECK_MS = 10
-/** Sums of its multiples are exact. A rounding error would count as running work forever, and block heavy turns. */
+/**
+ * Weights are multiples of this, so that their sums are exact. A rounding error would count as running work forever,
+ * and block heavy turns.
+ */
 const WEIGHT_UNIT = 2 ** -10
 
 /** The recent usage of a share or a caller. */
@@ -133,7 +139,7 @@ class Share extends Account<Caller> {
   readonly callers = new Map<string, Caller>()
 }
 
-/** The share that has used the least time goes first, and within it the caller who has. */
+/** Schedules the share with the least recent usage first, and within that share the caller with the least. */
 export class FairScheduler {
   readonly #init: FairSchedulerInit
   readonly #now: () => number

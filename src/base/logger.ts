@@ -21,7 +21,7 @@ export const silentLogger: Logger = {
 
 const PAUSE_MS = 60_000
 
-/** Logs something that may happen thousands of times, at most once a minute, with the number of times since then. */
+/** A rate-limited warning: logged at most once a minute, with the number of occurrences since the last line. */
 export class PacedWarning {
   readonly #logger: Pick<Logger, 'warn'>
   readonly #message: string
@@ -35,7 +35,7 @@ export class PacedWarning {
     this.#nowMs = nowMs
   }
 
-  /** The fields describe the latest one. */
+  /** Counts an occurrence. Only the latest occurrence's fields are logged. */
   note(fields: object): void {
     this.#times++
     const nowMs = this.#nowMs()

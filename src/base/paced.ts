@@ -1,7 +1,7 @@
 /**
- * Runs long background work for a fraction of the time. Reading a whole database competes with every write for the
- * processors and the disk. The pauses depend on how long the work took, not on a fixed rate: that way it slows down
- * when others are busy, and is not needlessly slow on an idle machine.
+ * Runs long background work for a fraction of the time. Reading a whole database competes with every write for the CPU
+ * and the disk. The pauses depend on how long the work took, not on a fixed rate: that way it slows down when others
+ * are busy, and is not needlessly slow on an idle machine.
  */
 
 /** How long to work without a pause. */
@@ -12,7 +12,7 @@ const PAUSE_MS_MAX = 250
 const sleep = (ms: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ms))
 
 interface PacedInit {
-  /** The work takes one part in this many of the time. */
+  /** The inverse of the duty cycle: the work runs for 1/`parts` of the time. */
   readonly parts: number
   /** Whether the time that the consumer spends on the chunks counts as work. Otherwise it counts as a pause. */
   readonly usingIsWork: boolean

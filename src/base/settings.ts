@@ -1,6 +1,6 @@
 /** Completes settings with defaults and environment variables. */
 
-/** Returns what is given, and the defaults for the rest. A member that is given as `undefined` keeps its default. */
+/** Merges `given` over the defaults. A field set to `undefined` keeps its default. */
 export function withDefaults<T extends object>(
   defaults: T,
   given: { readonly [K in keyof T]?: T[K] | undefined } = {},

@@ -1,8 +1,11 @@
-/** Why a SQL statement failed, as data. Its message is only for humans: it can quote values, and a trigger can raise any. */
+/**
+ * Why a SQL statement failed, as data. Its message is only for humans: it can quote values, and a trigger can raise any
+ * text.
+ */
 
 /** The reasons that SQLite's result codes do not tell apart. Later versions may add more. */
 export type SqlReason =
-  /** It exceeded its time or budget, or did not start because an earlier statement had. */
+  /** The statement exceeded its time or budget, or did not start because an earlier statement had. */
   | 'timeout'
   /** The namespace's quota of stored bytes. */
   | 'database-full'
@@ -14,14 +17,14 @@ export type SqlReason =
   | 'write-conflict'
   /** A replicated database does not support the statement. */
   | 'refused'
-  /** By row-level security. */
+  /** Denied by row-level security. */
   | 'denied'
   /** A rule of row-level security does not compile. */
   | 'rule-broken'
   | 'syntax'
   | 'no-such-table'
   | 'no-such-column'
-  /** A request for reading contains a write. */
+  /** A read-only request contains a write. */
   | 'write-in-query'
   /** `PRAGMA foreign_keys` inside the transaction of a request. */
   | 'late-foreign-keys'
@@ -39,8 +42,8 @@ export interface SqlErrorDetails {
   readonly extendedCode?: number | undefined
   readonly reason?: SqlReason | undefined
   /**
-   * Whether anything that the failed text changed remains, in the database or in the open transaction: the rows before an
-   * OR FAIL, for example, or the earlier statements of a text with several.
+   * Whether partial changes remain in the database or the open transaction: for example, rows changed before an OR
+   * FAIL, or earlier statements of a multi-statement string.
    */
   readonly keptChanges: boolean
 }

@@ -1,7 +1,7 @@
 /** Collections for short-lived items, which a plain Map or Set would keep alive for too long. */
 
 /**
- * A Map for entries that are soon deleted again, such as calls waiting for their answers.
+ * A Map for entries that are soon deleted again, such as calls waiting for their responses.
  *
  * V8 replaces a Map's table after a number of deletions, and the old table refers to the new one. Once one of them has
  * reached the old generation, it keeps all later tables alive until the next full collection, each with everything that
@@ -51,9 +51,9 @@ export class TransitMap<K, V> {
 }
 
 /**
- * A list whose items contain the links, so that removing one costs nothing. For short-lived items that a long-lived
- * object has to find, such as requests in progress. A Map or Set would keep many of them alive long after they were
- * deleted, see {@link TransitMap}.
+ * An item of an intrusive linked list, with constant-time removal. For short-lived items that a long-lived object has
+ * to find, such as requests in progress. A Map or Set would keep many of them alive long after they were deleted, see
+ * {@link TransitMap}.
  */
 export class Linked {
   /** The neighbours in the list. Undefined at its ends, and outside of a list. */

@@ -14,7 +14,7 @@ interface Origin {
 const FORM = /^([a-z][a-z0-9+.-]*):\/\/(\*\.)?(\[[0-9a-f:.]+\]|[^\s/?#@:*[\]\\%]+)(?::(\d{1,5}|\*))?$/i
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { http: '80', https: '443' }
 
-/** With names and ports as browsers send them: in lower case and ASCII, without a default port. */
+/** Normalizes host and port as browsers send them: in lower case and ASCII, without a default port. */
 function parse(text: string): Origin | undefined {
   const [, scheme = '', wildcard, name = '', port = ''] = FORM.exec(text.toLowerCase()) ?? []
   if (!URL.canParse(`http://${name}`)) return undefined
@@ -30,7 +30,7 @@ export function isOriginPattern(text: string): boolean {
   return parse(text) !== undefined
 }
 
-/** The origin as browsers send it. Undefined if `text` is none, or stands for several. */
+/** The origin as browsers send it. Undefined if `text` is invalid or has a wildcard. */
 export function singleOrigin(text: string): string | undefined {
   const origin = parse(text)
   if (origin === undefined || origin.subdomains || origin.port === '*') return undefined
@@ -42,7 +42,7 @@ export class OriginList {
   readonly isOpen: boolean
   readonly #listed: readonly Origin[]
 
-  /** Ignores text that {@link isOriginPattern} refuses. */
+  /** Ignores text that {@link isOriginPattern} rejects. */
   constructor(listed: readonly string[]) {
     this.isOpen = listed.includes('*')
     this.#listed = listed.map(parse).filter((origin) => origin !== undefined)

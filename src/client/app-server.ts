@@ -19,7 +19,7 @@ export interface ScheduledEvent {
 }
 
 export interface AppContext {
-  /** A tick waits for this work. After a response, it continues unless the process ends. */
+  /** A scheduled run waits for this work. After a response, the work continues unless the process ends. */
   waitUntil(work: Promise<unknown>): void
 }
 

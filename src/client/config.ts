@@ -160,7 +160,7 @@ const LOCAL_PEERS: readonly string[] = Object.freeze(
   [PEER_PORT, PEER_PORT + 1, PEER_PORT + 2].map((port) => `/ip4/127.0.0.1/tcp/${port}`),
 )
 
-/** The same for web pages. */
+/** The WebSocket addresses of those nodes, for browsers. */
 const LOCAL_PAGE_PEERS: readonly string[] = Object.freeze(
   [PAGE_PORT, PAGE_PORT + 1, PAGE_PORT + 2].map((port) => `/ip4/127.0.0.1/tcp/${port}/ws`),
 )

@@ -165,19 +165,19 @@ class StreamClient implements NetworkClient {
   #loginLink: ClusterLink | undefined
   #hasCredential: boolean
   #services: ClientServices | undefined
-  /** Undefined: the program renews the credential itself. */
+  /** Undefined if the application renews the credential itself. */
   #tokens: TokenSource | undefined
   readonly #getAccessToken: ClientConfig['getAccessToken']
   /** Counts the calls of `logOut`, so that work that began before one does not continue after it. */
   #logouts = 0
-  /** Aborted by `logOut` and `disconnect`, for waits that no connection ends. */
+  /** Aborted by `logOut` and `disconnect`, to cancel waits that closing the connection would not end. */
   #ending = new AbortController()
-  /** The public key of visitors, if the client was given that. It outlasts `logOut`. */
+  /** The public API key for visitors, if configured. It survives `logOut`. */
   readonly #visitor: ClientCredential | undefined
   #caller: KnownCaller | undefined
   /** The end user of the accepted credential, and the controller that ends that user's feeds. */
-  #person: string | undefined
-  #personLeft = new AbortController()
+  #endUser: string | undefined
+  #userChanged = new AbortController()
   #pubsub: RemotePubSub | undefined
 
   constructor(config: ClientConfig & TimingOption) {
@@ -193,13 +193,13 @@ class StreamClient implements NetworkClient {
     this.#tokens = this.#newTokens()
     this.#hasCredential = hasCredential(config) || this.#tokens !== undefined
     this.#link = this.#newLink(() => this.#greeting)
-    this.#person = personOf(config)
-    const personLeft = (): AbortSignal => this.#personLeft.signal
+    this.#endUser = personOf(config)
+    const userChanged = (): AbortSignal => this.#userChanged.signal
     this.#context = {
       ...this.#config,
       link: () => this.#connected,
       open: new Set(),
-      personLeft,
+      userChanged,
       isTokenExpired: () => this.#tokens?.isExpired === true,
     }
   }
@@ -214,7 +214,7 @@ class StreamClient implements NetworkClient {
     return get && new TokenSource({ get, present, isOptional })
   }
 
-  /** Returns a function that throws once the present user has logged out. */
+  /** Returns a function that throws once the current user has logged out. */
   #loginGuard(): () => void {
     const logouts = this.#logouts
     return () => {
@@ -222,7 +222,7 @@ class StreamClient implements NetworkClient {
     }
   }
 
-  /** The first token waits for the first call. Later ones are presented at once. */
+  /** The first token waits for the first call. Later ones are presented immediately. */
   async #present(accessToken: string): Promise<void> {
     if (this.#greeting !== this.#anonymous || this.#visitor !== undefined) {
       await this.renew({ accessToken })
@@ -233,13 +233,13 @@ class StreamClient implements NetworkClient {
     this.#actFor({ accessToken })
   }
 
-  /** A feed holds the rows of the person who opened it, so it cannot continue for anybody else. */
+  /** A feed holds the rows of the end user who opened it, so it cannot continue for anybody else. */
   #actFor(credential: ClientCredential): void {
-    const before = this.#person
-    this.#person = personOf(credential)
-    if (before === undefined || before === this.#person) return
-    this.#personLeft.abort(new DebrosError('FEED_CALLER_CHANGED', 'the client now acts for somebody else'))
-    this.#personLeft = new AbortController()
+    const before = this.#endUser
+    this.#endUser = personOf(credential)
+    if (before === undefined || before === this.#endUser) return
+    this.#userChanged.abort(new DebrosError('FEED_CALLER_CHANGED', 'the client now acts for somebody else'))
+    this.#userChanged = new AbortController()
   }
 
   get #connected(): ClusterLink {
@@ -297,7 +297,7 @@ class StreamClient implements NetworkClient {
 
   async #openReplica(options: ReplicaOptions, isRemoving: boolean): Promise<LocalReplica> {
     const checkLogin = this.#loginGuard()
-    // Apps open and close a copy when the user changes.
+    // Apps reopen a local replica when the user changes, so refetch the token.
     this.#tokens?.doubt()
     const { openReplica, ownerOf, openPlatformThread } = await import('./replica/open-replica.ts')
     const { appName, namespace, timeoutMs } = this.#config
@@ -323,7 +323,7 @@ class StreamClient implements NetworkClient {
     return await openReplica(init, options)
   }
 
-  /** Asks the cluster once for each credential. */
+  /** Asks the cluster who the caller is. Cached per credential. */
   async #identify(signal: AbortSignal): Promise<KnownCaller> {
     if (this.#caller?.isCurrent() && this.#tokens?.isSettled !== false) return this.#caller
     for (;;) {
@@ -399,7 +399,7 @@ class StreamClient implements NetworkClient {
     const ended = this.#end()
     this.#logouts++
     this.#credential = this.#visitor ?? {}
-    this.#person = personOf(this.#credential)
+    this.#endUser = personOf(this.#credential)
     this.#anonymous = greetingOf(this.#config.appName, this.#credential)
     this.#greeting = this.#anonymous
     this.#accepted = this.#anonymous
@@ -453,9 +453,9 @@ class StreamClient implements NetworkClient {
       check(() => this.database().query('SELECT 1', [], limits)),
       check(() => this.storage().exists('health', limits)),
     ])
-    const isWell = [database, storage].every((result) => result === 'ok' || result === NOT_PERMITTED)
+    const isHealthy = [database, storage].every((result) => result === 'ok' || result === NOT_PERMITTED)
     return {
-      status: connection !== 'ok' ? 'unhealthy' : isWell ? 'healthy' : 'degraded',
+      status: connection !== 'ok' ? 'unhealthy' : isHealthy ? 'healthy' : 'degraded',
       checks: { connection, database, storage },
       lastUpdated: new Date(),
       responseTimeMs: performance.now() - startMs,

@@ -1,6 +1,6 @@
 /**
- * How the SQL and key-value services decide about a call. Servers authenticate and pass the principal, so a route
- * cannot forget a check.
+ * How the SQL and key-value services authorize a call. Servers authenticate and pass the principal, so a route cannot
+ * forget a check.
  */
 
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
@@ -14,7 +14,7 @@ export interface Authenticated {
   readonly principal: Principal
 }
 
-/** A service as servers get it: the options of every call are required, and name the principal. */
+/** The server-facing form of a service: the options of every call are required, and name the principal. */
 export type Guarded<Service, Options = Authenticated> = {
   readonly [Name in keyof Service]: Service[Name] extends (...args: infer Args) => infer Result
     ? Required<Args> extends [...infer Head, infer Last extends object]
@@ -23,7 +23,7 @@ export type Guarded<Service, Options = Authenticated> = {
     : Service[Name]
 }
 
-/** Where the released protocols differ. Every combination is checked. */
+/** Authorization options that differ between the released protocols. No combination skips the check. */
 export interface SqlAccessOptions extends Authenticated {
   /** Decide by the credentials file alone, as rqlite does: its users may write without being allowed to read. */
   readonly byPermissions?: boolean
@@ -33,7 +33,7 @@ export interface SqlAccessOptions extends Authenticated {
   readonly mustWrite?: boolean
   /** For the writes of a sync client: reject them unless the caller has this name. @default any */
   readonly expectedOwner?: string
-  /** An I/O worker has tried the read, and it was counted against the request rates then. */
+  /** An I/O worker has already tried this read, and counted it against the rate limits. */
   readonly isCounted?: boolean
 }
 
@@ -103,8 +103,8 @@ export function authorizeSql(
 }
 
 /**
- * The restricted caller of a request to the database. Undefined: the request needs the rights `read` and `write`. `may`:
- * whether the caller has a right for the database.
+ * The caller to apply row-level security for. Undefined if the request needs the rights `read` and `write` instead.
+ * `may` tests the caller's rights on the database.
  */
 export function limitedCaller(principal: Principal, may: (right: Right) => boolean): RowCaller | undefined {
   return may('read') || !may('rows') ? undefined : rowCallerOf(principal)

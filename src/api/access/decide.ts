@@ -111,7 +111,7 @@ function decideForKey(key: KeyPrincipal, right: Right, resource: Resource, polic
   return refused(OTHER_PARTS)
 }
 
-/** The decision about a part of a namespace, given that about the namespace itself. */
+/** Derives the decision for a resource from the decision for its whole namespace. */
 export function decideWithin(whole: Decision, principal: Principal, resource: Resource): Decision {
   if (!whole.allowed && whole.reason === SUSPENDED) return includesDatabase(resource) ? whole : ALLOWED
   if (whole.allowed || whole.reason !== OTHER_PARTS || principal.kind !== 'key') return whole

@@ -87,7 +87,7 @@ export interface PersonPrincipal {
 }
 
 export const NODE: NodePrincipal = Object.freeze({ kind: 'node' })
-/** The node while it restores a backup or erases, which a namespace's limits must not stop. Recognized by its identity. */
+/** The node during a restore or an erasure, exempt from namespace limits. Compared by object identity. */
 export const MAINTAINER: NodePrincipal = Object.freeze({ kind: 'node' })
 export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' })
 
@@ -134,7 +134,7 @@ export function isBound(principal: Principal): principal is BoundPrincipal {
   return principal.kind === 'key' || principal.kind === 'wallet' || principal.kind === 'person'
 }
 
-/** Somebody who has not logged in. The names of all other people contain a colon. */
+/** An end user who has not logged in. The name cannot collide, because all other end users' names contain a colon. */
 export function visitorOf(namespace: string): PersonPrincipal {
   return { kind: 'person', name: VISITOR, namespace, claims: {}, expiresMs: Number.MAX_SAFE_INTEGER }
 }
@@ -143,7 +143,7 @@ export function isVisitor(principal: Principal): boolean {
   return principal.kind === 'person' && principal.name === VISITOR
 }
 
-/** Empty for callers that are not people of a provider. */
+/** Empty unless the caller is an end user of a login provider. */
 export function claimsOf(principal: Principal): Claims {
   return principal.kind === 'person' ? principal.claims : {}
 }
@@ -167,8 +167,8 @@ export function mayContinue(principal: Principal, next: Principal): boolean {
 }
 
 /**
- * Credentials that `authorizer` can check: those given to this node or, for a principal from another node, those of
- * the authorizer's own user if the digest is that of its password.
+ * Credentials that `authorizer` can check. A principal from another node has only a digest, so the authorizer's own
+ * credentials for that user are returned if the digest matches.
  */
 function credentialsOf(authorizer: Authorizer, principal: UserPrincipal): Credentials | undefined {
   const credentials = given.get(principal)

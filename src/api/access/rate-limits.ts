@@ -1,4 +1,4 @@
-/** Rate limits for each caller, and the one for wrong passwords. */
+/** Per-caller rate limits, and throttling of failed logins. */
 import { hash, randomBytes } from 'node:crypto'
 import { isIPv4, isIPv6 } from 'node:net'
 import type { UserPrincipal } from './principal.ts'
@@ -26,14 +26,14 @@ export class Allowance {
     this.#nowMs = nowMs
   }
 
-  /** How many times the caller may do it now, with fractions. */
+  /** The tokens left in the caller's bucket. May be fractional. */
   left(caller: string, { max, perSecond }: Rate = this.#init): number {
     const known = this.#callers.get(caller)
     if (known === undefined) return max
     return Math.min(max, known.left + ((this.#nowMs() - known.atMs) / 1_000) * perSecond)
   }
 
-  /** Returns how many times are left, which is never below 0. */
+  /** Takes a token, and returns the number left (at least 0). */
   use(caller: string, rate: Rate = this.#init): number {
     const left = Math.max(0, this.left(caller, rate) - 1)
     this.#callers.delete(caller)
@@ -75,7 +75,7 @@ export class LoginLimiter {
   readonly #key = randomBytes(32).toString('hex')
   readonly #tries: Allowance
   readonly #reports: Allowance
-  /** Digests of addresses with credentials that have been correct there, oldest first. */
+  /** Digests of the address and credentials of successful logins, oldest first. */
   readonly #proven = new Set<string>()
 
   constructor(limits: LoginLimits, nowMs?: () => number) {

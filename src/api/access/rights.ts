@@ -3,13 +3,13 @@ import { DebrosError } from '../../base/index.ts'
 import type { Permission } from './users.ts'
 
 /**
- * What each right allows, for help texts, and the permission that a user needs for the same, because rqlite's permissions
- * know neither namespaces nor topics.
+ * Each right's description for help texts, and the rqlite permission that grants it to a user. The mapping is needed
+ * because rqlite has no namespaces or topics.
  */
 export const RIGHT_TABLE = {
   read: { allows: 'read the SQL database and the key-value store', permission: 'query' },
   write: { allows: 'change them', permission: 'execute' },
-  // Users of a credentials file have it only together with everything else, because rqlite's permissions know no rows.
+  // rqlite has no row-level permission, so users of a credentials file get this right only through `all`.
   rows: { allows: 'read and change the rows that the rules of the tables allow', permission: 'all' },
   publish: { allows: 'publish to topics', permission: 'execute' },
   subscribe: { allows: 'follow topics', permission: 'query' },
@@ -20,7 +20,7 @@ export type Right = keyof typeof RIGHT_TABLE
 
 export const RIGHTS = Object.keys(RIGHT_TABLE) as readonly Right[]
 
-/** Those of new keys, and of wallets in a shared namespace. With `read`, nobody needs `rows`. */
+/** The default rights of new API keys, and of wallets in a shared namespace. `read` makes `rows` unnecessary. */
 export const USUAL_RIGHTS = RIGHTS.filter((right) => right !== 'admin' && right !== 'rows')
 
 /** What a request accesses. Each resource belongs to one namespace. */

@@ -66,7 +66,7 @@ export const ALLOW_ALL: Authorizer = Object.freeze({
 /** The file in a data directory with the secret that authorizes a node to join. */
 export const CLUSTER_SECRET_FILE_NAME = 'cluster.secret'
 
-// Salted digests all have the same length, so comparing them does not reveal that of a password.
+// Salted digests all have the same length, so comparing them does not reveal a password's length.
 
 /** Random for each process, so that digests cannot be looked up in a precomputed list. */
 export const SALT = randomBytes(32).toString('hex')
@@ -89,7 +89,7 @@ const KEYS = ['username', 'password', 'perms']
  * Keys that people use by mistake, and the correct ones. A misspelt `password` would otherwise leave the user without
  * one.
  */
-const MEANT: Readonly<Record<string, string>> = {
+const KEY_CORRECTIONS: Readonly<Record<string, string>> = {
   user: 'username',
   name: 'username',
   login: 'username',
@@ -132,7 +132,7 @@ export async function readCredentialsFile(file: string): Promise<CredentialsFile
     if (username.trim() !== username) warnings.push(`${user} has spaces around the name`)
   }
   if ((mode & 0o077) !== 0 && process.platform !== 'win32') {
-    warnings.push(`others on this machine may read the passwords in ${file}; chmod 600 keeps them private`)
+    warnings.push(`other local users may read the passwords in ${file}; restrict it with chmod 600`)
   }
   return { authorizer: new FileAuthorizer(users), warnings }
 }
@@ -202,7 +202,7 @@ function parseUser(entry: unknown, position: number, warn: Warn): User {
   const members = new Map(Object.entries(entry).map(([key, value]) => [key.toLowerCase(), value as unknown]))
   for (const key of members.keys()) {
     if (KEYS.includes(key)) continue
-    const meant = MEANT[key] ?? suggest(key, KEYS)
+    const meant = KEY_CORRECTIONS[key] ?? suggest(key, KEYS)
     if (meant !== undefined && !members.has(meant)) {
       throw refuse(`unknown key ${JSON.stringify(key)}; did you mean "${meant}"?`)
     }

@@ -8,12 +8,12 @@ import type { CallOptions } from '../options.ts'
  */
 export const WALLETS_SHARE = '_wallets'
 
-/** In place of a namespace: the limits of those that have none of their own. */
+/** A wildcard name for the default limits, which apply to namespaces without their own. */
 export const ANY_NAMESPACE = '*'
 
 /**
- * An absent limit is unlimited. Those that start with `caller` apply to each restricted caller, in addition to those of
- * the namespace.
+ * An absent limit is unlimited. Limits whose names start with `caller` apply to each restricted caller, in addition to
+ * the namespace's limits.
  */
 export interface NamespaceLimits {
   /** Execution time of a SQL write. It is enforced as a budget of work, which is the same on every replica. */
@@ -110,12 +110,12 @@ export interface StoredBytes {
   readonly topics: number
 }
 
-/** The work for a namespace since a node started. In a `NamespaceInfo`, it is the sum over the members that respond. */
+/** A namespace's resource usage since a node started. In a `NamespaceInfo`, it is the sum over the members that respond. */
 export interface NamespaceUsage {
   readonly requests: number
   readonly writeTimeMs: number
   readonly readTimeMs: number
-  /** The size of the SQL writes, keys and durable messages that it has received as the leader. */
+  /** The size of the SQL writes, keys and durable messages that the node has received as the leader. */
   readonly writtenBytes: number
   /** Requests that exceeded a limit or a fair share. */
   readonly rejections: number
@@ -135,7 +135,7 @@ export interface NamespaceInfo {
   readonly deletedMs?: number
 }
 
-/** The default for `erase`, which rewrites files on every member. */
+/** The default timeout for `erase`, which rewrites files on every member. */
 export const ERASE_TIMEOUT_MS = 10 * 60_000
 
 /** The result of an erasure. */
@@ -150,12 +150,13 @@ export interface NamespaceService {
   /** Rejects with `NAMESPACE_NOT_FOUND`. */
   show(name: string, options?: CallOptions): Promise<NamespaceInfo>
   /**
-   * Changes limits, and resolves with those in force. Operators may change all of them, and administrators of the namespace
-   * those for callers. In a namespace that a wallet has claimed by logging in, administrators can only lower them.
+   * Changes limits, and resolves with the effective limits. Operators may change all of them, and namespace
+   * administrators only the per-caller limits. In a namespace that a wallet has claimed by logging in, administrators
+   * can only lower them.
    */
   limit(name: string, changes: LimitChanges, options?: CallOptions): Promise<NamespaceLimits>
   /** Deletes the namespace with its data, API keys and grants, and leaves a tombstone. Idempotent. */
   delete(name: string, options?: CallOptions): Promise<void>
-  /** Irreversibly removes what was already deleted in the namespace from pages, log and archive. Only for operators. */
+  /** Irreversibly removes the namespace's deleted data from pages, log and archive. Only for operators. */
   erase(name: string, options?: CallOptions): Promise<Erased>
 }

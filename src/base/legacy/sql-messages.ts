@@ -1,13 +1,13 @@
 /**
- * Errors that are only a message: those of nodes up to 0.2.0, of the builds of SQLite before feature level 6, and the
- * remembered ones of entries before that level. Replicas replay old entries with this, so the reasons that it
- * returns must not change, nor which messages have the code 18.
+ * Classifies errors that have only a message: from nodes up to 0.2.0, from SQLite builds before feature level 6, and
+ * from stored responses of entries before that level. Replicas use this to replay old entries, so neither the reasons
+ * nor the set of messages with code 18 may change.
  */
 import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
 
 /**
- * Ends the error of a statement that keeps what it did before, because of a conflict clause FAIL: its own, that of a
- * table, or RAISE(FAIL) in a trigger. Clients of rqlite's API see nothing but the message.
+ * Message suffix for a failed statement whose partial changes remain: after OR FAIL, a table's ON CONFLICT FAIL, or
+ * RAISE(FAIL) in a trigger. Clients of rqlite's API see only the message.
  */
 export const KEPT = '; what it changed before that remains'
 
@@ -38,18 +38,22 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
   [/^PRAGMA foreign_keys has no effect in a transaction: /, 'late-foreign-keys'],
   [/^the transaction was still open at the end /, 'left-open'],
   [/^the rule for \w+ on .* is wrong: /s, 'rule-broken'],
-  // SQLite quotes the values in its messages, and those must not decide. The last phrase is from feature level 4.
+  // SQLite quotes the values in its messages, and a quoted value must not match. The last phrase is from feature level
+  // 4.
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
-/** Several statements, of which the first may stay, or OR FAIL, whose error did not always say so. Errs on the safe side. */
+/**
+ * Conservatively matches SQL that can apply partially: several statements, or OR FAIL, whose error did not always say
+ * so.
+ */
 const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 
 /** `text`: the SQL that failed, unless it was rolled back as a whole. */
 export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
-  // These have no statement journal, so the rows before them may have been committed, see `standAlone`.
+  // A type error can occur without a statement journal, so earlier rows may have been committed. See `standAlone`.
   const isTypeError = extendedCode === 3091 || extendedCode === 20
   return {
     ...(extendedCode && { extendedCode }),

@@ -51,7 +51,7 @@ export function certificatesInUse(): readonly CertificateInUse[] {
 
 /**
  * Unusable files, such as a new certificate whose key has not been written yet, are ignored: the material stays as it
- * is until the next change. So is a certificate that is not valid now, as long as the one in use is.
+ * is until the next change. An expired or not yet valid certificate is also ignored while the current one is valid.
  */
 export class CertificateFiles {
   /** Called with the new material. */
@@ -64,7 +64,7 @@ export class CertificateFiles {
   /** The signature taken before the files were last read. */
   #seen: string
   /** When to read unchanged files again, because the certificate in them was not valid yet. */
-  #againMs = Number.POSITIVE_INFINITY
+  #retryAtMs = Number.POSITIVE_INFINITY
   #remindedMs = Number.NEGATIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
   #stopped = false
@@ -86,7 +86,7 @@ export class CertificateFiles {
     const material = await readMaterial(init)
     const { keyFile } = init
     if (await isExposed(keyFile)) {
-      logger.warn({ keyFile }, 'others on this machine may read the key of a certificate')
+      logger.warn({ keyFile }, 'the TLS private key is world-readable; restrict it with chmod 600')
     }
     return new CertificateFiles(logger, init, seen, material)
   }
@@ -108,12 +108,15 @@ export class CertificateFiles {
     return new Date(this.#validity.endsMs).toISOString()
   }
 
-  /** Starts watching for changes, and for the end of the certificate. */
+  /** Starts watching for changes, and for the certificate's expiry. */
   watch(): void {
     if (this.#stopped) return
     inUse.add(this)
-    this.#remind()
-    this.#timer = setTimeout(() => void this.#look().finally(() => this.watch()), this.#init.pollMs)
+    this.#warnOfExpiry()
+    this.#timer = setTimeout(
+      () => void this.#reloadIfChanged().finally(() => this.watch()),
+      this.#init.pollMs,
+    )
     this.#timer.unref()
   }
 
@@ -123,38 +126,43 @@ export class CertificateFiles {
     clearTimeout(this.#timer)
   }
 
-  #remind(): void {
+  #warnOfExpiry(): void {
     const problem = describeValidity(this.#validity)
     if (problem === undefined || Date.now() - this.#remindedMs < REMIND_MS) return
     this.#remindedMs = Date.now()
     const fields = { certFile: this.file, validTo: this.validTo }
-    const next = 'Replace its files; they are read without a restart'
+    const next = 'Replace its files; they are reloaded without a restart'
     if (isValid(this.#validity))
-      this.#logger.warn(fields, `a certificate must be renewed: ${problem}. ${next}`)
-    else this.#logger.error(fields, `others refuse a certificate: ${problem}. ${next}`)
+      this.#logger.warn(fields, `a TLS certificate must be renewed: ${problem}. ${next}`)
+    else
+      this.#logger.error(
+        fields,
+        `a TLS certificate is invalid, so clients and peers will reject it: ${problem}. ${next}`,
+      )
   }
 
-  async #look(): Promise<void> {
+  async #reloadIfChanged(): Promise<void> {
     const signature = await signatureOf(this.#init)
-    if (this.#stopped || (signature === this.#seen && Date.now() < this.#againMs)) return
+    if (this.#stopped || (signature === this.#seen && Date.now() < this.#retryAtMs)) return
     this.#seen = signature
-    this.#againMs = Number.POSITIVE_INFINITY
+    this.#retryAtMs = Number.POSITIVE_INFINITY
     const { certFile } = this.#init
     try {
       const material = await readMaterial(this.#init)
       if (this.#stopped) return
       const validity = validityOf(material.cert)
       if (isValid(this.#validity) && !isValid(validity)) {
-        if (validity.beginsMs > Date.now()) this.#againMs = Math.min(validity.beginsMs, this.#validity.endsMs)
+        if (validity.beginsMs > Date.now())
+          this.#retryAtMs = Math.min(validity.beginsMs, this.#validity.endsMs)
         throw new Error(`${certFile} is not valid now: ${describeValidity(validity)}`)
       }
       this.#material = material
       this.#validity = validity
       this.#remindedMs = Number.NEGATIVE_INFINITY
       this.onChange(material)
-      this.#logger.info({ certFile, validTo: this.validTo }, 'the certificate was replaced')
+      this.#logger.info({ certFile, validTo: this.validTo }, 'reloaded the TLS certificate')
     } catch (error) {
-      const message = 'the changed certificate cannot be used; the old one stays'
+      const message = 'TLS certificate reload failed; the previous certificate stays in use'
       this.#logger.error({ certFile, error: errorMessage(error) }, message)
     }
   }
@@ -211,9 +219,9 @@ async function signatureOf({ certFile, keyFile, caFile }: CertificatePaths): Pro
 }
 
 const DAY_MS = 86_400_000
-/** Most certificates are renewed earlier than that, and so never cause a warning. */
+/** How long before expiry warnings begin. Most certificates are renewed earlier, and never cause one. */
 const SOON_MS = 21 * DAY_MS
-/** The same for certificates that are valid for days or hours only, as a part of that time. */
+/** For short-lived certificates, warnings begin when this fraction of the validity period is left. */
 const SOON_PART = 1 / 4
 
 interface Validity {

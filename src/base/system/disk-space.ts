@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises'
 
 const MIB = 1024 * 1024
-/** The smallest holds a few segments of the log, and the pages that a deletion changes. */
+/** The minimum reserve holds a few segments of the log, and the pages that a deletion changes. */
 const RESERVE = { share: 1 / 10, bytesMin: 48 * MIB, bytesMax: 512 * MIB }
 
 /** The space on a directory's file system. Data must not grow into the last `reserveBytes`. */

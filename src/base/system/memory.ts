@@ -6,7 +6,7 @@
 import { totalmem } from 'node:os'
 
 const MIB = 1024 * 1024
-/** What a busy node needs besides its cache and I/O workers, with the smallest heaps. */
+/** The memory that a busy node needs besides its cache and I/O workers, with the smallest heaps. */
 const BASE_BYTES = 448 * MIB
 /** An I/O worker under load, with its share of garbage and cache. */
 const IO_WORKER_BYTES = 160 * MIB

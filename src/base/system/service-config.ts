@@ -36,8 +36,8 @@ export async function readServiceFile(what: string, path: string): Promise<strin
 }
 
 /**
- * Reads a JSON document. `what` names it in messages. Unknown members are ignored, because other versions may
- * know them. Throws `SERVICE_CONFIG_INVALID` with a list of all problems.
+ * Reads a JSON document. `what` names it in messages. Unknown fields are ignored, because other versions may know them.
+ * Throws `SERVICE_CONFIG_INVALID` with a list of all problems.
  */
 export function parseServiceConfig<T extends z.ZodType>(what: string, text: string, schema: T): z.output<T> {
   let document: unknown

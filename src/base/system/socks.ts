@@ -38,9 +38,9 @@ export function isLocalHost(host: string): boolean {
 interface SocksProxyStatus {
   /** `host:port` */
   readonly address: string
-  /** Whether it responded when it was last needed. */
+  /** Whether the proxy responded when last used. */
   readonly reachable: boolean
-  /** Why it did not. Undefined if it did. */
+  /** Why the proxy is unreachable. Undefined if it is reachable. */
   readonly error: string | undefined
 }
 
@@ -94,10 +94,10 @@ export class SocksProxy {
     if (error !== undefined && this.#error === undefined) {
       this.#logger.warn(
         { proxy, error },
-        'the SOCKS5 proxy does not answer; only local addresses can be reached',
+        'the SOCKS5 proxy is unreachable; connections to non-local addresses fail until it recovers',
       )
     } else if (error === undefined && this.#error !== undefined) {
-      this.#logger.info({ proxy }, 'the SOCKS5 proxy answers again')
+      this.#logger.info({ proxy }, 'the SOCKS5 proxy is reachable again')
     }
     this.#error = error
   }

@@ -1,4 +1,4 @@
-/** What `drizzle()` returns for the cluster and for a local replica. They differ in how they write. */
+/** The databases that `drizzle()` returns for the cluster and for a local replica. They differ in how they write. */
 import type { Query } from 'drizzle-orm'
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch'
 import { BaseSQLiteDatabase } from 'drizzle-orm/sqlite-core'
@@ -97,7 +97,7 @@ export class ReplicaDrizzle<Schema extends Tables = Record<string, never>> exten
     return map((i) => results[i])
   }
 
-  /** Like `batch`, but also returns the `outcome`, for which the rows of `returning()` have no place. */
+  /** Like `batch`, but also returns the `outcome`, which the rows of `returning()` cannot carry. */
   async write<const T extends Queries>(
     queries: T,
   ): Promise<Omit<LocalWrite, 'results'> & { readonly results: BatchResponse<T> }> {

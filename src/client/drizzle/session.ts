@@ -1,5 +1,5 @@
 /**
- * Drizzle's driver interface. Its generic `sqlite-proxy` driver cannot serve: it sends BEGIN and COMMIT as independent
+ * Drizzle's driver interface. Its generic `sqlite-proxy` driver is unsuitable: it sends BEGIN and COMMIT as independent
  * statements, and does not tell a read from a write with RETURNING, which a local replica must queue.
  */
 import {
@@ -49,7 +49,7 @@ export interface DrizzleSetup {
 export class DrizzleSession extends SQLiteSession<'async', unknown, Values, TablesRelationalConfig> {
   readonly setup: DrizzleSetup
   readonly connection: DrizzleConnection
-  /** A transaction has none. */
+  /** The source of live queries. Undefined inside a transaction. */
   readonly source: LiveSource | undefined
 
   constructor(setup: DrizzleSetup, connection: DrizzleConnection, source?: LiveSource) {

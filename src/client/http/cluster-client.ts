@@ -47,8 +47,8 @@ export function createClusterClient(init: ClusterClientInit): ClusterClient {
   return new HttpClusterClient(init)
 }
 
-/** The node waits as long as the caller. Its answer may take this much longer. */
-const ANSWER_SLACK_MS = 1_000
+/** The node uses the caller's timeout too, so allow this much extra time for its response. */
+const RESPONSE_SLACK_MS = 1_000
 
 interface Call {
   readonly method: 'GET' | 'POST' | 'DELETE'
@@ -69,7 +69,7 @@ class HttpClusterClient implements ClusterClient {
   }
 
   async members(): Promise<readonly ClusterMember[]> {
-    const text = await this.#call({ method: 'GET', path: `/nodes?ver=2&nonvoters&${this.#patience}` })
+    const text = await this.#call({ method: 'GET', path: `/nodes?ver=2&nonvoters&${this.#timeoutParameter}` })
     const nodes = objectOf(parse(text, this.#url)).nodes
     if (!Array.isArray(nodes)) throw unreachable(this.#url, 'the response is not from a node')
     return nodes.map((node) => memberOf(objectOf(node)))
@@ -77,25 +77,25 @@ class HttpClusterClient implements ClusterClient {
 
   async transferLeadership(to?: string): Promise<void> {
     const body = to === undefined ? {} : { id: to }
-    await this.#call({ method: 'POST', path: `/leader?wait&${this.#patience}`, body })
+    await this.#call({ method: 'POST', path: `/leader?wait&${this.#timeoutParameter}`, body })
   }
 
   async removeNode(id: string): Promise<void> {
-    await this.#call({ method: 'DELETE', path: `/remove?${this.#patience}`, body: { id } })
+    await this.#call({ method: 'DELETE', path: `/remove?${this.#timeoutParameter}`, body: { id } })
   }
 
   async finalize(): Promise<void> {
-    await this.#call({ method: 'POST', path: `/finalize?${this.#patience}` })
+    await this.#call({ method: 'POST', path: `/finalize?${this.#timeoutParameter}` })
   }
 
-  get #patience(): string {
+  get #timeoutParameter(): string {
     return `timeout=${Math.ceil(this.#timeoutMs)}ms`
   }
 
   async #call({ method, path, body }: Call): Promise<string> {
     const init = {
       method,
-      signal: AbortSignal.timeout(this.#timeoutMs + ANSWER_SLACK_MS),
+      signal: AbortSignal.timeout(this.#timeoutMs + RESPONSE_SLACK_MS),
       ...(body !== undefined && {
         body: JSON.stringify(body),
         headers: { 'Content-Type': 'application/json' },
@@ -155,7 +155,7 @@ function objectOf(value: unknown): Record<string, unknown> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {} // read by key only
 }
 
-/** Removes control characters, so that an untrusted answer cannot control the terminal. */
+/** Removes control characters, so that an untrusted response cannot control the terminal. */
 function textOf(value: unknown): string {
   return typeof value === 'string' ? value.replace(/\p{Cc}/gu, ' ') : ''
 }

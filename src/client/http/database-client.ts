@@ -120,8 +120,8 @@ export interface DatabaseClient {
 }
 
 /**
- * Failures of a whole request that come with the status 200 and mean that nothing happened. After any other such answer
- * to a write, the node does not know the outcome.
+ * Request-level errors that come with status 200 and mean that nothing was applied. After any other such error, a
+ * write's outcome is unknown.
  */
 const NOTHING_HAPPENED = new Set([
   'stale read',
@@ -326,18 +326,18 @@ function namesOf<Value>(named: Readonly<Record<string, Value>>, encoded: (value:
 function encode(value: StatementParameter): string {
   if (typeof value === 'bigint') return value.toString()
   if (value instanceof Uint8Array) return `[${value.join(',')}]`
-  // JSON has no infinite numbers. The node refuses this one, instead of storing NULL.
+  // JSON has no infinite numbers. The node rejects this literal, instead of storing NULL.
   if (value === Infinity || value === -Infinity) return value > 0 ? '9e999' : '-9e999'
   return JSON.stringify(value)
 }
 
-/** As everywhere else, numbers that are no safe integers are REAL. */
+/** As everywhere else, numbers that are not safe integers are REAL. */
 function encodeTyped(value: SqlParameter): string {
   if (typeof value === 'object' && value !== null && 'real' in value) return encodeReal(value.real)
   return typeof value === 'number' && !Number.isSafeInteger(value) ? encodeReal(value) : encode(value)
 }
 
-/** With a point or an exponent, which is how a node tells them from integers. */
+/** Always includes a decimal point or an exponent, which is how a node tells a REAL from an INTEGER. */
 function encodeReal(value: number): string {
   const text = encode(value)
   return /^-?\d+$/.test(text) ? `${text}.0` : text

@@ -1,12 +1,12 @@
 /**
  * Limits the calls in progress to what a node accepts from one connection. Further ones wait here, in the order in
- * which they were made, so a program can start any number of calls at once.
+ * which they were made, so an application can start any number of calls concurrently.
  */
 import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 
 /** Half of the nodes' limit, which also includes waits and subscriptions. */
-const CALLS_UNDER_WAY_MAX = 512
-const BYTES_UNDER_WAY_MAX = 32 * 1024 * 1024
+const CALLS_IN_FLIGHT_MAX = 512
+const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024
 
 interface Waiting {
   readonly bytes: number
@@ -19,8 +19,8 @@ export class CallWindow {
   readonly #waiting = new Set<Waiting>()
 
   /**
-   * Returns a promise only if the call has to wait. Rejects with `RPC_BUSY` when its time is over, or with the signal's
-   * reason. Otherwise, call `leave` when the call has ended.
+   * Returns a promise only if the call has to wait. Rejects with `RPC_BUSY` on timeout, or with the signal's reason.
+   * Otherwise, call `leave` when the call has ended.
    */
   enter(
     bytes: number,
@@ -73,7 +73,7 @@ export class CallWindow {
   /** A single call may exceed the limit. */
   #fits(bytes: number): boolean {
     return (
-      this.#calls < CALLS_UNDER_WAY_MAX && (this.#calls === 0 || this.#bytes + bytes <= BYTES_UNDER_WAY_MAX)
+      this.#calls < CALLS_IN_FLIGHT_MAX && (this.#calls === 0 || this.#bytes + bytes <= BYTES_IN_FLIGHT_MAX)
     )
   }
 

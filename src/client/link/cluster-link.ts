@@ -1,6 +1,6 @@
 /**
- * Calls to a cluster through whichever of its nodes answers. When a node fails, its calls are retried at the
- * next one: reads change nothing, and writes have an id, so that the cluster applies each of them once.
+ * Calls to a cluster through whichever of its nodes responds. When a node fails, its calls are retried at the next one:
+ * reads change nothing, and writes have an id, so that the cluster applies each of them once.
  */
 import { Backoff, countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
@@ -28,7 +28,7 @@ export interface LinkCall {
   /** The call changes nothing, so a failed one can always be reported as not applied. */
   readonly isRead: boolean
   /** The call has no request ID, so it is not retried if it may have been applied. */
-  readonly isUnnamed?: boolean
+  readonly isNonIdempotent?: boolean
   /** The caller does the retrying. */
   readonly isTriedOnce?: boolean
   /** The caller retries with a backoff of its own, so the call fails once no node is reachable, or a table is missing. */
@@ -37,12 +37,12 @@ export interface LinkCall {
    * The method for retrying the call if it may have been applied. It rejects if the cluster cannot deduplicate the
    * call; the first error is then final.
    */
-  readonly repeatAs?: string
-  /** Skips the queue, because its answer takes long by nature, or other calls depend on it. */
-  readonly isAtOnce?: boolean | undefined
-  /** Whether to go on while no node that answers knows a leader. @default true */
+  readonly retryMethod?: string
+  /** Bypasses the call window, because the call is a long poll or other calls depend on it. */
+  readonly bypassesWindow?: boolean | undefined
+  /** Whether to keep retrying while no reachable node knows a leader. @default true */
   readonly waitsForLeader?: boolean | undefined
-  /** How long one node may take to answer before the next one is asked. @default until it is known to have failed */
+  /** Per-node timeout before failing over to the next node. @default until the node is known to have failed */
   readonly patienceMs?: number | undefined
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
@@ -52,7 +52,7 @@ type CallInit = Parameters<RpcCaller['call']>[0]
 
 const GREETING = 'hello'
 
-/** These mean that the node itself cannot help at the moment, but others may. */
+/** Errors that trigger a failover: this node is unavailable, but another may work. */
 const NODE_FAILED = new Set([
   'PEER_UNREACHABLE',
   'PEER_CALL_LOST',
@@ -63,25 +63,28 @@ const NODE_FAILED = new Set([
 ])
 
 /** It is unknown whether the request was applied. A retry settles that. */
-const UNSETTLED = new Set(['PEER_CALL_LOST', 'RAFT_LEADERSHIP_LOST', 'RAFT_STOPPED', 'NODE_STOPPED'])
+const IN_DOUBT = new Set(['PEER_CALL_LOST', 'RAFT_LEADERSHIP_LOST', 'RAFT_STOPPED', 'NODE_STOPPED'])
 
-/** No node has said anything about the call. */
-const SILENCE = new Set(['PEER_UNREACHABLE', 'PEER_CALL_LOST', 'PEER_CALL_TIMEOUT'])
+/** Errors for which no response was received. */
+const NO_RESPONSE = new Set(['PEER_UNREACHABLE', 'PEER_CALL_LOST', 'PEER_CALL_TIMEOUT'])
 
-/** Errors of calls without an answer in time, from the node or from the cluster. */
-const TOO_SLOW = new Set(['PEER_CALL_TIMEOUT', 'CALL_TIMEOUT'])
+/** Timeouts, either waiting for the node or inside the cluster. */
+const TIMED_OUT = new Set(['PEER_CALL_TIMEOUT', 'CALL_TIMEOUT'])
 
 /** Rejections of a credential. The client may have another one by now. */
-const REFUSED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
+const AUTH_REJECTED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
 
-/** No later attempt at this address can do better. */
+/** Permanent errors: retrying at the same address cannot succeed. */
 const ADDRESS_WRONG = new Set(['CLIENT_CONFIG_INVALID', 'PEER_ID_WRONG'])
 
 const BACKOFF = { delayMs: 25, delayMaxMs: 1_000 }
 
-/** A node that answers at the end of its time knows more about the outcome than a client that gave up. */
-const ANSWER_SLACK = 0.1
-const ANSWER_SLACK_MAX_MS = 500
+/**
+ * The node's timeout is shorter by this fraction, because its error says more about the outcome than a client-side
+ * timeout.
+ */
+const RESPONSE_SLACK = 0.1
+const RESPONSE_SLACK_MAX_MS = 500
 
 interface NodeLink {
   readonly address: string
@@ -108,13 +111,13 @@ export class ClusterLink {
   #newNode(address: string): NodeLink {
     const caller = new RpcCaller({
       open: async (frames, signal) => {
-        // After a failure, its code may load once the network is back.
+        // Retry a failed import of the dialer: the network may be back.
         this.#dialer = this.#dialer?.catch(() => this.#init.openDialer()) ?? this.#init.openDialer()
         return await (await this.#dialer).open(address, frames, signal)
       },
       greeting: () => ({ method: GREETING, request: this.#init.greeting() }),
-      onGreeted: (answer) => {
-        node.welcome = ClientWelcome.decode(answer)
+      onGreeted: (response) => {
+        node.welcome = ClientWelcome.decode(response)
       },
       onLost: () => {
         node.welcome = undefined
@@ -142,7 +145,7 @@ export class ClusterLink {
     return this.#nodes[this.#current] as NodeLink // there is at least one
   }
 
-  /** Presents the credential. Returns the answer. */
+  /** Presents the credential. Returns the response. */
   async greet(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
     const left = countdown(options)
     await this.#ready(options)
@@ -151,11 +154,11 @@ export class ClusterLink {
 
   /** Like `greet`, for a credential that has just changed. */
   async present(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
-    const call = { method: GREETING, request: this.#init.greeting(), isRead: true, isAtOnce: true }
+    const call = { method: GREETING, request: this.#init.greeting(), isRead: true, bypassesWindow: true }
     return await this.call({ ...call, ...options })
   }
 
-  /** Asks the node at this address first from now on. If it does not answer, rejects and changes nothing. */
+  /** Makes the node at this address the current one. If it does not respond, rejects and changes nothing. */
   async prefer(address: string, options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<void> {
     const left = countdown(options)
     await this.#ready(options)
@@ -175,7 +178,7 @@ export class ClusterLink {
     for (const node of this.#nodes) if (node !== this.#node) node.caller.abort('the credential has changed')
   }
 
-  /** Rejects if the program takes longer than the call may. */
+  /** Waits for the application's access token. Rejects if the call times out first. */
   #ready({ timeoutMs, signal }: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<void> | undefined {
     signal?.throwIfAborted()
     const ready = this.#init.ready?.()
@@ -193,7 +196,7 @@ export class ClusterLink {
   }
 
   async call(call: LinkCall): Promise<Uint8Array> {
-    if (call.isAtOnce === true) return await this.#attempts(call, callOnce)
+    if (call.bypassesWindow === true) return await this.#attempts(call, callOnce)
     call.signal?.throwIfAborted()
     const { length } = call.request
     const turn = this.#window.enter(length, call)
@@ -206,8 +209,8 @@ export class ClusterLink {
   }
 
   /**
-   * Retries the call until its stream begins. If the stream breaks later, its reader gets an error. That is retryable
-   * if the credential it began with has ended, and the client has another one.
+   * Retries the call until its stream begins. If the stream breaks later, its reader gets an error. The error is
+   * retryable if the credential it began with is no longer valid, and the client has another one.
    */
   async stream(call: LinkCall): Promise<AsyncIterable<Uint8Array>> {
     return await this.#attempts(call, async (caller, attempt, presented) => {
@@ -230,16 +233,16 @@ export class ClusterLink {
     }
   }
 
-  /** Whether the node refused a credential that has been replaced since. */
+  /** Whether the node rejected a credential that has been replaced since. */
   #isOutdated({ code }: DebrosError, presented: Uint8Array): boolean {
-    return REFUSED.has(code) && this.#init.greeting() !== presented
+    return AUTH_REJECTED.has(code) && this.#init.greeting() !== presented
   }
 
   async #attempts<T>(
     call: LinkCall,
     attempt: (caller: RpcCaller, call: CallInit, presented: Uint8Array) => Promise<T>,
   ): Promise<T> {
-    const { isRead, isUnnamed = false, timeoutMs, patienceMs = Number.POSITIVE_INFINITY, signal } = call
+    const { isRead, isNonIdempotent = false, timeoutMs, patienceMs = Number.POSITIVE_INFINITY, signal } = call
     const deadlineMs = performance.now() + timeoutMs
     const isGreeting = call.method === GREETING
     const ready = isGreeting ? undefined : this.#ready(call)
@@ -249,8 +252,8 @@ export class ClusterLink {
     let { method } = call
     /** The error after which the call may have been applied. */
     let doubt: DebrosError | undefined
-    /** Why connections failed, unless there was only too little time. */
-    let refusals: Map<NodeLink, unknown> | undefined
+    /** The connection error of each node, excluding timeouts. */
+    let dialErrors: Map<NodeLink, unknown> | undefined
     /** The latest error at each node. */
     let latest: Map<NodeLink, DebrosError> | undefined
     const backoff = new Backoff(BACKOFF)
@@ -268,47 +271,50 @@ export class ClusterLink {
       } catch (error) {
         if (signal?.aborted || !(error instanceof DebrosError)) throw error
         wrong ??= new Set()
-        refusals ??= new Map()
+        dialErrors ??= new Map()
         latest ??= new Map()
         if (!isRead && error.outcome === 'unknown') mayHaveHappened = true
         if (this.#closed.signal.aborted) throw failure(disconnected(), { isRead, mayHaveHappened })
-        if (call.repeatAs !== undefined && mayHaveHappened) {
-          method = call.repeatAs
+        if (call.retryMethod !== undefined && mayHaveHappened) {
+          method = call.retryMethod
           doubt ??= error
         }
-        // A retry that had only the rest of the time says less about a node than its earlier answer.
+        // A retry that timed out near the deadline is less informative than the node's earlier error.
         const isCutShort = error.code === 'PEER_CALL_TIMEOUT' && leftMs < timeoutMs / 2
         if (!isCutShort || !latest.has(node)) latest.set(node, error)
         const isUnreachable = error.code === 'PEER_UNREACHABLE'
-        if (isUnreachable && error.cause !== undefined) refusals.set(node, error.cause)
-        const mistake = wrongAddress(error)
-        if (mistake !== undefined && wrong.add(node).size === this.#nodes.length) throw mistake
-        const isSlow = patienceMs < timeoutMs && TOO_SLOW.has(error.code)
+        if (isUnreachable && error.cause !== undefined) dialErrors.set(node, error.cause)
+        const addressError = wrongAddress(error)
+        if (addressError !== undefined && wrong.add(node).size === this.#nodes.length) throw addressError
+        const isSlow = patienceMs < timeoutMs && TIMED_OUT.has(error.code)
         const nodeFailed = isSlow || NODE_FAILED.has(error.code)
         if (nodeFailed && this.#node === node) this.#current = (this.#current + 1) % this.#nodes.length
         // The node may be cut off from the others. A load balancer only picks another one for a new connection.
         if (error.code === 'RAFT_NO_LEADER' && isUrl(node.address))
           node.caller.abort('the node knows no leader')
-        // Tries the next node at once, but pauses before all of them are tried again.
+        // Fail over immediately, but back off after each full round.
         const waitMs = nodeFailed && failures % this.#nodes.length !== 0 ? 0 : backoff.next()
         const again =
           (isSlow ||
             error.retryable ||
-            UNSETTLED.has(error.code) ||
+            IN_DOUBT.has(error.code) ||
             (!isGreeting && this.#isOutdated(error, presented))) &&
           !call.isTriedOnce &&
           !(
             call.backsOff &&
-            (refusals.size === this.#nodes.length || error.code === 'FEED_FILTER_INVALID')
+            (dialErrors.size === this.#nodes.length || error.code === 'FEED_FILTER_INVALID')
           ) &&
           error.code !== 'DEVICE_BEHIND' && // only a request that acknowledges more outcomes can succeed
-          !(isUnnamed && error.outcome === 'unknown') &&
+          !(isNonIdempotent && error.outcome === 'unknown') &&
           // If the write may have been applied, the next leader can tell.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))
         if (!again || performance.now() + waitMs >= deadlineMs) {
-          const told = mostTelling(error, latest.values())
-          const isAlone = told.code === 'PEER_UNREACHABLE' && refusals.size > 0
-          throw failure(doubt ?? (isAlone ? this.#noNode(refusals) : told), { isRead, mayHaveHappened })
+          const reported = mostInformative(error, latest.values())
+          const isDialFailure = reported.code === 'PEER_UNREACHABLE' && dialErrors.size > 0
+          throw failure(doubt ?? (isDialFailure ? this.#unreachableError(dialErrors) : reported), {
+            isRead,
+            mayHaveHappened,
+          })
         }
         if (waitMs === 0) continue
         await this.#pause(waitMs, signal)
@@ -316,20 +322,20 @@ export class ClusterLink {
     }
   }
 
-  /** Whether all nodes were asked, and those that answer know no leader. They have waited for an election. */
+  /** Whether all nodes were tried, and every reachable one timed out waiting for a leader. */
   #isLeaderless(latest: ReadonlyMap<NodeLink, DebrosError>): boolean {
     const codes = new Set([...latest.values()].map(({ code }) => code))
     const isLeaderless = codes.delete('RAFT_NO_LEADER')
-    return isLeaderless && latest.size === this.#nodes.length && codes.isSubsetOf(SILENCE)
+    return isLeaderless && latest.size === this.#nodes.length && codes.isSubsetOf(NO_RESPONSE)
   }
 
-  /** With a cause only if no node can be reached, so that callers may give the others more time. */
-  #noNode(refusals: ReadonlyMap<NodeLink, unknown>): DebrosError {
-    if (refusals.size < this.#nodes.length) {
+  /** The error has a cause only if every connection failed, so that callers know when to give slow nodes more time. */
+  #unreachableError(dialErrors: ReadonlyMap<NodeLink, unknown>): DebrosError {
+    if (dialErrors.size < this.#nodes.length) {
       const message = 'the request was not sent: some nodes refused the connection, others were too slow'
       return new DebrosError('PEER_UNREACHABLE', message, { retryable: true })
     }
-    const cause = [...refusals.values()].at(-1)
+    const cause = [...dialErrors.values()].at(-1)
     const nodes = this.#nodes.map(({ address }) => address).join(', ')
     const message = `no node answers at ${nodes}: ${errorMessage(cause)}`
     return new DebrosError('PEER_UNREACHABLE', message, { retryable: true, cause })
@@ -361,7 +367,7 @@ function callOnce(caller: RpcCaller, attempt: CallInit): Promise<Uint8Array> {
   return caller.call(attempt)
 }
 
-/** The call with the time that is left once it is its turn. */
+/** Waits for the call's turn, and deducts the wait from its timeout. */
 async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall> {
   const deadlineMs = performance.now() + call.timeoutMs
   await turn
@@ -370,16 +376,16 @@ async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall>
 
 function within({ head, signal }: LinkCall, method: string, request: Uint8Array, leftMs: number): CallInit {
   const timeoutMs = Math.max(1, Math.ceil(leftMs))
-  const slackMs = Math.min(timeoutMs * ANSWER_SLACK, ANSWER_SLACK_MAX_MS)
+  const slackMs = Math.min(timeoutMs * RESPONSE_SLACK, RESPONSE_SLACK_MAX_MS)
   const nodeMs = Math.max(1, Math.floor(timeoutMs - slackMs))
   const timed = { namespace: head?.namespace, requestId: head?.requestId, timeoutMs: nodeMs }
   return { method, request, head: timed, timeoutMs, signal }
 }
 
 /** A node's response explains more than a connection that failed after that. */
-function mostTelling(last: DebrosError, latest: Iterable<DebrosError>): DebrosError {
-  if (!SILENCE.has(last.code)) return last
-  return [...latest].find(({ code }) => !SILENCE.has(code)) ?? last
+function mostInformative(last: DebrosError, latest: Iterable<DebrosError>): DebrosError {
+  if (!NO_RESPONSE.has(last.code)) return last
+  return [...latest].find(({ code }) => !NO_RESPONSE.has(code)) ?? last
 }
 
 function wrongAddress(error: unknown): DebrosError | undefined {
@@ -404,7 +410,7 @@ function failure(
   return outcome === error.outcome ? error : changed(error, { outcome })
 }
 
-/** The same error, with another outcome or advice on retrying. */
+/** Copies the error with a different `outcome` or `retryable`. */
 export function changed(
   error: DebrosError,
   facts: Partial<Pick<DebrosError, 'outcome' | 'retryable'>>,
@@ -430,7 +436,7 @@ class Heartbeat {
     this.#caller = caller
   }
 
-  /** Call this before every call. It runs while there are calls. */
+  /** Call this before every call. The heartbeat runs while calls are in flight. */
   begin(): void {
     if (this.#timer !== undefined) return
     this.#bytesReceived = this.#caller.bytesReceived

@@ -11,7 +11,7 @@ const PROTOCOL = '/debros/client/1.0.0'
 export interface Dialer {
   /**
    * Opens a separate connection to a node. Rejects with `CLIENT_CONFIG_INVALID` if the address is invalid, and with
-   * `PEER_ID_WRONG` if it contains another peer id than that of the node that answers.
+   * `PEER_ID_WRONG` if the node's peer id differs from the one in the address.
    */
   open(address: string, init: FrameStreamInit, signal: AbortSignal): Promise<FrameStream>
   stop(): Promise<void>

@@ -1,13 +1,13 @@
-/** Access tokens from the program, such as those of a login provider. The next one is presented before one expires. */
+/** Gets access tokens from the application's `getAccessToken`, and renews each before it expires. */
 
 import { DebrosError, errorMessage, TIMER_MS_MAX, waitWithin } from '../../base/index.ts'
 import { type ClientConfig, jwtClaimsOf } from '../config.ts'
 
-/** How long before the end the next token is presented, if the token is valid for longer. */
+/** How long before expiry a token is renewed, unless it is short-lived. */
 const AHEAD_MS = 60_000
-/** The least time between two calls of `get`, even if the program keeps returning a token that has expired. */
+/** The minimum time between two calls of `get`, even if the application keeps returning a token that has expired. */
 const PAUSE_MS = 1_000
-/** All calls wait for the same `get`, so one that hangs is given up. */
+/** Timeout of `get`. All calls wait for it, so it must not hang forever. */
 const GET_MS_MAX = 30_000
 
 const NO_TOKEN = new Error('getAccessToken returned none')
@@ -24,9 +24,9 @@ export function isTokenUnavailable(error: unknown): boolean {
 
 interface TokenSourceInit {
   readonly get: NonNullable<ClientConfig['getAccessToken']>
-  /** Whether calls may go out while the program says that nobody is logged in. */
+  /** Whether calls may go out while the application says that nobody is logged in. */
   readonly isOptional?: () => boolean
-  /** Takes a token other than the last one. */
+  /** Called with each new token. */
   readonly present: (token: string) => Promise<void>
 }
 
@@ -35,13 +35,13 @@ export class TokenSource {
   #token: string | undefined
   /** When the token expires, in milliseconds since the epoch. */
   #expiresMs = 0
-  /** When to ask the program again. */
+  /** When to call `get` again. */
   #dueMs = 0
-  /** How often {@link doubt} was called, and how often before the program last answered. */
-  #doubts = 0
-  #answered = 0
+  /** The number of {@link doubt} calls, and how many of them preceded the last successful `get`. */
+  #invalidations = 0
+  #invalidationsHandled = 0
   #stops = 0
-  #asking: Promise<void> | undefined
+  #refreshing: Promise<void> | undefined
   #timer: ReturnType<typeof setTimeout> | undefined
 
   constructor(init: TokenSourceInit) {
@@ -49,16 +49,16 @@ export class TokenSource {
   }
 
   /**
-   * Call this before each call. Resolves once a token was presented. Undefined if there is a valid one, so that the call
-   * need not wait. Rejects with `AUTH_REQUIRED` if the program has none.
+   * Call this before each call. Resolves once a token was presented. Undefined if there is a valid one, so that the
+   * call need not wait. Rejects with `AUTH_REQUIRED` if the application has none.
    */
   ready(): Promise<void> | undefined {
-    return this.isSettled ? undefined : this.#ask()
+    return this.isSettled ? undefined : this.#refresh()
   }
 
   /** Whether the next call uses the token that was presented last. */
   get isSettled(): boolean {
-    const isKnown = this.#token !== undefined && this.#answered === this.#doubts
+    const isKnown = this.#token !== undefined && this.#invalidationsHandled === this.#invalidations
     return isKnown && Date.now() < Math.max(this.#expiresMs, this.#dueMs)
   }
 
@@ -66,27 +66,27 @@ export class TokenSource {
     return Date.now() >= this.#expiresMs
   }
 
-  /** Somebody else may have logged in. Calls wait until the program has been asked again. */
+  /** Marks the token as stale, because the user may have changed. Calls wait until `get` has run again. */
   doubt(): void {
-    this.#doubts++
+    this.#invalidations++
   }
 
-  /** The next call asks again. */
+  /** Stops renewal and discards the token. The next call fetches a new one. */
   stop(): void {
     this.#stops++
     clearTimeout(this.#timer)
     this.#token = undefined
   }
 
-  #ask(): Promise<void> {
-    this.#asking ??= this.#next().finally(() => {
-      this.#asking = undefined
+  #refresh(): Promise<void> {
+    this.#refreshing ??= this.#next().finally(() => {
+      this.#refreshing = undefined
     })
-    return this.#asking
+    return this.#refreshing
   }
 
   async #next(): Promise<void> {
-    const [doubts, stops] = [this.#doubts, this.#stops]
+    const [invalidations, stops] = [this.#invalidations, this.#stops]
     let token: string | null | undefined
     try {
       token = await waitWithin({ timeoutMs: GET_MS_MAX }, Promise.resolve(this.#init.get()))
@@ -99,25 +99,25 @@ export class TokenSource {
     const isNew = token !== this.#token
     try {
       if (isNew) await this.#init.present(token)
-      // Not earlier: if no node got the token, the client still has the last one.
+      // Set only after `present` succeeds: otherwise the client still uses the previous token.
       this.#expiresMs = expiryOf(token)
     } finally {
       if (stops === this.#stops) this.#scheduleRenewal()
     }
     this.#token = token
-    this.#answered = doubts
-    if (doubts !== this.#doubts) await this.#next()
+    this.#invalidationsHandled = invalidations
+    if (invalidations !== this.#invalidations) await this.#next()
   }
 
-  /** Also renews the token when the client only listens. */
+  /** Renews on a timer, so that a client with only subscriptions stays authenticated. */
   #scheduleRenewal(): void {
     const leftMs = this.#expiresMs - Date.now()
     const waitMs = Math.max(PAUSE_MS, leftMs > 2 * AHEAD_MS ? leftMs - AHEAD_MS : leftMs / 2)
     this.#dueMs = Date.now() + waitMs
     clearTimeout(this.#timer)
     if (leftMs <= 0 || waitMs > TIMER_MS_MAX) return // the next call asks
-    this.#timer = setTimeout(() => void this.#ask().catch(() => {}), waitMs)
-    // A page has no such method. In Node, a client that is not used must not keep the program running.
+    this.#timer = setTimeout(() => void this.#refresh().catch(() => {}), waitMs)
+    // Browsers have no `unref`. In Node, an idle client must not keep the process alive.
     ;(this.#timer as { unref?: () => void }).unref?.()
   }
 }

@@ -57,7 +57,7 @@ async function upgrade(
   socket: MultiaddrConnection,
   { encrypter, muxers, signal }: Protocols,
 ): Promise<DialedConnection> {
-  // libp2p would close the socket with a code that browsers refuse, and it would stay open.
+  // libp2p would close the socket with a code that browsers reject, and it would stay open.
   const { websocket } = socket as unknown as { websocket: WebSocket }
   Object.assign(socket, { sendReset: () => websocket.close() })
   try {
@@ -65,7 +65,7 @@ async function upgrade(
     const { connection, remotePeer, streamMuxer } = await encrypter.secureOutbound(socket, { signal })
     if (streamMuxer === undefined) await select(connection, muxers.protocol, { signal })
     const muxer = muxers.createStreamMuxer(connection)
-    // Nodes ask what a peer can do. A client serves nothing.
+    // Nodes open streams to identify their peers, but a client serves no protocols.
     muxer.addEventListener('stream', ({ detail }) => detail.abort(new Error('this is a client')))
     return {
       remotePeer,

@@ -46,7 +46,7 @@ export interface UseFileResult {
 
 const NOT_OPEN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
 
-/** The replicas that are closing. One that is still open would reject a successor with other tables. */
+/** Replicas that are still closing. Reopening one with different tables would fail until it has closed. */
 const closing = new Set<Promise<unknown>>()
 
 /** Keeps a local replica open while the component is mounted. The options are compared by content. */

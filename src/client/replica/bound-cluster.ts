@@ -1,6 +1,6 @@
 /**
- * Ties a replica to the caller for whom it was first filled, as the cluster names that caller. The credential of a client can
- * change at any time, so it is checked before the replica subscribes or sends anything.
+ * Binds a replica to the caller for whom it was first synced, as identified by the cluster. The credential of a client
+ * can change at any time, so it is checked before the replica subscribes or sends anything.
  */
 import type { ClusterSide } from '../../api/index.ts'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
@@ -8,7 +8,7 @@ import { VISITOR } from '../../sql/portable/index.ts'
 import type { NetworkIdentity } from '../services/network-auth.ts'
 
 export interface KnownCaller extends Pick<NetworkIdentity, 'kind' | 'name' | 'rights'> {
-  /** Whether the client still presents the credential that this is about. */
+  /** Whether the client still presents the credential that identified this caller. */
   readonly isCurrent: () => boolean
 }
 
@@ -19,7 +19,7 @@ export interface BoundClusterInit {
   readonly identify: (signal: AbortSignal) => Promise<KnownCaller>
   /** See `ReplicaState.bind`. */
   readonly bind: (binding: Binding) => Promise<string | undefined>
-  /** The replica belongs to somebody else. */
+  /** Called if the replica belongs to another caller. */
   readonly onOther: (error: unknown) => void
 }
 
@@ -28,13 +28,13 @@ interface BoundCluster extends ClusterSide {
   check(signal: AbortSignal): Promise<KnownCaller>
 }
 
-/** A write that follows no other, so the cluster applies nothing. Its error says whose device it is. */
+/** An out-of-sequence write, which the cluster never applies. Its error reveals whether the caller owns the sync client. */
 const PROBE = { number: 2 ** 31, timeMs: 0, seed: new Uint8Array(16), statements: [] }
 
 export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterInit): BoundCluster {
   const check = async (signal: AbortSignal): Promise<KnownCaller> => {
     const known = await identify(signal)
-    // Programs with full access are all the same to the database, and replace their keys.
+    // Applications with full access count as one caller: they see the same rows, and may rotate their API keys.
     const readsAll = known.rights.includes('read') || known.rights.includes('admin')
     const isProgram = known.kind === 'anonymous' || (known.kind === 'key' && readsAll)
     const caller = isProgram ? '' : `${known.kind} ${known.name}`

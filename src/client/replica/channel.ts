@@ -7,18 +7,18 @@ import type { Port } from './web.ts'
  */
 export interface Channel {
   send(message: unknown): void
-  /** Called once, before anything is sent. `onClosed`: nothing will come anymore. */
+  /** Called once, before anything is sent. No messages arrive after `onClosed`. */
   listen(onMessage: (message: unknown) => void, onClosed: () => void): void
   /** Idempotent. */
   close(): void
 }
 
-/** Messages travel as arrays of one, so that they differ from this. */
+/** The close marker. Real messages are wrapped in an array, so they cannot be mistaken for it. */
 const CLOSED = null
 
 /**
- * A channel through a `MessagePort`, or a `BroadcastChannel` whose name only its two ends know. Browsers notify neither when
- * the other end has gone.
+ * A channel through a `MessagePort`, or a `BroadcastChannel` whose name only its two ends know. Neither kind gets an
+ * event when the other end has gone.
  */
 export class PortChannel implements Channel {
   readonly #port: Port

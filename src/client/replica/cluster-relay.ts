@@ -5,8 +5,8 @@ import type { ChannelCalls } from './channel-calls.ts'
 import { running, watchdog } from './watchdog.ts'
 
 /**
- * The cluster, as the thread with the replica reaches it: through the pages of the app, which have the connections. It uses one of
- * them until that fails, is closed, or stops responding.
+ * Gives the replica's thread access to the cluster through the connections of the app's tabs. It uses one tab until
+ * that tab fails, closes or stops responding.
  */
 export class PageCluster implements ClusterSide {
   /** The next one to use is first. */
@@ -77,7 +77,7 @@ export class PageCluster implements ClusterSide {
   }
 }
 
-/** Events that wait for the thread. When there are as many, no more are taken from the cluster. */
+/** The most events buffered for the replica's thread before backpressure applies. */
 const EVENTS_MAX = 256
 
 export type ClusterHandlers = ReturnType<typeof clusterHandlers>
@@ -99,7 +99,7 @@ export function clusterHandlers(cluster: ClusterSide, closed: AbortSignal) {
   }
 }
 
-/** Collects what arrives, so that the thread gets many events at a time. */
+/** Buffers incoming events, so that the thread gets them in batches. */
 class RelayedFeed {
   readonly #end = new AbortController()
   #events: CopyEvent[] = []

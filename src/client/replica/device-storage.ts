@@ -1,7 +1,7 @@
 /**
- * Where a device keeps a replica. Files are those of the browser's private file system (`FileSystemSyncAccessHandle`), which
- * offers the least: a fixed set, read and written synchronously, without renaming. Data that is replaced
- * atomically has two files, of which the newer valid one counts (`record-file.ts`).
+ * The file store of a local replica. It is modelled on the most limited backend, OPFS (`FileSystemSyncAccessHandle`): a
+ * fixed set of files, synchronous I/O, no renaming. For atomic replacement, data alternates between two files, and the
+ * newer valid one wins (`record-file.ts`).
  */
 import { DebrosError, errorMessage } from '../../base/index.ts'
 
@@ -11,8 +11,8 @@ export const DEVICE_FILES = ['pages', 'state-0', 'state-1', 'writes-0', 'writes-
 export type DeviceFileName = (typeof DEVICE_FILES)[number]
 
 /**
- * A file on the device. After a crash, everything is there that was written before the last `flush` that resolved. Of
- * later writes, any part may be there. Reads must see all writes immediately, including those that are not flushed.
+ * A file on the device. Writes before the last completed `flush` survive a crash; later writes may be lost or torn.
+ * Reads must see all writes immediately, even unflushed ones.
  */
 export interface DeviceFile {
   readonly size: number
@@ -30,7 +30,7 @@ export interface DeviceFile {
   flush(): Promise<void>
 }
 
-/** All files of one replica, which nobody else can open meanwhile. Those that did not exist are empty. */
+/** All files of one replica, opened exclusively. Missing files are created empty. */
 export interface DeviceStorage {
   readonly files: Readonly<Record<DeviceFileName, DeviceFile>>
   /** Releases the files for others. Does not flush. Idempotent. */

@@ -1,6 +1,6 @@
 /**
- * A replica of tables on this device, as apps use it. The replica itself is in another thread, or behind the same interface in this
- * one. That thread may end at any time, because it belongs to another tab. Then calls in progress go to the next one.
+ * The app's handle to a local replica. The replica itself runs in another thread, or behind the same interface in this
+ * one. That thread may belong to another tab and exit at any time. Calls in progress are then retried on its successor.
  */
 import {
   type ClosedTable,
@@ -201,7 +201,7 @@ export class ChannelReplica implements LocalReplica {
       },
     }))
     this.#calls = calls
-    // The other calls come after it.
+    // The channel is ordered, so `open` precedes all other calls.
     calls.call('open', this.#what).catch(async (error) => {
       if (!(await calls.hasEnded(error))) this.fail(error)
     })
@@ -209,7 +209,7 @@ export class ChannelReplica implements LocalReplica {
     before?.close()
   }
 
-  /** The replica cannot be used any more. */
+  /** Puts the replica into a permanent failed state. */
   fail(error: unknown): void {
     if (this.#lifetime.signal.aborted) return
     this.#lifetime.abort(error)
@@ -221,7 +221,7 @@ export class ChannelReplica implements LocalReplica {
     Promise.resolve(this.#status).then(this.#init.onStatus).catch(console.error)
   }
 
-  /** Calls the thread that has the replica, and if that ends, the next one. */
+  /** Calls the replica's thread, and retries on its successor if the thread exits. */
   async ask<Name extends keyof HostHandlers>(
     method: Name,
     argument: ArgsOf<HostHandlers[Name]>,
@@ -295,7 +295,7 @@ export class ChannelReplica implements LocalReplica {
     const inputs = Array.isArray(input) ? input : [input as StatementInput] // not an array
     if (typeof parameters === 'object' && inputs.length > 1)
       throw new DebrosError('REQUEST_INVALID', 'in a list, each statement has its own parameters')
-    // As a callback of `map`, this gets an index.
+    // When `write` is passed to `map`, `parameters` is the array index.
     const given = typeof parameters === 'object' ? parameters : undefined
     const statements = toStatements(inputs).map((one) => owned(statementOf(one, given)))
     if (statements.length === 0)
@@ -399,8 +399,8 @@ export class ChannelReplica implements LocalReplica {
   }
 
   /**
-   * Resolves when the device has all tables, or has a replica and cannot get the missing ones now. Without a replica, rejects
-   * with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier with the reason if none will come.
+   * Resolves when the device has all tables, or has a replica and cannot get the missing ones now. Without a replica,
+   * rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on a non-retryable error.
    */
   async ready({
     timeoutMs = this.#init.timeoutMs ?? 10_000,
@@ -453,7 +453,7 @@ export class ChannelReplica implements LocalReplica {
       this.#removing = this.ask('remove', undefined)
       await this.#removing
     } catch (error) {
-      // The end of the replica can overtake the response.
+      // The removal notice can arrive before the response.
       if (!(error instanceof DebrosError && error.code === 'REPLICA_REMOVED')) throw error
     }
     await this.close()
@@ -464,7 +464,7 @@ export class ChannelReplica implements LocalReplica {
   }
 }
 
-/** Later changes of the caller's bytes do not matter. */
+/** Validates the parameters and copies blobs, so that the caller may reuse its buffers. */
 function owned(statement: SqlStatement): SqlStatement {
   checkParameters([statement])
   const own = (value: SqlParameter): SqlParameter =>

@@ -15,12 +15,12 @@ export interface LockRequest {
   readonly port: Port
 }
 
-/** False also if the holder's locks, or the caller's, are stale. */
+/** Also returns false if the holder's locks, or the caller's, are stale. */
 export async function isHeld(name: string): Promise<boolean> {
   return await navigator.locks.request(name, { ifAvailable: true, mode: 'shared' }, (lock) => lock === null)
 }
 
-/** The page's side. Terminating the worker releases all of them. */
+/** The page's side. Terminating the worker releases all its locks. */
 export function locksOf(worker: WebWorker): Locks {
   return {
     async request(name, { signal }, use) {

@@ -1,4 +1,4 @@
-/** Opens the replica of tables that `client.replica` returns, as this platform can keep it. */
+/** Opens the local replica for `client.replica`, with this platform's storage. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import type { CopiedTable, FileService } from '../../api/index.ts'
@@ -68,7 +68,7 @@ interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
   readonly openThread: (init: ReplicaThreadInit) => Promise<ReplicaThread>
 }
 
-/** How long a stored replica waits for the cluster to name the caller. */
+/** How long a stored replica waits for the cluster to identify the caller. */
 const CHECK_MS = 2_000
 const OPTIONS = [
   'tables',
@@ -158,13 +158,13 @@ function once(signal: AbortSignal): Promise<unknown> {
 /** The default `owner`, which must be stable for each user. Undefined if the credential does not identify one. */
 export function ownerOf({ apiKey, accessToken, credentials }: ClientCredential): string | undefined {
   if (credentials !== undefined) return `user ${credentials.username}`
-  // The name is stored, and a key is secret.
+  // The owner is stored on the device, so hash the secret API key.
   if (apiKey !== undefined) return `key ${hashOf(apiKey)}`
   const { iss = '', sub } = (accessToken !== undefined && jwtClaimsOf(accessToken)) || {}
   return typeof sub === 'string' && sub !== '' ? `subject ${JSON.stringify([iss, sub])}` : undefined
 }
 
-/** Not in the call, so that bundlers for pages do not follow it. The comments in the call keep them from warning. */
+/** A variable, so that browser bundlers do not follow the import. The comments in `import()` silence their warnings. */
 const FOR_NODE: string = './host/node-thread.ts'
 
 /** In browsers, the replica is in a worker that all tabs share. In Node, it is in this thread. */

@@ -29,7 +29,8 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     const message = 'this browser is too old for a local replica, or the page was not served over https'
     throw new DebrosError('REPLICA_UNSUPPORTED', message)
   }
-  // This tab may first need a connection when the site is out of reach, and some browsers never retry a failed import.
+  // Preload the dialer: the site may be unreachable when it is first needed, and some browsers never retry a failed
+  // import.
   const connecting = Promise.allSettled([import('../link/dialer.ts'), import('../link/web-peer.ts')])
   const [url] = await Promise.all([worker ?? codeUrl(), connecting])
   const opened = Promise.withResolvers<void>()
@@ -111,7 +112,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
 
 let madeUrl: Promise<string> | undefined
 
-/** Every tab loads the worker's code when it opens the replica: when its turn comes, the site may be out of reach. */
+/** Every tab loads the worker's code when it opens the replica: the site may be unreachable by the time it takes over. */
 function codeUrl(): Promise<string> {
   madeUrl ??= import('./worker-code.ts').then(({ workerCode }) =>
     URL.createObjectURL(new Blob([workerCode()], { type: 'text/javascript' })),
@@ -153,7 +154,7 @@ function startWorker(copy: string, url: string | URL, tab: string, locks: Locks 
     event.preventDefault()
     finish('crashed', notStarted(event.message))
   }
-  ready.promise.catch(ignore) // also if nobody waits for it any more
+  ready.promise.catch(ignore) // even if nobody waits for it any more
   tell({ type: 'start', protocol: PROTOCOL, copy, tab, worker: id, port: port2 }, port2)
   const kill = (): void => finish('ended', replicaClosed())
   return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }), kill }

@@ -21,7 +21,7 @@ import { type Port, web } from './web.ts'
  */
 export const PROTOCOL = 5
 
-/** On the bus. */
+/** A broadcast to all tabs and workers of a replica. */
 export type BusMessage =
   | { readonly type: 'serving'; readonly worker: string }
   /** The worker and its tab both respond: either may be busy for long, with a query or a dialog. */
@@ -50,7 +50,7 @@ export interface StartWorker {
 export type ToWorker = StartWorker | LockRequest | { readonly type: 'stop' }
 
 export type FromWorker =
-  /** It holds its lock, which tells when it has crashed. */
+  /** The worker holds its liveness lock, whose release reveals a crash. */
   | { readonly type: 'living' }
   /** The replica is open. */
   | { readonly type: 'ready' }
@@ -61,7 +61,7 @@ export type FromWorker =
 export const leaderLock = (copy: string): string => `debros/${copy}`
 export const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
-/** Tells of a logout. Suspended tabs listen only here, because any message evicts a page from the back/forward cache. */
+/** Announces a logout. Suspended tabs listen only here, because any message evicts a page from the back/forward cache. */
 export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
@@ -80,10 +80,10 @@ export async function ended(id: string, signal: AbortSignal, locks: Locks = navi
 
 /** A worker that was asked to open the replica. */
 export interface ReplicaWorker {
-  /** Resolves once it has. */
+  /** Resolves once the replica is open. */
   readonly ready: Promise<Channel>
   readonly id: string
-  /** Resolves when it no longer has the replica open. `crashed`: it did not say that it ends. */
+  /** Resolves when the worker has released the replica. `crashed`: it exited without notice. */
   readonly ended: Promise<'ended' | 'crashed'>
   stop(): void
 }
@@ -182,7 +182,7 @@ export class Tab {
   }
 
   async #serve(): Promise<'ended' | 'crashed'> {
-    if (this.#closing.signal.aborted) return 'ended' // its turn came too late to be given up
+    if (this.#closing.signal.aborted) return 'ended' // the lock was granted just before the abort
     const thread = this.#init.startThread(this.#id)
     this.#own = thread
     this.#joining?.close() // nobody is there to respond
@@ -265,7 +265,7 @@ interface TabServer {
   remove(): Promise<void>
 }
 
-/** A tab that the system has suspended does not respond. */
+/** How long a removal waits for other tabs, because a suspended tab never responds. */
 const GIVE_UP_MS = 2_000
 
 /** The worker's side: connects all tabs with the replica. Call this once it is open. */
@@ -291,7 +291,7 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
       return
     }
     const channel = new PortChannel(port)
-    tabs.get(tab)?.lose() // it has given up that one
+    tabs.get(tab)?.lose() // the tab has abandoned its previous channel
     tabs.set(tab, channel)
     attach(channel)
     ended(tab, closing.signal).then(
@@ -326,7 +326,10 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
   }
 }
 
-/** With `worker`, only its tabs are meant: after site data was cleared, others may have a new replica already. */
+/**
+ * With `worker`, only that worker's tabs are affected: after site data was cleared, others may have a new replica
+ * already.
+ */
 export function announceRemoval(copy: string, worker: string | null = null): void {
   const removal = new web.BroadcastChannel(removalName(copy))
   removal.postMessage(worker)

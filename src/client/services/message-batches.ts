@@ -1,12 +1,10 @@
 /**
- * Sending a message and answering it costs far more than its bytes do. So messages that a program publishes to a topic at
- * the same moment are sent as one request, and one answer is for all of them. While no answer is awaited, that moment is
- * only the current function and what it has awaited. Later, it is a turn of the event loop, in which programs react to
- * everything that has arrived.
+ * Batches the messages published to a topic into one request, because a round trip costs far more than the bytes. With
+ * no request in flight, a batch is flushed in a microtask. Otherwise it is flushed at the end of the event loop turn,
+ * once the application has handled all pending input.
  *
- * They are copied once, to where the request is put together, because the program may reuse its buffers. That memory is
- * used again after the answer: otherwise large messages would fill the space outside of the heap, and the garbage
- * collector would stop the program several times a second to empty it.
+ * Messages are copied once, into the request buffer, because the application may reuse its own buffers. Request buffers
+ * are pooled: otherwise large messages would fill off-heap memory, and cause several GC pauses a second.
  */
 import { PUBLISHED_TOGETHER_MAX } from '../../wire/index.ts'
 
@@ -31,14 +29,14 @@ interface BatchHead {
 
 export interface MessageBatch extends BatchHead {
   readonly messages: number
-  /** A ClientPublishAll. Do not use it after the call has been answered. */
+  /** A ClientPublishAll. Do not use it after the call has completed. */
   readonly request: Uint8Array
 }
 
 interface Space {
   readonly bytes: Uint8Array
   used: number
-  /** Batches in it that have not been answered. */
+  /** The number of batches in this buffer that await a response. */
   waiting: number
 }
 
@@ -59,7 +57,7 @@ export class MessageBatches {
   #open: OpenBatch | undefined
   #space: Space = newSpace()
   readonly #free: Space[] = []
-  #unanswered = 0
+  #inFlight = 0
 
   constructor(init: { readonly send: (batch: MessageBatch) => Promise<void> }) {
     this.#send = init.send
@@ -87,7 +85,7 @@ export class MessageBatches {
     const flush = (): void => {
       if (this.#open === batch) this.flush()
     }
-    if (this.#unanswered === 0) queueMicrotask(flush)
+    if (this.#inFlight === 0) queueMicrotask(flush)
     else afterReads(flush)
     return batch
   }
@@ -105,9 +103,9 @@ export class MessageBatches {
     this.#open = undefined
     const { topic, namespace, timeoutMs, messages, space, begin, sent } = batch
     const request = space.bytes.subarray(begin, space.used)
-    this.#unanswered += 1
+    this.#inFlight += 1
     const answered = this.#send({ topic, namespace, timeoutMs, messages, request }).finally(() => {
-      this.#unanswered -= 1
+      this.#inFlight -= 1
     })
     answered.then(() => {
       this.#release(space)

@@ -116,8 +116,8 @@ export class RemoteApps extends RemoteService implements AppService {
   }
 
   async get(id: string, options?: NetworkCallOptions): Promise<App | undefined> {
-    const answer = await this.ask('apps/get', ClientAppRequest.encode({ id }), options)
-    return ClientApps.decode(answer).apps[0]
+    const response = await this.ask('apps/get', ClientAppRequest.encode({ id }), options)
+    return ClientApps.decode(response).apps[0]
   }
 
   async create(init: AppInit = {}, options?: NetworkCallOptions): Promise<App> {
@@ -127,8 +127,8 @@ export class RemoteApps extends RemoteService implements AppService {
   }
 
   async update(id: string, init: AppInit, options?: NetworkCallOptions): Promise<boolean> {
-    const answer = await this.changeOnce('apps/update', ClientAppRequest.encode({ ...init, id }), options)
-    return answer[0] === 1
+    const response = await this.changeOnce('apps/update', ClientAppRequest.encode({ ...init, id }), options)
+    return response[0] === 1
   }
 
   async remove(id: string, options?: NetworkCallOptions): Promise<boolean> {
@@ -194,8 +194,8 @@ export class RemoteKeys extends RemoteService implements NetworkKeys {
   }
 
   async revoke(id: string, options?: NetworkCallOptions): Promise<ApiKey> {
-    const answer = await this.change('keys/revoke', ClientKeyRevocation.encode({ id }), options)
-    return keyFromWire(ClientKey.decode(answer))
+    const response = await this.change('keys/revoke', ClientKeyRevocation.encode({ id }), options)
+    return keyFromWire(ClientKey.decode(response))
   }
 
   async rotate(id: string, options?: RotateOptions): Promise<IssuedKey> {
@@ -217,10 +217,10 @@ export class RemoteKeys extends RemoteService implements NetworkKeys {
   }
 
   async whoAmI(options: NetworkCallOptions = {}): Promise<NetworkIdentity> {
-    const answer = ClientIdentity.decode(await this.ask('whoami', undefined, options))
-    const { kind, rights, patterns } = answer
+    const response = ClientIdentity.decode(await this.ask('whoami', undefined, options))
+    const { kind, rights, patterns } = response
     return {
-      ...answer,
+      ...response,
       kind: kind as NetworkIdentity['kind'], // nodes know no other kinds
       namespace: options.namespace ?? this.context.namespace,
       rights: rightsFromWire(rights),

@@ -27,7 +27,9 @@ export function remoteBatches(context: ServiceContext): BatchService {
     )
     try {
       // An open transaction must not queue behind the calls that are waiting for its lease.
-      return await context.link().call(batch.transaction === undefined ? made : { ...made, isAtOnce: true })
+      return await context
+        .link()
+        .call(batch.transaction === undefined ? made : { ...made, bypassesWindow: true })
     } catch (cause) {
       if (!(cause instanceof DebrosError) || cause.code !== 'RPC_METHOD_UNKNOWN') throw cause
       const message = 'upgrade the node to use batches and interactive transactions'

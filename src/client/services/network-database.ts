@@ -266,13 +266,13 @@ async function* streamParts(context: ServiceContext, call: LinkCall): AsyncGener
     } catch (error) {
       if (!(error instanceof DebrosError && error.code === 'PEER_CALL_LOST')) throw error
       context.link() // throws if the client was disconnected
-      // Another run may return other rows, so it can only replace one of which no row has been read.
+      // A rerun may return different rows, so retry only if none has been yielded.
       if (read > 0 || performance.now() > deadlineMs) throw incomplete(read, error)
     }
   }
 }
 
-/** The rows in each message of the answer. */
+/** The rows in each message of the response. */
 async function* partsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<NetworkRows> {
   let columns: readonly string[] | undefined
   for await (const parts of decodeStream(chunks, (part) => part)) {
@@ -295,7 +295,7 @@ type RequestOptions = Omit<NonNullable<Parameters<DatabaseService['request']>[1]
 }
 type Mode = 'execute' | 'query' | 'request'
 
-/** Sizes are unknown in advance. At this one, four downloads run at a time, which a node can buffer. */
+/** The assumed size of a download, as the real one is unknown. It allows four at a time, which a node can buffer. */
 const DOWNLOAD = { bytes: 8 * 1024 * 1024, waitMs: 600_000 } as const
 
 /** The same interface as that of an embedded node. */
@@ -347,7 +347,7 @@ export class RemoteDatabase
     }
   }
 
-  /** In several calls if there are many. */
+  /** Splits a large batch into several calls. */
   writeFromDevice(writes: DeviceWrites, options?: NetworkCallOptions): Promise<void> {
     return sendDeviceWrites(this.context, writes, options)
   }

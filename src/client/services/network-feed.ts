@@ -32,15 +32,15 @@ const NODE_FAILED = new Set([
 /** The pause between attempts when all nodes fail. */
 const PAUSE_MS = 250
 const TOKEN_PAUSE_MS = 2_000
-/** After so many, the app keeps returning an expired token. */
-const REFUSALS_MAX = 2
+/** The most retries with an expired token, in case the app keeps returning one. */
+const TOKEN_RETRIES_MAX = 2
 
 /** Any other error ends the subscription. */
 export function mayWorkLater(error: unknown): boolean {
   return error instanceof DebrosError && (error.retryable || NODE_FAILED.has(error.code))
 }
 
-/** Yields the messages that have arrived together, except those that decode to undefined; or else `progress`. */
+/** Yields the messages of each chunk, skipping any that decode to undefined. If there are none, yields `progress`. */
 export async function* decodeStream<T>(
   chunks: AsyncIterable<Uint8Array>,
   decode: (message: Uint8Array) => T | undefined,
@@ -60,7 +60,7 @@ export async function* decodeStream<T>(
 
 /** `Received` is what a node sends, and `Event` what the subscriber gets. */
 export abstract class ResumedStream<Received, Event> extends EventStream<Event> {
-  /** Resolves when the stream has been closed here. Rejects when it has ended by itself. */
+  /** Resolves when the client closes the stream. Rejects if the stream fails. */
   readonly ended: Promise<void>
   protected readonly context: ServiceContext
   readonly #options: NetworkCallOptions
@@ -68,7 +68,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   readonly #closing = new AbortController()
   /** Ends only the current call. */
   #attempt = new AbortController()
-  #refusals = 0
+  #tokenRetries = 0
   #received: AsyncIterator<readonly Received[]> | undefined
 
   constructor(context: ServiceContext, options: NetworkCallOptions) {
@@ -107,19 +107,20 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
     return decodeStream(await this.context.link().stream(call), (message) => this.decode(message))
   }
 
-  /** Returns nothing at the end. */
+  /** The next batch. Empty at the end of the stream. */
   protected async receive(): Promise<readonly Received[]> {
     while (!this.isOver) {
       try {
         this.#received ??= await this.#subscribe()
         const next = await this.#received.next()
-        this.#refusals = 0
+        this.#tokenRetries = 0
         if (next.done !== true) return next.value
       } catch (error) {
         if (this.isOver) break
         // The token can expire while the connection is down. The next attempt asks for another.
         const isExpired = hasErrorCode(error, 'AUTH_INVALID') && this.context.isTokenExpired?.() === true
-        const needsToken = isTokenUnavailable(error) || (isExpired && this.#refusals++ < REFUSALS_MAX)
+        const needsToken =
+          isTokenUnavailable(error) || (isExpired && this.#tokenRetries++ < TOKEN_RETRIES_MAX)
         if (!needsToken && !mayWorkLater(error)) {
           this.#end.reject(error)
           throw error
@@ -132,7 +133,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
     return []
   }
 
-  /** Continues at the node that the client uses now. */
+  /** Resubscribes on the client's current node. */
   protected resume(): void {
     this.#attempt.abort(
       new DebrosError('PEER_CALL_LOST', 'the client uses another node', { outcome: 'unknown' }),
@@ -177,7 +178,7 @@ export async function follow<Item, Change>(
   init: FeedInit<Item, Change>,
 ): Promise<Feed<Item, Change>> {
   for (;;) {
-    const left = context.personLeft?.()
+    const left = context.userChanged?.()
     const signal = AbortSignal.any([left, init.options.signal].filter((one) => one !== undefined))
     const feed = new StreamFeed(context, { ...init, options: { ...init.options, signal } }, left)
     try {
@@ -195,14 +196,14 @@ class StreamFeed<Item, Change>
   implements Feed<Item, Change>
 {
   readonly #init: FeedInit<Item, Change>
-  readonly #personLeft: AbortSignal | undefined
+  readonly #userChanged: AbortSignal | undefined
   /** Where to continue: after the last event that the subscriber has received. */
   #cursor: Cursor | undefined
   #first: readonly FeedEvent<Item, Change>[] = []
 
   constructor(context: ServiceContext, init: FeedInit<Item, Change>, left: AbortSignal | undefined) {
     super(context, init.options)
-    this.#personLeft = left
+    this.#userChanged = left
     this.#init = init
     this.#cursor = init.options.from
   }
@@ -226,7 +227,7 @@ class StreamFeed<Item, Change>
 
   /** Throws if the end user has changed, so that the subscriber learns why even in the middle of a batch. */
   protected override get isOver(): boolean {
-    this.#personLeft?.throwIfAborted()
+    this.#userChanged?.throwIfAborted()
     return super.isOver
   }
 

@@ -18,29 +18,29 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
       const { address, reachable, ready, multiaddrs, uptimeMs, wallet, lastSeenMs, ...rest } = member
       const { id, peerId, leader, voter, version, apiUrl, leaderPriority, ...load } = rest
       // No running process has an uptime of 0, so 0 means that the node did not say.
-      const says = uptimeMs > 0
+      const hasReported = uptimeMs > 0
       return {
         id,
         peerId,
         leader,
         voter,
-        leaderPriority: says ? leaderPriority : undefined,
+        leaderPriority: hasReported ? leaderPriority : undefined,
         version,
         apiUrl,
         addresses: [address, ...multiaddrs],
         connected: reachable,
         lastSeen: reachable ? now : lastSeenMs > 0 ? new Date(lastSeenMs) : undefined,
-        health: !reachable ? 'unreachable' : says && !ready ? 'starting' : 'healthy',
-        load: says ? load : undefined,
-        uptimeMs: says ? uptimeMs : undefined,
+        health: !reachable ? 'unreachable' : hasReported && !ready ? 'starting' : 'healthy',
+        load: hasReported ? load : undefined,
+        uptimeMs: hasReported ? uptimeMs : undefined,
         wallet: wallet || undefined,
       }
     })
   }
 
   async getStatus(options?: NetworkCallOptions): Promise<NetworkStatus> {
-    const answer = await this.ask('cluster/status', undefined, options)
-    const { leader, members, databaseBytes, ...status } = ClientStatus.decode(answer)
+    const response = await this.ask('cluster/status', undefined, options)
+    const { leader, members, databaseBytes, ...status } = ClientStatus.decode(response)
     return {
       ...status,
       leader: leader === '' ? undefined : leader,
@@ -56,8 +56,8 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
   }
 
   async connect(address: string, options?: NetworkCallOptions): Promise<string> {
-    const answer = await this.ask('cluster/connect', ClientPeerAddress.encode({ address }), options)
-    return ClientPeer.decode(answer).peerId
+    const response = await this.ask('cluster/connect', ClientPeerAddress.encode({ address }), options)
+    return ClientPeer.decode(response).peerId
   }
 
   async disconnect(peerId: string, options?: NetworkCallOptions): Promise<void> {

@@ -50,16 +50,15 @@ const TTL_MS_MIN = 1_000
 const LOCK_QUEUE_MAX = 1_000
 /** How long a client that disconnects tries to release its locks. */
 const RELEASE_MS = 2_000
-/** Callers that wait for less time still try to reach the cluster for this long, which covers most elections. */
+/** The minimum time spent trying to reach the cluster, even with a shorter `waitMs`. It covers most elections. */
 const REACH_MS = 5_000
 /** How often a ticket is renewed within its TTL. */
 const BEATS = 3
 /**
- * The TTL divided by this is how long one node may take for a renewal before another one is asked. A machine that
- * fails does not say so, and the others have to be reached before `debros lock` ends its command, a quarter of the
- * TTL early.
+ * A renewal fails over to another node after the TTL divided by this. A machine can fail silently, and the renewal must
+ * succeed before `debros lock` stops its command, a quarter of the TTL before expiry.
  */
-const PATIENCE = 6
+const ATTEMPTS_PER_TTL = 6
 /** How long one call waits for a change before the queue is read again. */
 const WATCH_MS = 30_000
 
@@ -67,7 +66,7 @@ export class StreamLocks implements NetworkLocks {
   readonly #context: ServiceContext
   readonly #tickets: Set<Ticket>
 
-  /** `tickets` contains those in use, which end with the client. */
+  /** `tickets`: the client's active tickets, which are released when it disconnects. */
   constructor(context: ServiceContext, tickets: Set<Ticket>) {
     this.#context = context
     this.#tickets = tickets
@@ -94,11 +93,11 @@ export class StreamLocks implements NetworkLocks {
       throw new DebrosError('REQUEST_INVALID', `a lock needs a ttlMs of at least ${TTL_MS_MIN}, not ${ttlMs}`)
     }
     const { namespace = this.#context.namespace } = options
-    // Many writes of the program must not cause the loss of a lock.
+    // Bypass the call window, so that a backlog of application writes cannot make a lock expire.
     const timeoutMs = Math.min(this.#context.timeoutMs, Math.max(waitMs, REACH_MS))
-    const context = { ...this.#context, namespace, timeoutMs, isAtOnce: true }
+    const context = { ...this.#context, namespace, timeoutMs, bypassesWindow: true }
     const storage = new StreamStorage(context)
-    const keeper = new StreamStorage({ ...context, patienceMs: ttlMs / PATIENCE })
+    const keeper = new StreamStorage({ ...context, patienceMs: ttlMs / ATTEMPTS_PER_TTL })
     const prefix = `${PREFIX}${encodeURIComponent(name)}/`
     const deadlineMs = performance.now() + waitMs
     for (;;) {
@@ -113,7 +112,7 @@ export class StreamLocks implements NetworkLocks {
         void ticket.release()
         throw error
       }
-      // It has expired, for example while this process was paused.
+      // The ticket has expired, for example while this process was paused.
       void ticket.release()
     }
   }
@@ -140,7 +139,7 @@ export class StreamLocks implements NetworkLocks {
       }
       const limits = { timeoutMs: Math.ceil(leftMs), ...(signal && { signal }) }
       await storage.changed(before.key, before.revision, limits).catch((error: unknown) => {
-        // The queue shows whether it has changed.
+        // After a timeout, the loop rereads the queue.
         if (!hasErrorCode(error, 'PEER_CALL_TIMEOUT') && !hasErrorCode(error, 'CALL_TIMEOUT')) throw error
       })
     }
@@ -156,7 +155,7 @@ interface Waiting {
 
 interface TicketInit {
   readonly storage: StreamStorage
-  /** The same, for renewing the ticket. */
+  /** The store for renewals, which fails over sooner. */
   readonly keeper: StreamStorage
   readonly name: string
   readonly key: string

@@ -147,7 +147,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
 
   async #publish(request: Uint8Array, options: NetworkWriteOptions): Promise<void> {
     const call = writeCall(this.context, { method: 'pubsub/publish', request }, options)
-    await this.context.link().call({ ...call, repeatAs: 'pubsub/repeat' })
+    await this.context.link().call({ ...call, retryMethod: 'pubsub/repeat' })
   }
 
   async #publishAll({ messages, request, ...options }: MessageBatch): Promise<void> {
@@ -157,9 +157,9 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     if (!link.publishesAll) return await this.#publishEach(request, options)
     const call = writeCall(this.context, { method: 'pubsub/publish-all', request }, options)
     try {
-      await link.call({ ...call, repeatAs: 'pubsub/repeat-all' })
+      await link.call({ ...call, retryMethod: 'pubsub/repeat-all' })
     } catch (error) {
-      // The call has moved to a node of a released version.
+      // The call has failed over to an older node without this method.
       if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
       await this.#publishEach(request, options)
     }
@@ -170,7 +170,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     await Promise.all(data.map((one) => this.#publish(ClientPublish.encode({ topic, data: one }), options)))
   }
 
-  /** Sends the messages that wait for others of the same turn. */
+  /** Sends the current batch of messages immediately. */
   flush(): void {
     this.#batches.flush()
   }
@@ -223,8 +223,10 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async topics({ kept = false, ...options }: TopicsOptions = {}): Promise<readonly string[]> {
-    const answer = TopicNames.decode(await this.ask('pubsub/topics', ClientTopics.encode({ kept }), options))
-    if (!kept || answer.kept === true) return answer.topics
+    const response = TopicNames.decode(
+      await this.ask('pubsub/topics', ClientTopics.encode({ kept }), options),
+    )
+    if (!kept || response.kept === true) return response.topics
     const message = 'this node runs an older version, which cannot list durable topics without subscribers'
     throw new DebrosError('CLUSTER_VERSION_MIXED', message, { retryable: true })
   }
@@ -234,12 +236,12 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async presence(topic: string, options?: NetworkCallOptions): Promise<readonly TopicMember[]> {
-    const answer = await this.ask('pubsub/presence', ClientPresence.encode({ topic }), options)
-    return TopicMembers.decode(answer).members.map(topicMemberFromWire)
+    const response = await this.ask('pubsub/presence', ClientPresence.encode({ topic }), options)
+    return TopicMembers.decode(response).members.map(topicMemberFromWire)
   }
 }
 
-/** With a signal or an id, a message needs a call of its own. Nodes refuse topics that are longer. */
+/** With a signal or an id, a message needs a call of its own. Nodes reject overlong topic names. */
 function isBatched(topic: string, data: Uint8Array, { signal, requestId }: NetworkWriteOptions): boolean {
   return (
     signal === undefined &&
@@ -279,7 +281,7 @@ const LOST = { type: 'lost', messages: undefined } as const
 /** Far more than the number of nodes that publish to a topic. */
 const RUNS_MAX = 1_000
 
-/** If its node fails, it continues at another one, and reports that messages may be missing. */
+/** A subscription that resumes on another node after a failure, and reports when messages may have been lost. */
 class StreamSubscription
   extends ResumedStream<StreamEvent, ReplayEvent>
   implements TopicSubscription<ReplayEvent>

@@ -158,7 +158,7 @@ export interface NetworkStorage {
   batch(operations: readonly NetworkOperation[], options?: NetworkWriteOptions): Promise<NetworkSwap>
 }
 
-/** Used where the caller does not see the pages. */
+/** The default page size of the iterators. */
 const PAGE_LIMIT = 1_000
 
 export class StreamStorage extends RemoteService implements NetworkStorage {
@@ -395,8 +395,8 @@ export class RemoteStorage extends RemoteService implements StorageService {
   ): Promise<KvEntry | undefined> {
     const request = KvWaitRequest.encode({ key: asBytes(key), revision: revision ?? 0 })
     const call = readCall(this.context, { method: 'kv/wait', request }, options)
-    const answer = await this.context.link().call({ ...call, isAtOnce: true })
-    const { entries } = KvReadResponse.decode(answer)
+    const response = await this.context.link().call({ ...call, bypassesWindow: true })
+    const { entries } = KvReadResponse.decode(response)
     return entries[0] && ownEntry(kvEntryFromWire(entries[0]))
   }
 

@@ -23,8 +23,8 @@ const CALL_WRITES_MAX = 500
 const CALL_BYTES_MAX = 512 * 1024
 
 /**
- * Resolves once the cluster has decided about all of the writes. They can be sent again at any time, because each is
- * applied once. See `ClusterSide.write`.
+ * Resolves once the cluster has applied or rejected all of the writes. They can be sent again at any time, because each
+ * is applied once. See `ClusterSide.write`.
  */
 export async function sendDeviceWrites(
   context: ServiceContext,

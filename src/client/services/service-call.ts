@@ -26,14 +26,14 @@ export interface ServiceContext {
   readonly link: () => ClusterLink
   /** Subscriptions and feeds that have not ended. */
   readonly open: Set<Pick<Events<unknown>, 'close'>>
-  /** Returns a signal that aborts when the client stops acting for its present person. */
-  readonly personLeft?: () => AbortSignal
+  /** Returns a signal that aborts when the client stops acting for its current end user. */
+  readonly userChanged?: () => AbortSignal
   /** Whether the last token from `getAccessToken` that a node has accepted has expired. */
   readonly isTokenExpired?: () => boolean
   readonly namespace: string
   readonly timeoutMs: number
   /** See `LinkCall`. */
-  readonly isAtOnce?: boolean
+  readonly bypassesWindow?: boolean
   readonly patienceMs?: number
   readonly waitsForLeader?: boolean
   readonly backsOff?: boolean
@@ -45,7 +45,7 @@ export function readCall(
   { signal, timeoutMs = context.timeoutMs, namespace = context.namespace }: NetworkCallOptions = {},
 ): LinkCall {
   if (!(timeoutMs > 0)) throw new DebrosError('REQUEST_INVALID', 'the time limit must be more than 0')
-  const { backsOff, isAtOnce, patienceMs, waitsForLeader } = context
+  const { backsOff, bypassesWindow, patienceMs, waitsForLeader } = context
   const head = { namespace: checkNamespace(namespace) }
   return {
     method,
@@ -53,7 +53,7 @@ export function readCall(
     head,
     isRead: true,
     backsOff,
-    isAtOnce,
+    bypassesWindow,
     patienceMs,
     waitsForLeader,
     signal,
@@ -81,23 +81,23 @@ export abstract class RemoteService {
 
   /** For `debros/react`: a signal that aborts when the user changes or logs out. Watches until `signal` aborts. */
   userLeft(signal: AbortSignal): AbortSignal {
-    const { open, personLeft } = this.context
+    const { open, userChanged } = this.context
     const ended = new AbortController()
     const close = async () =>
       ended.abort(new DebrosError('CLIENT_DISCONNECTED', 'the client is disconnected'))
-    const left = AbortSignal.any([signal, ended.signal, personLeft?.() ?? signal])
+    const left = AbortSignal.any([signal, ended.signal, userChanged?.() ?? signal])
     const watch = { close }
     open.add(watch)
     left.addEventListener('abort', () => open.delete(watch))
     return left
   }
 
-  /** Makes a call that changes nothing. */
+  /** Makes a read-only call. */
   protected async ask(method: string, request = NOTHING, options?: NetworkCallOptions): Promise<Uint8Array> {
     return await this.context.link().call(readCall(this.context, { method, request }, options))
   }
 
-  /** Makes a change that can be retried without further effect. */
+  /** Makes an idempotent write, which is safe to retry. */
   protected async change(
     method: string,
     request = NOTHING,
@@ -107,14 +107,14 @@ export abstract class RemoteService {
     return await this.context.link().call({ ...call, isRead: false })
   }
 
-  /** Makes a change that the cluster would apply again. So it is not retried if it may have been applied. */
+  /** Makes a non-idempotent write, which is not retried if it may have been applied. */
   protected async changeOnce(
     method: string,
     request = NOTHING,
     options?: NetworkCallOptions,
   ): Promise<Uint8Array> {
     const call = readCall(this.context, { method, request }, options)
-    return await this.context.link().call({ ...call, isRead: false, isUnnamed: true })
+    return await this.context.link().call({ ...call, isRead: false, isNonIdempotent: true })
   }
 
   /** Makes a change with a request ID. The cluster applies the call once, however often it is sent. */

@@ -14,14 +14,14 @@ export class Outbox<Message> {
     this.#schedule = schedule
   }
 
-  /** `transfer`: memory that the other thread gets, and this one loses. */
+  /** `transfer`: buffers whose ownership moves to the other thread. */
   readonly add = (message: Message, ...transfer: readonly ArrayBuffer[]): void => {
     if (this.#messages.length === 0) this.#schedule(() => this.flush())
     this.#messages.push(message)
     if (transfer.length > 0) this.#transfer.push(...transfer)
   }
 
-  /** Like `add`, but sends at once. For messages that were already batched. */
+  /** Like `add`, but sends immediately. For messages that were already batched. */
   send(message: Message, ...transfer: readonly ArrayBuffer[]): void {
     this.#messages.push(message)
     this.#transfer.push(...transfer)
@@ -38,7 +38,7 @@ export class Outbox<Message> {
   }
 }
 
-/** Bytes with memory of their own: others would be sent with everything around them. */
+/** Copies a view into its own buffer, because `postMessage` would clone the whole backing buffer. */
 export function ownBytes(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return new Uint8Array(bytes)
 }

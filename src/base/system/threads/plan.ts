@@ -2,9 +2,9 @@
 import { availableParallelism } from 'node:os'
 import { planMemory } from '../memory.ts'
 
-/** Writes keep the main thread, the SQL thread and the log's busy. With fewer cores, I/O workers compete with them. */
+/** Writes keep the main thread, the SQL thread and the log thread busy. With fewer cores, I/O workers compete with them. */
 const PROCESSORS_TO_SPARE = 4
-/** A thread takes tens of megabytes, and each message that it relays two more wake-ups. A few clients do better without. */
+/** A worker costs tens of megabytes, and two extra wake-ups per relayed message. With few clients, it does not pay off. */
 const CONNECTIONS_PER_THREAD = 32
 /** All workers start together, and all writes pass the main thread, so more would mostly take memory. */
 const DEFAULT_COUNT_MAX = 8
@@ -12,7 +12,7 @@ const DEFAULT_COUNT_MAX = 8
 export interface IoWorkerPlan {
   /** The most threads that serve a port, besides the main thread. */
   readonly count: number
-  /** When they get connections. `for any load` needs processors to spare. */
+  /** When workers accept connections. `for any load` needs spare cores. */
   readonly when: 'always' | 'for any load' | 'for reads'
 }
 
@@ -28,15 +28,18 @@ export function planIoWorkers(
   return { count: Math.min(Math.max(2, processors), DEFAULT_COUNT_MAX, ioWorkersMax), when }
 }
 
-/** The same for a port whose connections cannot move when the load changes. It only gets threads with processors to spare. */
+/**
+ * The plan for a port with long-lived connections, which cannot move between threads. It gets workers only if cores are
+ * spare.
+ */
 export function planLastingIoWorkers(given: number | undefined): IoWorkerPlan | undefined {
   const plan = planIoWorkers(given)
   return plan?.when === 'for reads' ? undefined : plan
 }
 
 /**
- * How many threads should listen on a port with this many lasting connections. These cannot move to another thread, so the
- * threads have to be there before the load is.
+ * How many threads should listen on a port with this many long-lived connections. These cannot move to another thread,
+ * so the threads have to start before the load arrives.
  */
 export function threadsForConnections({ count, when }: IoWorkerPlan, connections: number): number {
   if (when === 'always') return count

@@ -9,9 +9,9 @@ import { toError } from '../../errors.ts'
 
 /** Each kind of part extends this with its own fields. */
 export interface PartData {
-  /** Names the function that runs it; see {@link serveParts}. */
+  /** Names the function that runs the part; see {@link serveParts}. */
   readonly part: string
-  /** From 1 on. */
+  /** The worker's number, starting at 1. */
   readonly thread: number
 }
 
@@ -26,7 +26,7 @@ export interface WorkerLink {
   post(message: unknown, transfer?: readonly ArrayBuffer[]): void
   /** Call this when the part has no connections. */
   close(): void
-  /** Ends the whole thread, which does not respond. */
+  /** Terminates the whole thread. Use it when the thread is unresponsive. */
   terminate(): void
 }
 
@@ -110,7 +110,7 @@ export function serveParts(
 }
 
 const BACKOFF = { delayMs: 100, delayMaxMs: 30_000, jitter: false }
-/** After a thread has lived for this long, the delay is short again. */
+/** The backoff resets once a thread has run for this long. */
 const LONG_LIFE_MS = 60_000
 
 /** Replaces threads that have died, with exponential backoff if they keep dying. */

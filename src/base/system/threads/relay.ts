@@ -1,14 +1,14 @@
 /**
- * Carries the bytes of many connections or streams between two threads. Sockets cannot be sent to another thread, so an I/O
- * worker keeps them, with their encryption, and the main thread gets what they carry.
+ * Carries the bytes of many connections or streams between two threads. Sockets cannot be sent to another thread, so an
+ * I/O worker keeps them, with their encryption, and the main thread gets the plaintext.
  *
  * Everything written in one turn of the event loop shares a packet, which wakes the other thread once. Each connection
  * has a window of its own in each direction, so a slow reader holds up only its own writer.
  */
 
-/** A writer should wait when this many of its bytes have not been taken. */
+/** The flow control window: a writer should wait when this many bytes are unacknowledged. */
 const WINDOW_BYTES = 128 * 1024
-/** Taken bytes are confirmed in steps of this size. */
+/** Consumed bytes are acknowledged in steps of this size. */
 const CREDIT_BYTES = WINDOW_BYTES / 4
 const PACKET_BYTES = 128 * 1024
 /** Kind (1 byte), connection (4) and a count (4): of the bytes that follow, or of the credit. */
@@ -17,11 +17,11 @@ const KIND = { data: 0, credit: 1, close: 2, end: 3 } as const
 const NOTHING = new Uint8Array(0)
 
 export interface RelayListener {
-  /** Also called during a pause, until the writer has used up its window. */
+  /** Called even while paused, until the writer has used up its window. */
   readonly onData: (bytes: Uint8Array) => void
   /** The writer need not wait any longer. */
   readonly onDrain: () => void
-  /** The other end writes no more, but still reads. */
+  /** The other end has half-closed: it has stopped writing, but still reads. */
   readonly onEnd?: () => void
   /** The other end was closed, after all its data. An error keeps its `code`. Not called after `close`. */
   readonly onClosed: (error: Error | undefined) => void
@@ -95,7 +95,7 @@ export class Relay {
       if (kind === KIND.credit) credit(flow, count)
       else if (kind === KIND.end) flow.listener.onEnd?.()
       else if (kind === KIND.close) this.#closed(id, flow, packet.subarray(from, at))
-      // Whoever keeps a few bytes must not keep those of all other connections with them.
+      // Copy small payloads, so that they do not keep the whole packet in memory.
       else
         this.#deliver(
           id,

@@ -3,7 +3,7 @@
  * Threads that count at the same moment may exceed it by one request each.
  */
 
-/** A thread that holds more bytes than this counts as holding so many. */
+/** Counts saturate at this value. */
 const COUNT_MAX = 2 ** 31 - 1
 
 /** Can be sent to other threads. */
@@ -23,7 +23,7 @@ export class SharedCounts<Name extends string> {
     this.#own = thread * table.names.length
   }
 
-  /** For the main thread, with room for so many others. */
+  /** Creates the main thread's instance, with rows for `workers` other threads. */
   static create<Name extends string>(names: readonly Name[], workers: number): SharedCounts<Name> {
     const memory = new SharedArrayBuffer((1 + workers) * names.length * Int32Array.BYTES_PER_ELEMENT)
     return new SharedCounts({ names, words: new Int32Array(memory) }, 0)
@@ -54,7 +54,7 @@ export class SharedCounts<Name extends string> {
     return result
   }
 
-  /** Call this when the thread has ended, with all that it had. */
+  /** Resets the thread's counts. Call this when the thread has exited. */
   clear(): void {
     for (const what of this.table.names) this.set(what, 0)
   }

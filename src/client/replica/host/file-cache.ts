@@ -32,7 +32,7 @@ export interface CacheEntry {
 
 export type FetchedFile = CacheEntry & { readonly ref: FileRef }
 
-/** Without a place, the device has the current value. */
+/** A result without `place` is the current value, and needs no download. */
 export type FoundFile = Pick<CacheEntry, 'bytes'> | FetchedFile
 
 const AT = '(tbl, key, col) = (?, ?, ?)'

@@ -19,7 +19,7 @@ export type LiveUpdate =
   | { readonly rows?: undefined; readonly changes: readonly LiveChange[] }
 
 /** After a costly run, the query pauses for this many times as long. */
-const REST_FACTOR = 10
+const THROTTLE_FACTOR = 10
 const CHEAP_MS = 10
 
 /** Through foreign-key actions, a table depends on its parents as a view does on its tables. */
@@ -36,13 +36,13 @@ export class LocalQuery {
   readonly #statement: SqlStatement
   readonly #init: LocalQuerySource
   readonly #signal: AbortSignal
-  /** Undefined: not known, or not all changes of these are reported. */
+  /** The tables that the query reads. Undefined if unknown, or if some of their changes are not reported. */
   #tables: ReadonlySet<string> | undefined
   #seen: RowList | undefined
   #isDue = true
   readonly #waker = new Waker()
   /** The earliest time of the next run. */
-  #restedMs = 0
+  #nextRunMs = 0
 
   /** The query ends when the signal is aborted. */
   constructor(statement: SqlStatement, init: LocalQuerySource, signal: AbortSignal) {
@@ -66,7 +66,7 @@ export class LocalQuery {
       if (this.#isDue) {
         // Changes that arrive together cause one run. The first rows come immediately.
         if (this.#seen !== undefined)
-          await this.#init.sleep(Math.max(0, this.#restedMs - performance.now()), this.#signal)
+          await this.#init.sleep(Math.max(0, this.#nextRunMs - performance.now()), this.#signal)
         this.#isDue = false
         const list = this.#run()
         const seen = this.#seen
@@ -80,9 +80,9 @@ export class LocalQuery {
   }
 
   #run(): RowList {
-    const questions = this.#tables === undefined ? [...TABLES_QUESTIONS, PARENTS] : []
+    const schemaQueries = this.#tables === undefined ? [...TABLES_QUESTIONS, PARENTS] : []
     const beganMs = performance.now()
-    const [result, ...answers] = this.#init.read([this.#statement, ...questions])
+    const [result, ...answers] = this.#init.read([this.#statement, ...schemaQueries])
     if (result?.kind !== 'rows') {
       const { message, details } = result?.kind === 'error' ? result : { message: 'it returns no rows' }
       throw new DebrosError('FEED_QUERY_FAILED', `cannot subscribe to the query: ${message}`, { details })
@@ -92,7 +92,7 @@ export class LocalQuery {
       this.#tables = isSilent ? undefined : names
     }
     const tookMs = performance.now() - beganMs // including the rebase, which reruns all pending writes
-    this.#restedMs = tookMs > CHEAP_MS ? performance.now() + tookMs * REST_FACTOR : 0
+    this.#nextRunMs = tookMs > CHEAP_MS ? performance.now() + tookMs * THROTTLE_FACTOR : 0
     return rowListOf(result.columns, result.values)
   }
 }

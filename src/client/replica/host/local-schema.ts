@@ -1,5 +1,6 @@
 /**
- * What a replica has besides the synced tables. It all lives in the confirmed state, and so in every branch of it.
+ * A replica's schema objects other than the synced tables. They live in the confirmed state, and so in every branch of
+ * it.
  *
  * Local-only tables keep their rows. Everything else is derived, and rebuilt after any change of the schema: the app's
  * views and indexes, and the triggers that maintain full-text indexes and foreign-key actions.
@@ -58,7 +59,7 @@ export class LocalSchema {
     }
   }
 
-  /** Whether the app declares a local-only table of this name, or any. */
+  /** Whether the app declares a local-only table with this name. Without an argument: whether it declares any. */
   has(synced?: Pick<CopiedTable, 'name'>): boolean {
     return this.#tables.some((table) => synced === undefined || isNamed(table, synced.name))
   }
@@ -103,7 +104,10 @@ export class LocalSchema {
     for (const { name } of synced) this.#names.delete(name.toLowerCase())
   }
 
-  /** Whether a write is for local-only tables. Throws `SQL_FAILED` if the cluster could not run it either. */
+  /**
+   * Whether a write targets local-only tables. Throws `SQL_FAILED` if it fits neither those nor the synced tables
+   * alone.
+   */
   isLocal(statements: readonly SqlStatement[], synced: readonly CopiedSchema[]): boolean {
     if (statements.every(({ sql }) => namesIn(sql).isDisjointFrom(this.#names))) return false
     const parts = statements.flatMap(({ sql }) => this.#texts.get(sql).segments)

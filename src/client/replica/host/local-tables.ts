@@ -16,7 +16,7 @@ type Hash = RowPartsInit['createHash']
 
 /** For SQLite, most of the work for a small row is to begin and end a statement. */
 const ROWS_PER_STATEMENT = 32
-/** SQLite takes 32,766. */
+/** SQLite's limit is 32,766. */
 const PARAMETERS_MAX = 30_000
 
 interface CopiedTable {
@@ -27,7 +27,7 @@ interface CopiedTable {
   readonly order: string
   readonly remove: string
   readonly insert: string
-  /** The same for `rowsPerStatement` rows. */
+  /** Like `insert`, for `rowsPerStatement` rows. */
   readonly insertMany: string
   readonly rowsPerStatement: number
 }
@@ -59,7 +59,7 @@ export class LocalTables {
     return new LocalTables(this.#database, [...others, ...tables])
   }
 
-  /** Removes tables that are no longer copied. */
+  /** Removes tables that are no longer synced. */
   keepOnly(names: readonly string[]): LocalTables {
     const kept = new Set(names.map((name) => name.toLowerCase()))
     const others = this.schema.filter(({ name }) => !kept.has(name.toLowerCase()))
@@ -119,7 +119,7 @@ export class LocalTables {
     run(this.#database, statements)
   }
 
-  /** Removes the rows in these of so many parts. */
+  /** Deletes the rows in the `differing` hash buckets, out of `parts` in total. */
   removeParts(name: string, parts: number, differing: readonly number[]): void {
     const table = this.#table(name)
     if (differing.length === parts) {
@@ -137,8 +137,8 @@ export class LocalTables {
   }
 
   /**
-   * Applies the changes of one transaction. Rows may have passed on unique values to each other, so all changed rows are
-   * removed before any is added.
+   * Applies the changes of one transaction. Unique values may have moved between rows, so all changed rows are removed
+   * before any is added.
    */
   apply(changes: readonly CopyChange[]): void {
     const statements: SqlStatement[] = []
@@ -158,7 +158,7 @@ export class LocalTables {
     run(this.#database, statements)
   }
 
-  /** What the database has, so that the cluster sends only what differs. */
+  /** Digests of the local rows, so that the cluster sends only the differences. */
   digests(tables: readonly CopiedSchema[], createHash?: Hash): CopyDigests['tables'] {
     return tables.map(({ name, key }) => {
       const table = this.#table(name)
@@ -185,7 +185,7 @@ export function statement(sql: string, positional: readonly SqlParameter[] = [])
 
 function run(database: LocalDatabase, statements: readonly (SqlStatement | string)[]): void {
   // The cluster has accepted these rows, but a CHECK can depend on the caller or the time, or have been ignored.
-  // Changing a setting is slow, so that is only the second attempt.
+  // Changing a setting is slow, so checks are disabled only on the retry.
   const failed =
     failureOf(database, statements) &&
     failureOf(database, ['PRAGMA ignore_check_constraints = ON', ...statements])
@@ -207,7 +207,7 @@ export function selectAll(database: LocalDatabase, query: SqlStatement): readonl
   throw differs(result?.kind === 'error' ? result.message : 'it has no rows')
 }
 
-/** The replica is not what the cluster believes. Then it is compared again. */
+/** The replica has diverged from the cluster. This error triggers a new comparison of digests. */
 function differs(reason: string): DebrosError {
   return new DebrosError('REPLICA_DIFFERS', `the local replica does not match the cluster: ${reason}`, {
     retryable: true,

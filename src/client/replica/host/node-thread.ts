@@ -58,9 +58,9 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
 }
 
 /**
- * Takes two locks. `lock` excludes other processes, but a second attempt on it from this process would release it: POSIX
- * drops a process's lock when any descriptor of the file is closed. So only the holder of `gate` tries. For that,
- * LevelDB's own list of locked paths suffices, which all threads share.
+ * Takes two locks. `lock` excludes other processes, but a second attempt on it from this process would release it:
+ * POSIX drops a process's lock when any descriptor of the file is closed. So only the holder of `gate` tries. `gate`
+ * relies only on LevelDB's in-process list of locked paths, which all threads share.
  */
 async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))

@@ -31,7 +31,7 @@ export class OptimisticView {
   /** See `WriteRun`. */
   readonly #origins = new Map<number, string>()
   readonly #columns = new Map<string, readonly string[]>()
-  /** That of the last call, for rebases. It has no filters, because statements see all rows of the device. */
+  /** The scope of the last call, reused for rebases. It has no filters, because statements see all rows of the device. */
   #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
   /** Runs the pending writes again on the confirmed state, unless that has been done since the last change. */
@@ -45,7 +45,7 @@ export class OptimisticView {
       const conflict = layoutConflict(write.effects?.layouts ?? [], write.statements, (table) =>
         this.#columnsOf(branch, table),
       )
-      // One that fails now may still succeed in the cluster, which decides. Until then, it does not show.
+      // A write that fails now may still succeed in the cluster, which is authoritative. It stays hidden until then.
       const results = this.#apply(branch, write, new WriteRun({ expected: write.effects, conflict }))
       if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
     }
@@ -121,7 +121,7 @@ export class OptimisticView {
     this.#scope = { caller, parts }
   }
 
-  /** With the same time and random values as later in the cluster. */
+  /** Applies a write with the same time and random values that the cluster will use. */
   #apply(
     view: LocalDatabase,
     { statements, timeMs, seed }: PendingWrite,

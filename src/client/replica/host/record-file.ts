@@ -1,12 +1,12 @@
 /**
- * A list of records on the device that can be extended, and replaced as a whole. It has two files, of which the newer
- * complete one counts, because the files of browsers cannot be renamed.
+ * A record log that supports appends and atomic replacement. Browsers cannot rename files, so it alternates between
+ * two, and the newer complete one wins.
  *
  *   8  magic   4  generation: the higher one is newer   4  length of the first records   4  their CRC-32   4  CRC-32 of this
  *   per record:
  *     4  length   4  CRC-32   …  bytes
  *
- * Records after the first ones were appended. The list ends where one is incomplete: it was being written at a crash.
+ * Appended records follow the first ones. The log ends at the first record that a crash has torn.
  */
 import type { DeviceFile } from '../device-storage.ts'
 
@@ -26,7 +26,7 @@ export class RecordFile {
   #current: 0 | 1 = 0
   #generation = 0
   #end = 0
-  /** The records at the start. */
+  /** The records found when the file was opened. */
   readonly first: readonly Uint8Array[]
 
   constructor(files: readonly [DeviceFile, DeviceFile]) {
@@ -44,7 +44,7 @@ export class RecordFile {
     return this.#end
   }
 
-  /** Resolves when the new records are durable. If it rejects, the old ones stay, or the new ones are there. */
+  /** Resolves when the new records are durable. If it rejects, the file has either the old records or the new ones. */
   async replace(records: readonly Uint8Array[]): Promise<void> {
     const next = this.#current === 0 ? 1 : 0
     const file = this.#files[next]
@@ -113,7 +113,7 @@ function contentOf(file: DeviceFile): Content | undefined {
   while (end + RECORD_HEADER_BYTES <= bytes.length) {
     const from = end + RECORD_HEADER_BYTES
     const to = from + view.getUint32(end)
-    // Zeros where a write was lost look like empty records, of which there are none.
+    // A lost write leaves zeros, which parse as an empty record. Real records are never empty.
     if (to === from || to > bytes.length || view.getUint32(end + 4) !== crc32(bytes.subarray(from, to))) break
     records.push(bytes.subarray(from, to))
     end = to

@@ -29,15 +29,15 @@ interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
 
 /** Changes from the cluster are stored within this time. After a crash, they would be fetched again. */
 const SAVE_MS = 2_000
-/** When the device is full. */
+/** The retry delay after a failed save, for example on a full device. */
 const SAVE_AGAIN_MS = 30_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
 
-/** Given by the first page that opens the replica. Other pages must give the same. */
+/** Set by the first tab that opens the replica. Other tabs must match it. */
 export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables' | 'schema'> {
   /** How often `setTables` has been called. Pages are told, so that the next thread continues with the newest tables. */
   readonly revision?: number
-  /** The tables before the first such call, with which new tabs open the replica. */
+  /** The tables before the first `setTables`. New tabs still open the replica with these. */
   readonly first?: readonly CopiedTable[]
 }
 
@@ -138,7 +138,7 @@ export class ReplicaHost {
       this.#notifyWatchers()
     }
     opened.what = what
-    for (const page of this.#pages) page.call('identity', what, { isBackground: true }).catch(() => {}) // it has left
+    for (const page of this.#pages) page.call('identity', what, { isBackground: true }).catch(() => {}) // the tab is gone
   }
 
   get #parts(): Opened {
@@ -225,7 +225,7 @@ export class ReplicaHost {
         await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // which retries, and reports it
       },
       write: (write) => this.#write(write),
-      outcome: (write, signal) => this.#when(signal, () => this.#parts.copy.queue.outcomeOf(write)),
+      outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.copy.queue.outcomeOf(write)),
       cancel: (id, signal) => this.#cancel(id, signal),
       synced: (_, signal) => this.#synced(signal),
       tables: (tables) => {
@@ -281,7 +281,7 @@ export class ReplicaHost {
 
   async #cancel(id: string, signal: AbortSignal): Promise<boolean> {
     const { copy, sync } = this.#parts
-    const isCancelled = await this.#when(signal, () => {
+    const isCancelled = await this.#waitFor(signal, () => {
       const write = copy.queue.find(id)
       if (write === undefined) return false
       const { number, outcome } = write
@@ -300,7 +300,7 @@ export class ReplicaHost {
     const ids = new Set(copy.queue.waiting.map(({ id }) => id))
     const isCurrent = sync.refresh()
     const earlier = sync.problem
-    const end = await this.#when(signal, () => {
+    const end = await this.#waitFor(signal, () => {
       if (isCurrent() && !copy.queue.waiting.some(({ id }) => ids.has(id))) return this.#status
       const { problem } = sync
       return problem !== earlier && problem instanceof DebrosError && !problem.retryable ? problem : undefined
@@ -311,7 +311,7 @@ export class ReplicaHost {
 
   async #nextStatus(known: ReplicaStatus | undefined, signal: AbortSignal): Promise<ReplicaStatus> {
     const text = JSON.stringify(known)
-    const next = await this.#when(signal, () => {
+    const next = await this.#waitFor(signal, () => {
       const status = this.#status
       return JSON.stringify(status) === text ? undefined : status
     })
@@ -334,24 +334,24 @@ export class ReplicaHost {
   }
 
   /** Resolves with the first value that is not undefined. */
-  async #when<T>(signal: AbortSignal, ask: () => T | undefined): Promise<T> {
+  async #waitFor<T>(signal: AbortSignal, probe: () => T | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const look = (): void => {
-      const answer = ask()
-      if (answer === undefined) return
-      this.#watchers.delete(look)
-      resolve(answer)
+    const check = (): void => {
+      const value = probe()
+      if (value === undefined) return
+      this.#watchers.delete(check)
+      resolve(value)
     }
     const both = AbortSignal.any([signal, this.#lifetime.signal])
     const abort = (): void => reject(both.reason)
     both.addEventListener('abort', abort)
-    this.#watchers.add(look)
+    this.#watchers.add(check)
     try {
       both.throwIfAborted()
-      look()
+      check()
       return await promise
     } finally {
-      this.#watchers.delete(look)
+      this.#watchers.delete(check)
       both.removeEventListener('abort', abort)
     }
   }
@@ -367,7 +367,7 @@ export class ReplicaHost {
   }
 
   #notifyWatchers(): void {
-    for (const look of this.#watchers) look()
+    for (const check of this.#watchers) check()
   }
 
   async #saveSoon(): Promise<void> {

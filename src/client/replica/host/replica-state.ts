@@ -47,7 +47,7 @@ import {
   type WriteOutcome,
 } from './write-queue.ts'
 
-/** The cluster keeps the row of an idle device for so long. */
+/** How long the cluster retains an idle sync client's row. */
 const DEVICE_MS = DEVICE_DAYS_MAX * 24 * 60 * 60_000
 
 export interface ReplicaStateInit {
@@ -56,7 +56,7 @@ export interface ReplicaStateInit {
   readonly tables: readonly CopiedTable[]
   /** See `ReplicaOptions`. */
   readonly schema?: readonly string[] | undefined
-  /** Whose copy it is. */
+  /** The replica's owner. */
   readonly owner: string
   /** Milliseconds since the epoch. @default Date.now */
   readonly now?: () => number
@@ -68,7 +68,7 @@ export interface ReplicaStateInit {
   readonly createHash?: RowPartsInit['createHash']
 }
 
-/** Tables whose rows may have changed, in lower case, and more names. */
+/** Lower-case names of the tables that may have changed. May include other identifiers. */
 export type Touched = ReadonlySet<string> | 'all'
 
 /** A database with the description of its tables. */
@@ -144,7 +144,7 @@ export class ReplicaState {
     if (deviceId === this.queue.device) this.#decide(device)
   }
 
-  /** The tables of later requests. End the current subscription, too. */
+  /** Sets the tables for later requests. The caller must also end the current subscription. */
   want(tables: readonly CopiedTable[]): void {
     const both = tables.find((table) => this.#local.has(table))
     if (both) throw new DebrosError('REQUEST_INVALID', `${both.name} is in both \`tables\` and \`schema\``)
@@ -173,7 +173,7 @@ export class ReplicaState {
     }
   }
 
-  /** Undefined if the device has corrupted it. */
+  /** Undefined if the stored database is corrupt. */
   #restored({ database, state }: StoredReplica): Copied | undefined {
     try {
       if (database === undefined) return undefined
@@ -207,14 +207,15 @@ export class ReplicaState {
     return this.#cursorMs
   }
 
-  /** The cluster's decisions that the confirmed state reflects. */
+  /** The write outcomes that the confirmed state reflects. */
   get device(): DeviceState {
     return this.#device
   }
 
   /**
-   * Ties the replica to the first caller, and rejects all others with `REPLICA_OWNER_OTHER`. Earlier versions did not note the
-   * caller, but the cluster knows who has registered a device. Then this returns the device, until the caller `isProven`.
+   * Binds the replica to its first caller, and rejects others with `REPLICA_OWNER_OTHER`. Older versions did not record
+   * the caller. For their replicas, this returns the sync client's id: check its owner with the cluster, and call again
+   * with `isProven`.
    */
   async bind({ caller, isProven }: Binding): Promise<string | undefined> {
     const { queue } = this
@@ -293,7 +294,7 @@ export class ReplicaState {
     if (closed) throw new DebrosError('SQL_FAILED', `${closed.table} is not synced: ${closed.reason}`)
   }
 
-  /** The cluster still has everything but the pending writes, which are in another file. */
+  /** Runs `use`, and resets the replica if it is corrupt. Synced rows are refetched; pending writes are in another file. */
   #checked<T>(use: () => T): T {
     try {
       const result = use()
@@ -314,8 +315,9 @@ export class ReplicaState {
   }
 
   /**
-   * Applies a write immediately. `stored` resolves when it will survive a crash; if it rejects, the write is taken back. A
-   * retried call with the same id does nothing. Throws `SQL_FAILED` if a statement fails, and nothing has happened then.
+   * Applies a write immediately. `stored` resolves when it will survive a crash; if it rejects, the write is rolled
+   * back. A retried call with the same id does nothing. Throws `SQL_FAILED` if a statement fails, and nothing has
+   * happened then.
    */
   write({ id, statements }: NewWrite): {
     /** Undefined for local-only tables. */
@@ -395,14 +397,14 @@ export class ReplicaState {
     const from = this.#cursor
     this.#isBehind = true
     this.#isJoining = false
-    if (isNew || !this.#tables.mayGoOnWith(this.#side?.tables ?? [])) this.#unstage()
+    if (isNew || !this.#tables.mayKeepLoading(this.#side?.tables ?? [])) this.#unstage()
     // Without a side load, staged rows are from no single point in time.
     const resumes = from !== undefined && !isCompared && !isNew && (this.#side !== undefined || !this.#staged)
     if (!resumes || !(this.hasAllTables || isJoinable(from))) {
       this.#side = undefined
       this.#subscribed = this.isComplete ? wanted : firstToLoad(wanted)
       if (isNew) this.#reshape((tables) => tables.keepOnly([]))
-      return this.#comparing(this.#subscribed)
+      return this.#digestRequest(this.#subscribed)
     }
     const { tables: arrived = [], cursor } = this.#side ?? {}
     this.#isJoining = !this.hasAllTables && (cursor !== undefined || missing.length === 0)
@@ -423,8 +425,8 @@ export class ReplicaState {
     return { device: this.queue.device, tables, acceptsClosed, acceptsVectors: true }
   }
 
-  /** Asks for the rows of these tables that differ. */
-  #comparing(wanted: readonly CopiedTable[]): CopyRequest {
+  /** A request with digests, so that the cluster sends only the rows that differ. */
+  #digestRequest(wanted: readonly CopiedTable[]): CopyRequest {
     const copy = this.#staged ?? this.#confirmed
     const present = copy.tables.schema.filter(({ name }) => named(wanted, name))
     const tables = this.#checked(() => copy.tables.digests(present, this.#init.createHash)).map((table) => {
@@ -441,16 +443,16 @@ export class ReplicaState {
     if (!isJoinable(this.#cursor) || this.#missing.length === 0) return undefined
     this.#side ??= { tables: this.#tables.next }
     this.#staging()
-    return this.#comparing(this.#side.tables)
+    return this.#digestRequest(this.#side.tables)
   }
 
-  /** Takes an event of the side load, up to its first `live`. Subscribe again after that. */
+  /** Applies an event of the side load, up to its first `live`. Subscribe again after that. */
   receiveSide(event: Exclude<CopyEvent, { readonly type: 'reset' | 'changes' }>): void {
     if (event.type !== 'live') this.#checked(() => this.#receive(event))
     else if (this.#side !== undefined) this.#side.cursor = event.cursor
   }
 
-  /** Whether this event needs the staged state while a side load has it. Ask again with `isCompared` then. */
+  /** Whether this event needs the staged state while a side load is using it. If so, resubscribe with `isCompared`. */
   isBlocked({ type }: CopyEvent): boolean {
     return this.#side !== undefined && !this.#isJoining && !['live', 'changes', 'progress'].includes(type)
   }
@@ -463,8 +465,8 @@ export class ReplicaState {
   }
 
   /**
-   * Takes an event of the cluster. If the queue has another `device` afterwards, subscribe again. Throws `REPLICA_DIFFERS` if the
-   * event does not fit; ask again with `isCompared`.
+   * Applies an event from the cluster. If the queue has another `device` afterwards, subscribe again. Throws
+   * `REPLICA_DIFFERS` if the event does not fit; resubscribe with `isCompared`.
    */
   receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
     return this.#checked(() => this.#receive(event))
@@ -476,7 +478,7 @@ export class ReplicaState {
       this.#staging().tables.apply(event.changes)
       return NOTHING
     }
-    if (event.type === 'live' || event.type === 'changes') return this.#reach(event)
+    if (event.type === 'live' || event.type === 'changes') return this.#advance(event)
     const { rows = 0, rowsTotal } = this.#progress ?? {}
     const total = event.type === 'size' ? rows + event.rows : rowsTotal
     this.#progress = {
@@ -505,8 +507,8 @@ export class ReplicaState {
     return this.#staged
   }
 
-  /** The replica now has the state of the cluster at the cursor. */
-  #reach(event: Extract<CopyEvent, { readonly type: 'live' | 'changes' }>): Touched {
+  /** Advances the confirmed state to the event's cursor. */
+  #advance(event: Extract<CopyEvent, { readonly type: 'live' | 'changes' }>): Touched {
     const { cursor, device } = event
     const changes = event.type === 'changes' ? event.changes : []
     const uploaded = device && this.queue.isOwn(device) ? this.#uploadedFiles(device) : []
@@ -557,7 +559,7 @@ export class ReplicaState {
       this.#decide(device)
       return touched
     }
-    // Without a difference in the rows, the device's row was only deleted.
+    // If no rows differed, there was no restore: the cluster only deleted this sync client's record.
     const mayBeRestored = staged !== undefined
     if (device.last === 0)
       return this.renew('the cluster no longer knows this sync client', { mayBeRestored })
@@ -575,9 +577,9 @@ export class ReplicaState {
   }
 
   /**
-   * Continues as a device that the cluster does not know. Writes that may have reached it under the old name have an unknown
-   * outcome: those that were sent, and those up to `through`. If the cluster `mayBeRestored` to a time before it knew the
-   * device, so have the done ones, unless they are old enough for the device's row to have expired.
+   * Continues under a new sync client id. Writes that were sent under the old id, or are numbered up to `through`, get
+   * an unknown outcome. If the cluster `mayBeRestored` to before this client registered, confirmed writes do too,
+   * unless they are old enough for the client's record to have expired.
    */
   renew(reason: string, { through = 0, mayBeRestored = false } = {}): Touched {
     this.#view.invalidate()
@@ -587,7 +589,7 @@ export class ReplicaState {
     return 'all'
   }
 
-  /** Ends a pending write that the cluster has not applied. */
+  /** Rejects a pending write that the cluster has not applied. */
   refuse(number: number, outcome: WriteOutcome): Touched {
     this.#view.invalidate()
     this.queue.refuse(number, outcome)

@@ -24,7 +24,7 @@ interface StoredState {
   /** When the replica was at the cursor. */
   readonly cursorMs: number
   readonly device: DeviceState
-  /** Whose state `device` is. This and the following are missing in files of earlier versions. */
+  /** The sync client that `device` describes. This and the following fields are missing in files of earlier versions. */
   readonly deviceId?: string
   readonly caller?: RowCaller | undefined
   readonly closed?: readonly ClosedTable[]
@@ -32,7 +32,7 @@ interface StoredState {
 
 export interface StoredReplica {
   readonly state: StoredState
-  /** Undefined if the device has corrupted it. */
+  /** Undefined if the stored database is corrupt. */
   readonly database: LocalDatabase | undefined
 }
 
@@ -93,7 +93,7 @@ export class ReplicaStore {
     return this.#databases.create()
   }
 
-  /** Whether the device has returned other bytes than were written. Nothing can be trusted then. */
+  /** Whether a corrupt page was read. If so, no stored data can be trusted. */
   get isDamaged(): boolean {
     return this.#disk.damagedSlot !== undefined
   }
@@ -157,7 +157,7 @@ export class DeviceDisk implements DurableDisk {
 
   truncate(size: number): boolean {
     if (this.#id !== undefined) this.#file.truncate(PAGES_HEADER_BYTES + size)
-    return false // that was all
+    return false // nothing is left to truncate
   }
 
   noteUse(slab: number): void {

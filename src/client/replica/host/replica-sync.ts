@@ -28,11 +28,11 @@ interface ReplicaSyncInit {
 }
 
 const BACKOFF = { delayMs: 500, delayMaxMs: 15_000 }
-/** The writes of one call. A larger one goes alone. */
+/** Limits of one batch. A larger write is sent alone. */
 const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
 /** These codes concern the caller or the connection: the write itself may be valid. */
-const OF_CONNECTION = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
+const CONNECTION_ERROR = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
 /** Ends a subscription without the replica counting as disconnected. */
 const REFRESH = new DebrosError('CALL_ABORTED', 'the local replica subscribes again')
 
@@ -44,9 +44,9 @@ export class ReplicaSync {
   /** Ends a backoff, because a retry may succeed now. */
   #backoff = new AbortController()
   #isLive = false
-  /** The cluster has decided about all writes up to this one. The device will learn how. */
+  /** The cluster has applied or rejected all writes up to this number. The outcomes arrive through the feed. */
   #decidedThrough = 0
-  /** Counts catch-ups. A response from before one may be about writes that a restore has undone. */
+  /** Counts catch-ups. A response that predates a catch-up may cover writes that a restore has undone. */
   #reloads = 0
   #problem: Error | undefined
   #sideProblem: Error | undefined
@@ -72,12 +72,12 @@ export class ReplicaSync {
     await this.#ended
   }
 
-  /** Whether the replica shows what happens in the cluster. */
+  /** Whether the replica has caught up and is receiving changes. */
   get isLive(): boolean {
     return this.#isLive
   }
 
-  /** Why it is not live, or why writes do not get through. */
+  /** Why the replica is not live, or why writes do not get through. */
   get problem(): Error | undefined {
     const isDue = this.#isLive && this.#init.copy.queue.waiting.length > 0
     return this.#problem ?? this.#sideProblem ?? (isDue ? this.#sendProblem : undefined)
@@ -150,7 +150,7 @@ export class ReplicaSync {
     }
   }
 
-  /** Returns whether the cluster wants another request. */
+  /** Returns true if the replica must resubscribe with digests. */
   async #subscribeOnce(request: CopyRequest): Promise<boolean> {
     const over = new AbortController()
     const signal = AbortSignal.any([this.#subscription.signal, over.signal])
@@ -166,14 +166,14 @@ export class ReplicaSync {
     }
   }
 
-  /** Loads the next missing tables beside the subscription, and then has a new one join them. */
+  /** Side-loads the next missing tables, and then resubscribes to merge them into the main subscription. */
   async #loadSide(signal: AbortSignal): Promise<void> {
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     while (!signal.aborted) {
       try {
         return await this.#loadSideOnce(signal)
       } catch (error) {
-        // Only a fault of the replica itself concerns the tables that are live.
+        // Only an error in the replica itself should interrupt the live tables.
         if (signal.aborted || !(error instanceof DebrosError) || error.code.startsWith('REPLICA')) throw error
         this.#sideProblem = error
         this.#init.onStatus()
@@ -209,7 +209,8 @@ export class ReplicaSync {
       else if (event.type === 'live') {
         if (!this.#isLive) this.retryNow() // pending writes need not wait out their backoff
         this.#isLive = true
-        // Only `live` tells the last write that the cluster has, also after a restore. Replayed changes have earlier ones.
+        // Only `live` reliably reports the cluster's last write, even after a restore. Replayed changes report older
+        // ones.
         this.#decidedThrough = copy.device.last
         if (touched === 'all') this.#reloads++
         if (copy.hasAllTables) {
@@ -232,7 +233,7 @@ export class ReplicaSync {
     const { signal } = this.#lifetime
     const { queue } = copy
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
-    /** After a batch that the cluster rejects, its writes go one by one. */
+    /** The number of writes still to send one by one, after the cluster rejected their batch. */
     let alone = 0
     /** An interrupted upload only resumes if the retry has the same writes. */
     let writesMax: number = BATCH.writes
@@ -260,7 +261,7 @@ export class ReplicaSync {
         }
         if (hasErrorCode(error, 'DEVICE_GAP'))
           this.#subscription.abort() // `live` will say what the cluster has
-        else if (isUnapplied(error) && !error.retryable && isOfWrite(error.code) && last > REGISTRATION) {
+        else if (isUnapplied(error) && !error.retryable && isWriteError(error.code) && last > REGISTRATION) {
           const { code, message, details } = error
           const codes = sqlCodesFor(code, message, details)
           if (batch.length === 1) onUpdate(copy.refuse(last, { kind: 'refused', code, message, ...codes }))
@@ -293,11 +294,11 @@ export class ReplicaSync {
     }
   }
 
-  /** The next writes to send. None while the device's registration has not been sent. */
+  /** The next writes to send. An unregistered sync client sends only its registration. */
   #batch(writesMax: number): readonly DeviceWrite[] {
     const { copy } = this.#init
     const { waiting, sentThrough } = copy.queue
-    // It was registered before anything else was sent.
+    // If any later write was sent, the registration had already been confirmed.
     const registered = sentThrough > REGISTRATION ? REGISTRATION : 0
     let before = Math.max(copy.device.last, this.#decidedThrough, registered)
     const due = waiting.filter(({ number }) => number > before)
@@ -344,6 +345,6 @@ function isUnapplied(error: unknown): error is DebrosError {
   return error instanceof DebrosError && error.outcome === 'not-applied'
 }
 
-function isOfWrite(code: string): boolean {
-  return code.endsWith('_TOO_LARGE') || !OF_CONNECTION.test(code)
+function isWriteError(code: string): boolean {
+  return code.endsWith('_TOO_LARGE') || !CONNECTION_ERROR.test(code)
 }

@@ -21,18 +21,18 @@ export class TableSet {
     return this.loaded === this.wanted
   }
 
-  /** The missing tables that the app waits for, or else the first of the others. */
+  /** The missing tables that the app waits for, or else the first background table. */
   get next(): Tables {
     return firstToLoad(this.missing)
   }
 
-  /** Whether a load of these is still wanted, and delays no table that the app waits for. */
-  mayGoOnWith(tables: Tables): boolean {
+  /** Whether loading these tables is still wanted, and delays no table that the app waits for. */
+  mayKeepLoading(tables: Tables): boolean {
     const due = this.missing.every(({ background }) => background) ? this.missing : this.next
     return tables.every((table) => includes(due, table))
   }
 
-  /** The tables once these have arrived. Other missing ones keep their earlier conditions. */
+  /** The table list once `arrived` is loaded. Tables that are still missing keep their previous conditions. */
   with(arrived: Tables): Tables {
     const present = [...arrived, ...this.loaded]
     return this.wanted.flatMap((table) =>

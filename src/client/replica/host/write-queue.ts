@@ -1,6 +1,6 @@
 /**
- * The writes of a device: the pending ones, and the latest that the cluster has decided. Every change is a
- * record in a file. Reading the records in order gives the same state again.
+ * A sync client's write queue: the pending writes, and the latest decided (applied or rejected) ones. Every change is
+ * logged to a file, and replaying the log restores the queue.
  *
  * A decision is only recorded once the replica that contains it is durable. Until then, the write would be needed again after a
  * crash.
@@ -30,7 +30,7 @@ export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   readonly bytes: number
   /** Undefined while it is pending. */
   readonly outcome?: WriteOutcome
-  /** Whether the app has removed it from the refused writes. */
+  /** Whether the app has dismissed this rejected write. */
   readonly isDismissed?: boolean
 }
 
@@ -48,7 +48,7 @@ type QueueRecord =
     }
   | { readonly type: 'write'; readonly write: ReplicaWrite }
   | { readonly type: 'sent'; readonly through: number }
-  /** All writes up to this one have an outcome. Those that are not listed were done, with the local counts. */
+  /** All writes up to this one have an outcome. Unlisted writes were applied, with the local counts. */
   | {
       readonly type: 'decided'
       readonly through: number
@@ -59,14 +59,14 @@ type QueueRecord =
 /** The first write only registers the device. */
 export const REGISTRATION = 1
 export const QUEUE_LIMITS = Object.freeze({
-  /** Pending writes, and refused ones until they are dismissed. */
+  /** Pending writes, and rejected ones until they are dismissed. */
   writesMax: 20_000,
   waitingBytesMax: 64 * 1024 * 1024,
-  /** Decided writes that are remembered, to deduplicate retries, and to send them again to a restored cluster. */
+  /** Decided writes that are retained, to deduplicate retries, and to send them again to a restored cluster. */
   doneMax: 1_000,
   doneBytesMax: 32 * 1024 * 1024,
 })
-/** The file is written anew when it has grown by this much, and to twice its size. */
+/** The file is compacted when it exceeds twice its last compacted size by this much. */
 const GROWTH_BYTES_MIN = 256 * 1024
 const MARK_TIME_BYTES = 6
 const DEPENDENT: WriteOutcome = {
@@ -83,11 +83,11 @@ export class ReplicaWriteQueue {
   /** Up to this number, the outcomes are durable here. */
   #known = 0
   #sentThrough = 0
-  /** The number of the last done write that is no longer remembered. */
+  /** The number of the last applied write that was evicted. */
   #forgotten = 0
   /** The latest time of any write. Unlike the clock, it never decreases. */
   #latestMs = 0
-  /** All writes that were made after this time, and are no longer remembered, were done. */
+  /** Every evicted write made after this time was applied. */
   #doneAfterMs: number | undefined
   #waiting: ReplicaWrite[] = []
   /** Oldest first. */
@@ -96,23 +96,23 @@ export class ReplicaWriteQueue {
   #byId: Map<string, ReplicaWrite> | undefined
   readonly #unwritten: (PromiseWithResolvers<void> & { readonly record: QueueRecord })[] = []
   #isWriting = false
-  /** The next record has to come with everything else: the file may not have what it should, or is new. */
-  #isIncomplete = true
-  /** Size of the file when it was last written anew. */
-  #cleanBytes = 0
+  /** The next change must rewrite the whole file, because the file is new or may be out of date. */
+  #needsRewrite = true
+  /** The file's size after the last compaction. */
+  #compactedBytes = 0
 
   constructor(file: RecordFile) {
     this.#file = file
     for (const bytes of file.first) this.#apply(decodeRecord(bytes) as QueueRecord)
-    this.#isIncomplete = file.first.length === 0
-    this.#cleanBytes = file.size
+    this.#needsRewrite = file.first.length === 0
+    this.#compactedBytes = file.size
   }
 
   get device(): string {
     return this.#device
   }
 
-  /** For whom the replica was filled, and whose writes these are. */
+  /** The caller that owns the replica and these writes. */
   get caller(): string | undefined {
     return this.#caller
   }
@@ -120,14 +120,14 @@ export class ReplicaWriteQueue {
   /** Stored with the next change, or by {@link save}. */
   set caller(caller: string) {
     this.#caller = caller
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
   get known(): number {
     return this.#known
   }
 
-  /** The last write that the cluster may have got. */
+  /** The last write that the cluster may have received. */
   get sentThrough(): number {
     return this.#sentThrough
   }
@@ -137,7 +137,7 @@ export class ReplicaWriteQueue {
     return this.#waiting
   }
 
-  /** Writes that were not done, and that the app has not seen. */
+  /** Writes that were rejected or have an unknown outcome, and that the app has not dismissed. */
   get refused(): readonly ReplicaWrite[] {
     return this.#decided.filter(isListed)
   }
@@ -182,28 +182,31 @@ export class ReplicaWriteQueue {
     return { write: queued, stored: this.#change({ type: 'write', write: queued }) }
   }
 
-  /** Forgets writes that were not stored. */
+  /** Removes a write that could not be stored. */
   takeBack(id: string): void {
     this.#waiting = this.#waiting.filter((write) => write.id !== id)
     this.#byId?.delete(id)
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
-  /** Resolves when it is certain that these are not taken for new ones after a crash, nor skipped ones for done. */
+  /**
+   * Durably marks writes as sent, so that after a crash they are not mistaken for unsent, nor skipped writes for
+   * applied.
+   */
   async sending(through: number): Promise<void> {
     if (through > this.#sentThrough) await this.#change({ type: 'sent', through })
     else await this.save()
   }
 
-  /** The cluster has certainly not got any write after this one. */
+  /** Records that the cluster has definitely received no write after this number. */
   notSent(after: number): void {
     this.#sentThrough = Math.min(this.#sentThrough, after)
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
   /**
-   * Ends a pending write that the cluster has not applied, and those about rows that it added: the cluster may have other
-   * rows with these keys. The next write skips their numbers.
+   * Rejects a pending write that the cluster has not applied, and later writes that depend on rows it inserted: the
+   * cluster may have other rows with these keys. The next write skips their numbers.
    */
   refuse(number: number, outcome: WriteOutcome): void {
     const lost = new Set<string>()
@@ -218,10 +221,10 @@ export class ReplicaWriteQueue {
       return false
     })
     this.#remember(refused)
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
-  /** Whether the last write that was decided is the one with this number here. */
+  /** Whether the cluster's last decided write matches the local write with that number, rather than a clone's. */
   isOwn({ last, mark }: DeviceState): boolean {
     const own = this.#waiting.find(({ number }) => number === last)
     return own === undefined || mark === '' || mark === bytesToHex(own.seed.subarray(0, mark.length / 2))
@@ -234,7 +237,7 @@ export class ReplicaWriteQueue {
     return Math.min(later - 1, this.isOwn(device) ? device.last : device.last - 1)
   }
 
-  /** Removes the decided writes from the pending ones. They are remembered when {@link settle} is called. */
+  /** Removes the decided writes from the pending ones. {@link settle} persists their outcomes. */
   decide({ last, refused, counts = [] }: DeviceState): void {
     const outcomes = new Map<number, WriteOutcome>()
     for (const one of counts) outcomes.set(one.number, { kind: 'done', counts: one.counts })
@@ -243,11 +246,11 @@ export class ReplicaWriteQueue {
       const codes = extendedCode === undefined ? {} : sqlCodesFor(code, message, details)
       if (number <= last) outcomes.set(number, { kind: 'refused', code, message, ...codes })
     }
-    // A write that was resent after a restore is `done` again if the device crashed before it had stored the refusal.
+    // A write that was resent after a restore is `done` again if the device crashed before it had stored the rejection.
     this.#decided = this.#decided.map((write) => {
       const outcome = outcomes.get(write.number)
       if (write.outcome?.kind !== 'done' || outcome?.kind !== 'refused') return write
-      this.#isIncomplete = true
+      this.#needsRewrite = true
       return { ...write, outcome }
     })
     const decided = this.#take(last)
@@ -260,7 +263,7 @@ export class ReplicaWriteQueue {
     return this.#waiting.splice(0, count < 0 ? this.#waiting.length : count)
   }
 
-  /** Records the decisions up to this number. The replica that shows them has to be durable. */
+  /** Persists the outcomes up to this number. The confirmed state that reflects them must already be durable. */
   async settle(through: number): Promise<void> {
     if (through <= this.#known) return
     const others = this.#decided
@@ -269,16 +272,16 @@ export class ReplicaWriteQueue {
     await this.#change({ type: 'decided', through, others })
   }
 
-  /** The app has seen why these were not done. */
+  /** Dismisses rejected writes. */
   async seen(ids: readonly string[]): Promise<void> {
     await this.#change({ type: 'seen', ids })
   }
 
-  /** The cluster was restored to the point just after write `last`. It gets the later ones again, as far as they are known. */
+  /** Requeues the retained writes after `last`, because the cluster was restored to the point just after that write. */
   rewind(last: number, timeMs: number): void {
     const lost = this.#decided.filter(({ number, outcome }) => number > last && outcome?.kind === 'done')
     const isLost = new Set(lost)
-    // The cluster skips the numbers of the refused ones, so no later decision would settle them.
+    // The cluster skips the numbers of the rejected writes, so no later decision would settle them.
     this.#decided = this.#decided
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))
@@ -292,12 +295,12 @@ export class ReplicaWriteQueue {
     }
     this.#byId = undefined
     this.#known = Math.min(this.#known, last)
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
   /**
-   * Continues as a new device. Writes that were never sent are sent under the new name. The others, up to `through` at least,
-   * get the outcome `unknown`, and so do the done ones that were made after `doubtsAfterMs`.
+   * Continues under a new sync client id, to which unsent writes carry over. Sent writes, all writes up to `through`,
+   * and applied writes made after `doubtsAfterMs` get the outcome `unknown`.
    */
   renew(message: string, { through = 0, doubtsAfterMs = Number.POSITIVE_INFINITY } = {}): void {
     const outcome = { kind: 'unknown', message } as const
@@ -313,12 +316,12 @@ export class ReplicaWriteQueue {
       return { ...write, number: 0, ...(isDoubtful && { outcome }) }
     })
     this.#remember(unknown.map((write) => ({ ...write, number: 0, outcome })))
-    this.#isIncomplete = true
+    this.#needsRewrite = true
   }
 
   /** Resolves when everything is durable. */
   async save(): Promise<void> {
-    if (this.#isIncomplete || this.#unwritten.length > 0) await this.#change({ type: 'seen', ids: [] })
+    if (this.#needsRewrite || this.#unwritten.length > 0) await this.#change({ type: 'seen', ids: [] })
   }
 
   #apply(record: QueueRecord): void {
@@ -362,7 +365,10 @@ export class ReplicaWriteQueue {
     }
   }
 
-  /** Forgets the oldest ones, but none that is listed, nor one whose decision is not settled: it would be missing after a crash. */
+  /**
+   * Adds decided writes and evicts the oldest. Keeps undismissed rejections, and writes whose outcome is not yet
+   * durable, which a crash would otherwise lose.
+   */
   #remember(writes: readonly ReplicaWrite[]): void {
     this.#decided.push(...writes)
     this.#byId = undefined
@@ -392,30 +398,30 @@ export class ReplicaWriteQueue {
   /** Writes the accumulated changes in one batch. */
   async #write(): Promise<void> {
     this.#isWriting = true
-    await Promise.resolve() // for changes of the same moment
+    await Promise.resolve() // batches the changes of this tick
     while (this.#unwritten.length > 0) {
       const taken = this.#unwritten.splice(0)
-      const isGrown = this.#file.size > 2 * this.#cleanBytes + GROWTH_BYTES_MIN
+      const isGrown = this.#file.size > 2 * this.#compactedBytes + GROWTH_BYTES_MIN
       try {
-        if (this.#isIncomplete || isGrown) {
-          this.#isIncomplete = false
+        if (this.#needsRewrite || isGrown) {
+          this.#needsRewrite = false
           await this.#file.replace(this.#records())
-          this.#cleanBytes = this.#file.size
+          this.#compactedBytes = this.#file.size
         } else {
           this.#file.append(taken.map(({ record }) => encodeRecord(record)))
           await this.#file.flush()
         }
         for (const { resolve } of taken) resolve()
       } catch (error) {
-        this.#isIncomplete = true
-        // Later changes fail too: they could store and send a write that is about to be taken back.
+        this.#needsRewrite = true
+        // Later changes fail too: they could store and send a write that is about to be rolled back.
         for (const { reject } of [...taken, ...this.#unwritten.splice(0)]) reject(error)
       }
     }
     this.#isWriting = false
   }
 
-  /** The present state, with decisions only as far as they are settled. */
+  /** The current state as records. Only settled outcomes are included. */
   #records(): Uint8Array[] {
     const device = {
       type: 'device',
@@ -434,7 +440,7 @@ export class ReplicaWriteQueue {
   }
 }
 
-/** Whether the write is among the refused ones that the app can show. */
+/** Whether the write is among the rejected writes that the app can show. */
 function isListed({ outcome, isDismissed }: ReplicaWrite): boolean {
   return outcome?.kind !== 'done' && isDismissed !== true
 }

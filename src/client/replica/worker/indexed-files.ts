@@ -1,6 +1,6 @@
 /**
- * A replica in IndexedDB, for windows without private files. It cannot be read synchronously, so the files are in memory, and
- * `flush` stores the blocks that have changed, of all files in one transaction.
+ * A replica in IndexedDB, for windows without OPFS. IndexedDB cannot be read synchronously, so the files are in memory,
+ * and `flush` stores the blocks that have changed, of all files in one transaction.
  */
 import {
   DEVICE_FILES,
@@ -120,14 +120,14 @@ class IndexedFiles {
 
 interface Changed {
   readonly size: number
-  /** Undefined: no longer there. */
+  /** An undefined block was deleted. */
   readonly blocks: readonly (readonly [number, Block | undefined])[]
 }
 
 class BlockMap implements DeviceFile {
   readonly flush: () => Promise<void>
   #size = 0
-  /** Where there is none, the file has zeros. */
+  /** Missing blocks read as zeros. */
   #blocks = new Map<number, Block>()
   readonly #changed = new Set<number>()
   #hasNewSize = false
@@ -205,7 +205,7 @@ class BlockMap implements DeviceFile {
   }
 }
 
-/** The parts of blocks that make up a part of a file. `at`: where each begins in that part. */
+/** Splits a byte range at block boundaries. `at` is each span's offset in the range. */
 function* spans(position: number, length: number) {
   for (let at = 0; at < length; ) {
     const from = (position + at) % BLOCK_BYTES

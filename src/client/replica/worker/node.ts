@@ -8,7 +8,7 @@ import { Buffer } from 'buffer/'
 
 export { Buffer }
 
-/** Browsers have it only in pages that are isolated from others. One thread needs no shared memory. */
+/** Replaces `SharedArrayBuffer`, which needs cross-origin isolation. A single thread needs no shared memory. */
 export class UnsharedBuffer extends ArrayBuffer {}
 
 // node:crypto
@@ -57,7 +57,7 @@ export function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-// Files, of which a page has none. Modules for pages import these names, too, without calling them.
+// Stubs for file APIs, which browsers lack. Bundled modules import these names, but never call them.
 
 function missing(): never {
   throw new Error('not in a browser')

@@ -34,7 +34,7 @@ export async function openPrivateFiles(
   const handles: FileSystemSyncAccessHandle[] = []
   let isCleared = false
   let marker = ''
-  // Chromium's handles keep writing to files that were deleted, so only their path tells.
+  // Chromium's handles keep writing to files that were deleted, so only a lookup by path detects the deletion.
   const verify = async (): Promise<void> => {
     if (isCleared) throw replicaRemoved()
     if (handles.length === 0) return // closed, and perhaps removed on purpose
@@ -125,7 +125,7 @@ async function openExclusively(file: FileSystemFileHandle): Promise<FileSystemSy
 class PrivateFile implements DeviceFile {
   readonly #handle: FileSystemSyncAccessHandle
   readonly #verify: () => Promise<void>
-  /** Asking the browser for it is slow. */
+  /** Cached, because `getSize` is slow. */
   #size: number
 
   constructor(handle: FileSystemSyncAccessHandle, verify: () => Promise<void>) {
