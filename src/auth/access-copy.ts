@@ -1,7 +1,7 @@
 /**
- * Copies API keys, owners, rights of wallets, limits and secrets into a backup, and back. Whoever restores old data does not
- * want old rights back: a key that was revoked since must stay revoked. So a cluster only takes them from a backup of
- * another one, and only once, which it remembers. In its own backups, every key that it no longer has was ended since.
+ * Backs up and restores API keys, owners, wallet rights, limits and secrets. Restoring old data must not bring back
+ * revoked access. So a cluster imports access data only from another cluster's backup, and only once. A key that is in the
+ * cluster's own backup but no longer in the cluster has since expired or been revoked.
  */
 
 import { detailsOf } from '../base/index.ts'
@@ -30,7 +30,7 @@ const ROWS_AT_ONCE = 200
 const NOBODY_HAS_LOGGED_IN =
   'NOT EXISTS (SELECT 1 FROM wallet_keys) AND NOT EXISTS (SELECT 1 FROM refresh_tokens)'
 
-/** Which clusters' access was taken over, and for which namespaces. */
+/** Records the clusters and namespaces whose access data was imported. */
 const ORIGINS_SCHEMA = `CREATE TABLE IF NOT EXISTS origins (
   cluster TEXT, for_namespace TEXT, taken INTEGER NOT NULL, PRIMARY KEY (cluster, for_namespace)
 ) STRICT, WITHOUT ROWID`
@@ -43,10 +43,7 @@ interface Table {
   readonly conflict?: string
 }
 
-/**
- * Logins are left out. Some may have ended since, so wallets log in again. The others are in the order in which they are
- * restored.
- */
+/** The tables in restore order. Logins are omitted, because some may have been revoked since: wallets log in again. */
 const TABLES: Readonly<Record<string, Table>> = {
   // The secret of wallets' API keys can only be replaced while no wallet has one.
   secrets: {
@@ -86,20 +83,20 @@ export class AccessCopy {
   readonly #system: Pick<SystemDatabase, 'read' | 'write'>
   readonly #cluster: Origin
 
-  /** `cluster`: this one. */
+  /** `cluster` identifies the local cluster. */
   constructor(system: Pick<SystemDatabase, 'read' | 'write'>, cluster: Origin) {
     this.#system = system
     this.#cluster = cluster
   }
 
-  /** This cluster, with all whose access it has taken over. */
+  /** This cluster, whose ancestors include every cluster from which it has imported access data. */
   async origin(): Promise<Origin> {
     const taken = await this.#rows('SELECT DISTINCT cluster FROM origins')
     const { id, ancestors } = this.#cluster
     return { id, ancestors: [...new Set([...ancestors, ...taken.map(({ cluster }) => String(cluster))])] }
   }
 
-  /** As this node knows it. Secrets belong to the whole cluster, so a single namespace has none. */
+  /** Reads the local state. Secrets belong to the whole cluster, so they are omitted for a single namespace. */
   async read(namespace: string | undefined): Promise<readonly AccessRow[]> {
     const tables = await Promise.all(
       Object.entries(TABLES).map(async ([table, { columns }]) => {
@@ -127,7 +124,7 @@ export class AccessCopy {
     return (namespace = EVERYTHING) => !scopes.has(EVERYTHING) && !scopes.has(namespace)
   }
 
-  /** Adds what does not exist here. Can be repeated until {@link taken} was called. */
+  /** Inserts the missing rows. Can be retried until {@link taken} is called. */
   async add(rows: readonly AccessRow[], limits: CallLimits): Promise<void> {
     const schemas = rows.some(({ table }) => table === 'limits')
       ? [...ALL_SCHEMAS, LIMITS_SCHEMA]
@@ -138,7 +135,7 @@ export class AccessCopy {
     }
   }
 
-  /** From now on, keys that are missing here have been ended here. */
+  /** Marks the import as complete. From then on, a missing key counts as expired or revoked. */
   async taken({ id }: Origin, namespace: string | undefined, limits: CallLimits): Promise<void> {
     const sql = `INSERT INTO origins (cluster, for_namespace, taken) VALUES (:id, :scope, ${NOW}) ON CONFLICT DO NOTHING`
     const named = { id, scope: namespace ?? EVERYTHING }

@@ -31,7 +31,7 @@ const TABLES = `SELECT name FROM pragma_table_list
   WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE 'debros\\_%' ESCAPE '\\'`
 const ETHEREUM = /^0x[\da-f]{40}$/i
 
-/** Tables per request, so that others need not wait long for theirs. */
+/** Tables per request, kept low so that other requests are not held up. */
 const AT_ONCE = 20
 
 /** Lists all tables, and the views that have rules. Other views show what the rules of their tables allow. */
@@ -112,7 +112,7 @@ export function readClaim(text: string): Claims {
   return { [name]: isPlain ? JSON.parse(value) : value }
 }
 
-/** Rules see the address of a wallet in one spelling, however it was entered, and no name for a visitor. */
+/** Normalizes a caller as a login would: a wallet address gets its canonical form, and a visitor has no id. */
 export function asLoggedIn(caller: RowCaller): RowCaller {
   if (caller.id === VISITOR) return { id: undefined }
   return caller.id !== undefined && ETHEREUM.test(caller.id)

@@ -4,7 +4,7 @@ import { type CallLimits, type Consensus, limitsOf, type Router, sqlScope } from
 import type { Clock, ReadScope, Timer } from '../raft/index.ts'
 import { LEADERLESS_MS } from './limits.ts'
 
-const LOOK_MS = 1_000
+const CHECK_INTERVAL_MS = 1_000
 
 /** Authentication waits for the entries of `_system`, and not for any tenant's writes. */
 export const CREDENTIALS = sqlScope(SYSTEM_NAMESPACE)
@@ -34,7 +34,7 @@ export class RevocationFreshness {
   }
 
   start(): void {
-    this.#timer = this.#components.clock.every(LOOK_MS, () => this.#look())
+    this.#timer = this.#components.clock.every(CHECK_INTERVAL_MS, () => this.#check())
   }
 
   stop(): void {
@@ -45,12 +45,12 @@ export class RevocationFreshness {
     return this.#heardMs !== undefined && this.#components.clock.now() - this.#heardMs <= LEADERLESS_MS
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#heardMs === undefined) return
     const { clock, consensus } = this.#components
     // Tested first: after a pause, a deposed leader still believes that it leads, and queued messages look recent.
     if (this.isFresh) {
-      // A node that has just lost leadership reports its contact with the leader before it, which may be long ago.
+      // A deposed leader reports its last contact with the previous leader, which may be long ago.
       this.#heardMs = Math.max(this.#heardMs, clock.now() - (consensus.status.lastContactMs ?? Infinity))
       return
     }
@@ -100,7 +100,9 @@ export class CatchUp {
     return await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 
-  /** The same for credentials. However many unauthenticated callers wait, one request to the leader is in flight. */
+  /**
+   * Like {@link applied}, for credentials. All waiting callers, who are unauthenticated, share one request to the leader.
+   */
   async appliedForAll(): Promise<void> {
     await this.#asking?.catch(() => {}) // it may have begun before the write
     const timeoutMs = this.#components.timing.credentialsWaitMs

@@ -107,7 +107,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #freshness: RevocationFreshness
   #loading: Promise<void> = Promise.resolve()
   #loadsPending = 0
-  /** Rows that were read or written before such a change may be those of a deleted namespace. */
+  /** Counts deletions and reopenings. Rows read or written before one may belong to a deleted namespace. */
   #tombstoneChanges = 0
   #hasLimits = false
   #isStopped = false
@@ -121,7 +121,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
     const hasLimits = (): boolean => {
-      // A snapshot can bring the feature level together with exemptions, which count once they are loaded.
+      // A snapshot can bring both the feature level and exemptions, so limits wait until the exemptions are loaded.
       this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
       return this.#hasLimits
     }
@@ -137,7 +137,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#freshness = new RevocationFreshness(components, () => {
       components.logger.warn(
         {},
-        'no leader for a while: API keys and access tokens are rejected until one is elected',
+        'no recent contact with a leader: API keys and access tokens are rejected until contact is restored',
       )
       this.#revise()
       this.#watch.lookAtAll()
@@ -228,7 +228,7 @@ export class Identity extends KeyAdministration implements IdentityService {
         return
       } catch (error) {
         if (this.#isStopped) return
-        this.#components.logger.warn({ error: errorMessage(error) }, 'the API keys cannot be read yet')
+        this.#components.logger.warn({ error: errorMessage(error) }, 'could not load the API keys; retrying')
         await sleep(RELOAD_PAUSE_MS)
       }
     }
@@ -248,7 +248,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     throw new DebrosError('AUTH_REQUIRED', `this node needs to know who calls: ${decision.reason}`)
   }
 
-  /** Slows down callers who guess. Throws `AUTH_INVALID` or `AUTH_THROTTLED`. */
+  /** Throttles password guessing. Throws `AUTH_INVALID` or `AUTH_THROTTLED`. */
   #checkPassword(credentials: Extract<Credential, { kind: 'user' }>, address: string): Principal {
     const { authorizer, logger } = this.#components
     const user = principalOf(credentials)
@@ -263,7 +263,10 @@ export class Identity extends KeyAdministration implements IdentityService {
       return user
     }
     if (this.#passwordLimiter.failed(address)) {
-      logger.warn({ remoteAddress: address }, 'many wrong passwords from one address; it is slowed down')
+      logger.warn(
+        { remoteAddress: address },
+        'too many wrong passwords from one address; throttling its logins',
+      )
     }
     throw authInvalid('there is no such user, or the password is wrong')
   }
@@ -352,7 +355,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   decide(principal: Principal, right: Right, resource: Resource): Decision {
     const decision = this.#decide(principal, right, resource)
     const next = decision.allowed ? undefined : this.#rotation.successor(principal)
-    // All callers without a credential are the same principal, which never ends, so nobody's successor is theirs.
+    // Anonymous callers share one principal. It never expires, so they cannot inherit another caller's new credential.
     if (next === undefined || !this.#hasEnded(principal)) return decision
     // A feed of one caller's rows must not continue for another caller.
     const isOther = right === 'rows' && !isDeepStrictEqual(rowCallerOf(principal), rowCallerOf(next))
@@ -392,7 +395,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   #decide(principal: Principal, right: Right, resource: Resource): Decision {
     const { authorizer } = this.#components
-    // A login provider's settings give rights that no deletion can remove.
+    // Checked here, because deleting a namespace does not remove the rights from a login provider's settings.
     if (isBound(principal) && this.#isDeleted(principal))
       return { allowed: false, reason: namespaceDeleted().message }
     const policy = { authorizer, nowMs: this.#nowMs, ...this.logins.policyFor(principal, resource.namespace) }
@@ -415,7 +418,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   async checkForwarded(principal: BoundPrincipal): Promise<void> {
     if (principal.kind === 'person') {
       if (principal.expiresMs <= this.#nowMs) throw authInvalid('the access token has expired')
-      return await this.#untilLoaded() // of the limits
+      return await this.#untilLoaded() // loads the limits
     }
     const { consensus } = this.#components
     // A new leader has every revocation in its log, but may not have applied them yet.
@@ -454,8 +457,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /**
-   * Calls `ended` with a `NOT_AUTHORIZED` error when the owner of the namespace takes this right away, or when another
-   * credential takes over that lacks it, and with `NAMESPACE_DELETED`. Returns a function that stops watching.
+   * Calls `ended` with `NOT_AUTHORIZED` if the right is revoked or a rotated credential lacks it, and with
+   * `NAMESPACE_DELETED` if the namespace is deleted. Returns a function that stops watching.
    */
   watchRight(
     principal: Principal,
@@ -490,12 +493,12 @@ export class Identity extends KeyAdministration implements IdentityService {
     return this.ring.owner(namespace)
   }
 
-  /** Those with an owner, a grant, an API key or limits. */
+  /** The namespaces with an owner, a grant, an API key or limits. */
   get namespaces(): readonly string[] {
     return [...this.ring.namespaces, ...this.tenants.stored.namespaces]
   }
 
-  /** A key and its access tokens may end at the same moment. The reported reason is then always the key. */
+  /** If an API key and its access token become invalid together, the key's reason is reported. */
   #endOfKey(principal: Principal): Error | undefined {
     if (principal.kind !== 'key') return undefined
     const validity = this.validity(principal.id)
@@ -518,7 +521,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     return results
   }
 
-  /** Why the key has ended, or how long it is still valid. */
+  /** Why the API key is invalid, or how long it remains valid. */
   validity(id: string): Extract<Validity, { ended: Error }> | { leftMs: number; key: StoredKey } {
     const key = this.ring.get(id)
     if (key === undefined) return { ended: authInvalid('there is no such API key') }
@@ -552,7 +555,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
 const END = 'end:'
 
-/** Names everything whose end also ends the caller's credential. */
+/** The ids of the keys and expiry times on which the caller's credential depends. */
 function watchedBy(principal: BoundPrincipal): readonly string[] {
   const ends = principal.expiresMs === undefined ? [] : [`${END}${principal.expiresMs}`]
   if (principal.kind === 'key') return [principal.id, ...ends]

@@ -4,11 +4,11 @@
 export const KEYS_MAX = 10_000
 /** Revoked and expired keys in one namespace that are still listed. */
 export const ENDED_KEYS_MAX = 1_000
-/** How long ended keys are listed. */
+/** How long revoked and expired keys stay listed. */
 export const ENDED_KEY_KEPT_MS = 90 * 24 * 60 * 60 * 1_000
 /** How long a rotated key stays valid by default. */
 export const KEY_OVERLAP_MS = 24 * 60 * 60 * 1_000
-/** The minimum for a key that rotates itself. */
+/** The minimum overlap for a key that rotates itself. */
 export const KEY_OVERLAP_MIN_MS = 10_000
 /** How often a node records which keys were used. */
 export const KEY_USES_WRITTEN_MS = 5 * 60 * 1_000
@@ -41,7 +41,7 @@ export const APPS_MAX = 1_000
 export const APP_TEXT_LENGTH_MAX = 256
 /** Logins that one address (or IPv6 /64 network) may make in a burst. */
 export const LOGINS_AT_ONCE = 200
-/** How long it takes until one more is allowed. */
+/** The time in which an address regains one login. */
 export const LOGINS_REGAINED_MS = 5_000
 /** How many addresses are remembered for this limit. */
 export const LOGIN_ADDRESSES = 10_000

@@ -22,7 +22,7 @@ const SCHEMA = [
   ),
 ].map((sql) => ({ sql, named: {} }))
 
-/** No login can claim a namespace that has a grant. Unlike the tombstone, this one is also in backups. */
+/** No login can claim a namespace that has a grant. Unlike the tombstone, this grant is included in backups. */
 const RESERVE = `INSERT INTO grants (namespace, grantee, granted) VALUES (:namespace, '${LOGIN_CLAIM}', '')
   ON CONFLICT DO NOTHING RETURNING *`
 

@@ -16,9 +16,9 @@ const CALLER_IS_VALID = `(:caller IS NULL OR EXISTS (SELECT 1 FROM keys WHERE id
 const HAS_ROOM = `(SELECT count(*) FROM keys WHERE namespace = :namespace AND ${VALID}) < :max`
 
 /**
- * Ends a stored list of rights that nobody but a login has given: the grant to every wallet that opens a namespace, and what
- * a wallet passes on in a namespace that it has claimed. Earlier versions read it as an empty entry, so they can keep
- * running in the same cluster, and read the same backups.
+ * A suffix that marks stored rights as obtained only by logging in: the grant that opens a namespace to all wallets, and
+ * rights that a wallet delegates in a namespace it has claimed. Earlier versions parse it as an empty list item, so they
+ * can still share a cluster and backups.
  */
 export const BY_LOGIN = ','
 /** The grantee of a row that records that the owner has claimed the namespace by logging in. */
@@ -184,7 +184,7 @@ export const AUDIT_SCHEMA = `CREATE TABLE IF NOT EXISTS deeds (
   about TEXT NOT NULL
 ) STRICT`
 
-/** Only for entries about a key: the table does not exist until there is one. */
+/** Only for audit entries about an API key, because the `keys` table does not exist before the first key. */
 const IF_CHANGED = `WHERE EXISTS (SELECT 1 FROM keys WHERE id = :key AND max(created, ifnull(revoked, 0)) = ${NOW})`
 
 interface AuditEntryInit {
@@ -192,10 +192,7 @@ interface AuditEntryInit {
   readonly namespace: string
   readonly what: string
   readonly about: string
-  /**
-   * Add the entry only if the same transaction created or revoked this key, which it may have rejected to do.
-   * @default always
-   */
+  /** Add the entry only if the same transaction actually created or revoked this key. @default always */
   readonly key?: string
 }
 

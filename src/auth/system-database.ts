@@ -1,6 +1,6 @@
 /**
- * The replicated database `_system`. The first write creates it, once all members know it: others would show it to
- * callers. Only this class accesses it. Between nodes it has its own method, which only members may call.
+ * The replicated database `_system`. The first write creates it, once all members support it: older versions would expose
+ * it to callers. Only this class accesses it. Its writes are forwarded by a separate, members-only RPC.
  */
 
 import {
@@ -58,8 +58,8 @@ export interface SystemLimits extends CallLimits {
 }
 
 /**
- * The limits of a write that anybody with a wallet can cause. All of them have a fair share of their own, so that
- * logins do not wait behind the data of wallets.
+ * The limits for writes that anybody with a wallet can cause. These writes have a separate fair share, so that logins do
+ * not queue behind the wallets' data writes.
  */
 export function loginLimits(options: CallOptions, caller: string): SystemLimits {
   return { ...limitsOf(options), sharer: { share: SYSTEM_NAMESPACE, caller } }
@@ -85,7 +85,7 @@ export class SystemDatabase {
     this.#components = components
     this.#writer = new Proposer(components, {
       method: init.method,
-      propose: (...write) => this.#propose(...write),
+      runOnLeader: (...write) => this.#propose(...write),
       cost: ({ change }) => ({ workMs: change === undefined ? WORK_MS.trial : WORK_MS.full }),
       encode: (request, head) => {
         const sql = sqlRequestToWire(request)
@@ -126,8 +126,8 @@ export class SystemDatabase {
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
     }
     const left = countdown(limits)
-    await this.#untilKnown(limits)
-    const results = await this.#writer.write(request, { sharer: limits.sharer }, left())
+    await this.#requireLevel(limits)
+    const results = await this.#writer.submit(request, { sharer: limits.sharer }, left())
     if (!consensus.isLeader) {
       // The write has happened, whether or not this node catches up in time.
       await consensus.readIndex(left()).catch(() => {})
@@ -145,7 +145,7 @@ export class SystemDatabase {
     return await readSystem(this.#components.sql, statements, this.#init.namespace)
   }
 
-  async #untilKnown(limits: CallLimits): Promise<void> {
+  async #requireLevel(limits: CallLimits): Promise<void> {
     await this.#components.featureLevel.require(this.#init.level, limits, this.#init.what)
   }
 
@@ -155,7 +155,7 @@ export class SystemDatabase {
     limits: CallLimits,
   ): Promise<readonly SqlResult[]> {
     const { consensus, featureLevel, logTime } = this.#components
-    await this.#untilKnown(limits)
+    await this.#requireLevel(limits)
     const timeMs = Date.now()
     const sql = { ...request, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const command = { kind: 'sql', request: { ...name, timeMs }, sql } as const

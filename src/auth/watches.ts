@@ -1,4 +1,4 @@
-/** Ends long-lived calls, such as subscriptions, when their credential ends or their rights change. */
+/** Ends long-lived calls, such as subscriptions, when their credential becomes invalid or their rights change. */
 
 import { mayContinue, type Principal } from '../api/access/index.ts'
 import { assert, TIMER_MS_MAX } from '../base/index.ts'
@@ -8,10 +8,10 @@ interface Watched {
   timer: NodeJS.Timeout | undefined
 }
 
-/** The state of a key: why it has ended, or how long it is still valid. */
+/** Why an API key is invalid, or how long it remains valid. */
 export type Validity = { readonly ended: Error } | { readonly leftMs: number }
 
-/** Notifies connections when their key has ended. Keys that nobody watches cost nothing. */
+/** Notifies connections when their API key expires or is revoked. Unwatched keys cost nothing. */
 export class KeyWatch {
   readonly #validity: (id: string) => Validity
   readonly #watched = new Map<string, Watched>()
@@ -27,7 +27,7 @@ export class KeyWatch {
     const listener = (reason: Error): void => ended(reason)
     watched.listeners.add(listener)
     this.#watched.set(id, watched)
-    // Not at once, because the caller first needs the returned function.
+    // Deferred, because the caller needs the returned function first.
     if (watched.listeners.size === 1) queueMicrotask(() => this.look(id))
     return () => {
       watched.listeners.delete(listener)
@@ -52,7 +52,7 @@ export class KeyWatch {
     for (const listener of watched.listeners) listener(validity.ended)
   }
 
-  /** Call this when all keys may have ended. */
+  /** Call this when any key may have become invalid. */
   lookAtAll(): void {
     for (const id of [...this.#watched.keys()]) this.look(id)
   }
@@ -76,8 +76,7 @@ export class RightsWatch {
   add(namespace: string, check: () => void): () => void {
     const checks = this.#checks.get(namespace) ?? new Set()
     this.#checks.set(namespace, checks.add(check))
-    // The rights may have changed since the caller was admitted. Not at once, because the caller first needs the
-    // returned function.
+    // The rights may have changed since admission. Deferred, because the caller needs the returned function first.
     queueMicrotask(() => {
       if (checks.has(check)) check()
     })

@@ -47,7 +47,7 @@ export class Consensus {
     return this.#driver.role === 'leader'
   }
 
-  /** Leader: whether the member answered within the last one to two election timeouts; true for this node itself. */
+  /** Leader: whether the member responded within the last one to two election timeouts; true for this node itself. */
   hears(id: NodeId): boolean {
     const { id: self, progress } = this.#driver.status()
     return id === self || progress.get(id)?.heardLately === true
@@ -64,7 +64,7 @@ export class Consensus {
     return this.#driver.termAt(applied) ?? (snapshot?.index === applied ? snapshot.term : 0)
   }
 
-  /** Resolves once an entry of the current term is applied here, so its leader is at work, or when the time is up. */
+  /** Resolves once this node has applied an entry of the current term, which shows an active leader, or on timeout. */
   async untilTermApplied(timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs
     while (this.appliedTerm < this.status.term && performance.now() < deadlineMs) await sleep(POLL_MS)
@@ -90,8 +90,8 @@ export class Consensus {
   }
 
   /**
-   * Call this at every change of role, if at all. Proposals and read indexes wait, in order, until `first` has ended. Its
-   * own calls, on the argument, do not. A later hold replaces this one.
+   * Queues proposals and read indexes, in order, until `first` has finished. Calls on the `Consensus` passed to `first`
+   * bypass the queue. A later hold replaces this one. Once used, this must be called on every role change.
    */
   async holdFor(first: (consensus: Consensus) => Promise<void>): Promise<void> {
     this.#wasLeader = this.isLeader
@@ -145,7 +145,7 @@ export class Consensus {
     return this.#driver.readable
   }
 
-  /** Resolves once {@link readable} is true, or would be but for entries outside the scope. */
+  /** Like waiting for {@link readable}, but ignores entries outside the scope. */
   resume(limits: CallLimits, scope?: ReadScope): Promise<number> {
     return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve, scope))
   }

@@ -8,13 +8,13 @@
  *    kv.checkpoint/ the durable copy of it, see kv/leveldb/level-checkpoints.ts
  *    snapshots/     snapshots of both state machines
  *    catch-up/      compacted entries that lagging followers need, see raft/catch-up-log.ts
- *    archive/       states and the log between them, see archive/
+ *    archive/       base snapshots and the log between them, see archive/
  *    applied        how far the log was applied
  *    nodes.json     where other nodes were last seen
- *    requests.json  how old the requests are whose outcomes are remembered
- *    settings.json  what entries before feature level 5 are applied with
+ *    requests.json  ages of deduplicated requests
+ *    settings.json  settings for entries below feature level 5
  *    cluster.secret the secret for joining
- *    transfers/     a backup on its way to or from a storage
+ *    transfers/     a backup on its way to or from an object store
  */
 
 import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
@@ -57,7 +57,7 @@ export interface DataDir {
   readonly openAppliedNote: (clusterId: string) => AppliedFile
   /** Where other nodes were last seen. */
   readonly seenNodes: PeerBookStore
-  /** How old the requests are whose outcomes are remembered. */
+  /** The ages of deduplicated requests, see `outcome-expiry.ts`. */
   readonly requestAges: PeerBookStore
   /** See `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
@@ -71,11 +71,11 @@ export interface DataDir {
   /** This node's consent to a bootstrap, see bootstrap.ts. */
   readBootstrap(): Promise<FoundingRecord | undefined>
   writeBootstrap(record: FoundingRecord | undefined): Promise<void>
-  /** Milliseconds until a small write is stored; 0 in memory. */
+  /** The latency of a small synced write in milliseconds; 0 in memory. */
   measureDisk(): Promise<number>
   /** Bytes on disk. */
   size(): Promise<number>
-  /** How much of that snapshots take. */
+  /** Bytes of snapshots on disk. */
   snapshotsSize(): Promise<number>
   close(): Promise<void>
 }
@@ -131,7 +131,10 @@ async function openDirectory(
   // Opened first because of its lock: only the process that holds it may read the rest.
   const raft = await openLogDirectory(join(path, 'raft'), { groupId: GROUP })
   if (raft.isConverted) {
-    logger.info({ path }, 'the data of an older version was converted; that version can no longer open it')
+    logger.info(
+      { path },
+      'upgraded the data directory to the current format; the previous version can no longer open it',
+    )
   }
   try {
     const identity = await openIdentity({ logger }, { path: keyFile ?? join(path, 'identity.key') })
@@ -142,7 +145,7 @@ async function openDirectory(
     const appliedFile = join(path, 'applied')
     const kvPath = join(path, 'kv')
     if ((await logRecords.readIdentity()) === undefined) {
-      // Belongs to a log that somebody has removed. The next one may be that of another cluster.
+      // These files belong to a deleted log, and the new log may be another cluster's.
       for (const one of [appliedFile, `${kvPath}.checkpoint`, kvPath])
         await rm(one, { recursive: true, force: true })
     }
@@ -255,7 +258,7 @@ function records({
   }
 }
 
-/** Files with several names, such as those of the key-value store's checkpoint, count once. */
+/** Hard-linked files, such as those of the key-value store's checkpoint, count once. */
 async function directorySize(path: string): Promise<number> {
   const shared = new Set<number>()
   let bytes = 0
@@ -268,7 +271,7 @@ async function directorySize(path: string): Promise<number> {
   return bytes
 }
 
-/** Also in directories below, any of which may disappear meanwhile. `readdir` fails then if it is recursive. */
+/** Includes subdirectories. A recursive `readdir` would fail if one of them disappeared meanwhile. */
 async function* filesIn(path: string): AsyncGenerator<string> {
   for (const entry of (await ifExists(readdir(path, { withFileTypes: true }))) ?? []) {
     const inner = join(path, entry.name)

@@ -4,8 +4,8 @@
 export const DEFAULT_TIMEOUT_MS = 10_000
 
 /**
- * Limits for overload, see load-shedder.ts. With ten times as many callers as a small machine can serve, no
- * request waits this long. An election, during which nothing is done, is shorter than `stallMs`.
+ * Load shedding limits, see load-shedder.ts. Requests wait less than `waitMs` even with ten times the callers that a small
+ * machine can serve. `stallMs` is longer than an election, during which no request completes.
  */
 export const DEFAULT_SHEDDING = Object.freeze({
   waitMs: 100,
@@ -15,15 +15,15 @@ export const DEFAULT_SHEDDING = Object.freeze({
 })
 
 /**
- * Places for the requests of fair shares on a node, see admission.ts. A request takes one, and one more for every
- * {@link BYTES_PER_PLACE}. No share gets more than half, which leaves room in what one member may forward to the leader.
+ * Slots per node for requests under fair sharing, see admission.ts. A request takes one slot, plus one per
+ * {@link BYTES_PER_PLACE}. No share gets more than half, so none can exhaust a member's forwarding limit.
  */
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024
 
 /**
- * The most that one request may take in the log, split if it does not fit in one entry. Until it is applied, every node
- * needs several times as much memory.
+ * The maximum size of a request in the log, across all its entries. Every node needs several times as much memory until
+ * the request is applied.
  */
 export const REQUEST_BYTES_MAX = 32 * 1024 * 1024
 

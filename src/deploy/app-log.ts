@@ -6,7 +6,7 @@ import type { AppLogLine } from './format/index.ts'
 const LINES_MAX = 2_000
 const LINE_CHARS_MAX = 2_000
 const PAGE_CHARS = 128 * 1024
-/** An app that prints more is slowed down, instead of Raft's thread. */
+/** Throttles an app's output, so that it cannot slow down the Raft thread. */
 const CHARS_PER_MS = 1_000
 /** Masking shorter values, such as `1`, would garble every line. */
 const SECRET_CHARS_MIN = 6

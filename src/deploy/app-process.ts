@@ -15,7 +15,7 @@ import type { RecordLock } from './records.ts'
 
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
-const LEASE_TOLD_MS = 500
+const LEASE_RENEWAL_MS = 500
 const ERROR_CHARS_MAX = 4_000
 
 export interface AppProcessInit {
@@ -30,10 +30,10 @@ export class AppProcess {
   readonly #child: ChildProcess
   readonly #mask: (text: string) => string
   readonly connections: Pool
-  /** Resolves with the reason. */
+  /** Resolves with the reason when the process exits. */
   readonly ended: Promise<string>
 
-  /** Resolves once it accepts requests. Rejects with the code's own error. */
+  /** Resolves once the process accepts requests. Rejects with the server code's error. */
   static async start(init: AppProcessInit): Promise<AppProcess> {
     const directory = await realpath(await mkdtemp(join(tmpdir(), 'debros-app-')))
     let app: AppProcess | undefined
@@ -109,9 +109,9 @@ export class AppProcess {
   /** Resolves with the code's error, if any. Rejects if the process ends. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
-    const tellLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
-    tellLease()
-    using _timer = setInterval(tellLease, LEASE_TOLD_MS)
+    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
+    sendLease()
+    using _timer = setInterval(sendLease, LEASE_RENEWAL_MS)
     return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
   }
 

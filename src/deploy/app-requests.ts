@@ -13,7 +13,7 @@ import type { AppRelease } from './release.ts'
 import { serveFile } from './static-files.ts'
 
 const IN_FLIGHT_MAX = 4_000
-/** How long the code, or a caller, may send nothing. */
+/** The idle timeout for both the server code and the caller. */
 const IDLE_MS = 60_000
 const DYING_MS = 1_000
 const HOP_BY_HOP = new Set([
@@ -33,7 +33,7 @@ export interface AppExchange {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly path: string
-  /** The caller's, also behind a trusted proxy. */
+  /** The caller's IP address, even behind a trusted proxy. */
   readonly ip: string
 }
 
@@ -151,7 +151,7 @@ function relayTo(
   }
 }
 
-/** Undefined for a token that is not ours: the code may have its own. */
+/** Undefined for a token that the cluster does not recognise: the app may use its own tokens. */
 async function callerOf({ node: { identity }, site: { namespace } }: HostedApp, text: string, ip: string) {
   try {
     const principal = await identity.authenticate({ kind: 'token', text }, proxiedAddress(ip))

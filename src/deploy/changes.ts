@@ -46,7 +46,7 @@ export async function switchTo(
   await collect(app, [state, before]).catch((error: unknown) => {
     node.logger.warn(
       { error: errorMessage(error) },
-      'unused files of deployments stay until the next deployment',
+      'could not delete unused deployment files; retrying at the next deployment',
     )
   })
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
@@ -66,7 +66,7 @@ function withRestored(app: HostedApp): AppState {
   }
 }
 
-/** The one that ran last, if any. */
+/** The version that ran last, if any. */
 function versionsToRestore({ versions, current }: AppState): AppState['versions'] {
   return versions.filter(({ number }) => number === (current ?? number)).slice(-1)
 }
@@ -113,7 +113,7 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   }
 }
 
-/** By default to the version that the current one replaced, which skips those that were rolled back. */
+/** Defaults to the version that the current one replaced, thereby skipping versions that were rolled back. */
 export function rolledBack(state: AppState, to: number | undefined): AppState {
   const current = to ?? state.versions.find(({ number }) => number === state.current)?.replaced
   if (state.versions.some(({ number }) => number === current)) return { ...state, current }

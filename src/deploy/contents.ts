@@ -9,7 +9,7 @@ const { chunkBytes: CHUNK_BYTES } = DEPLOY_LIMITS
 export class AppContents {
   readonly #store: DeploymentReader
   readonly #app: string
-  /** Both least recently used first. */
+  /** LRU caches, least recently used first. */
   readonly #chunks = new Map<string, Uint8Array>()
   readonly #manifests = new Map<string, Manifest>()
   readonly #reading = new Map<string, Promise<Uint8Array>>()
@@ -25,7 +25,7 @@ export class AppContents {
       yield (await this.#chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
   }
 
-  /** It was validated when it was deployed. */
+  /** The manifest was validated when it was deployed. */
   async manifest(content: Content): Promise<Manifest> {
     const key = content.chunks.join()
     const manifest: Manifest =

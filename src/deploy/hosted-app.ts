@@ -20,7 +20,7 @@ export class HostedApp {
   readonly records: AppRecords
   readonly contents: AppContents
   readonly log: AppLog
-  /** Also those that are draining. */
+  /** All running releases, including draining ones. */
   readonly #releases = new Set<AppRelease>()
   #live: { readonly id: string; readonly release: AppRelease } | undefined
   #prepared: { readonly id: string; readonly release: AppRelease; readonly untilMs: number } | undefined
@@ -58,7 +58,7 @@ export class HostedApp {
     return await this.node.identity.issue(init, { namespace })
   }
 
-  /** Other nodes may have switched to it a moment earlier. */
+  /** The prepared version, which other nodes may already be serving. */
   get upcoming(): Manifest | undefined {
     return this.#prepared?.release.manifest
   }
@@ -69,7 +69,7 @@ export class HostedApp {
     await this.sync()
   }
 
-  /** The same for what this node has applied. */
+  /** Resolves once this node serves the state that it has applied. */
   sync(): Promise<void> {
     const done = this.#syncing.then(() => this.#sync())
     this.#syncing = done.catch(() => {}) // the caller gets the error
@@ -168,7 +168,7 @@ export class HostedApp {
     return this.#key.text
   }
 
-  /** The key is never stored, so it replaces that of this node's last run. */
+  /** The API key is never stored, so this revokes the one from the node's previous run and issues a new one. */
   async #replaceKey(): Promise<IssuedKey> {
     const { identity, selfId } = this.node
     const options = { namespace: this.site.namespace }
@@ -207,7 +207,7 @@ export class HostedApp {
     this.node.identity.providerChanged(this.site.namespace)
   }
 
-  /** Over the private socket, so that signing in depends neither on DNS nor on another node. */
+  /** Uses the app's private socket, so that signing in depends neither on DNS nor on another node. */
   async #fetchKeys(url: string, signal: AbortSignal): Promise<Record<string, unknown>> {
     const process = await this.live?.process()
     if (process === undefined) throw new Error('the app has no server code')

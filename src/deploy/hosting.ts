@@ -96,7 +96,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     })
   }
 
-  /** Starts it unless it is running. */
+  /** Starts the job unless it is already running. */
   #job(app: HostedApp, job: string, work: () => Promise<void>): void {
     const name = `${app.site.namespace} ${job}`
     if (this.#jobs.has(name) || this.signal.aborted) return
@@ -105,7 +105,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
       app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
       // Without a certificate, nobody can read the app's log.
       if (job === 'certificate')
-        app.node.logger.warn({ error: errorMessage(error) }, 'cannot order a TLS certificate yet')
+        app.node.logger.warn({ error: errorMessage(error) }, 'could not order a TLS certificate; retrying')
       await pause(JOB_RETRY_MS, this.signal)
     }
     void work()
@@ -128,7 +128,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     return app && monitorOf(app)
   }
 
-  /** Also for the host of its console. */
+  /** Finds an app by its own host name or its console's. */
   #appAt(host: string): HostedApp | undefined {
     return this.#apps.get(this.#hosts.get(host) ?? this.#hosts.get(host.replace(/^console\./, '')) ?? '')
   }
@@ -162,7 +162,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     return true
   }
 
-  /** For port 80. */
+  /** Serves port 80: ACME challenges and redirects to HTTPS. */
   async answerPlain({ url, headers }: HttpRequest): Promise<HttpReply> {
     await this.#untilStarted().catch(() => {}) // it then knows no app
     const host = hostOf(headers.host ?? '')

@@ -6,7 +6,7 @@ import type { AppProcess } from './app-process.ts'
 import type { Manifest } from './format/index.ts'
 
 const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
-/** After so long, the next crash is restarted quickly again. */
+/** The uptime after which the restart backoff is reset. */
 const STABLE_MS = 30_000
 /** How long a replaced version keeps running: for work after its last response, and for streams. */
 const DRAIN_MS = { idle: 30_000, check: 1_000, max: 5 * 60_000 }

@@ -27,7 +27,7 @@ export function lastRunOf({ records }: HostedApp, schedule: AppSchedule): Schedu
   return records.get<Progress>(scheduleName(schedule)).value?.last
 }
 
-/** The tick that is due. After an outage, the last one stands for all that were missed. */
+/** The tick that is due. After an outage, missed ticks are coalesced into the last one. */
 export function dueTick(schedule: AppSchedule, throughMs: number, nowMs: number): number | undefined {
   const cron = cronOf(schedule)
   const after = (ms: number): number => cron.nextRun(new Date(ms))?.getTime() ?? Infinity

@@ -139,7 +139,7 @@ export class PubSub implements NodePubSub {
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
-    // An app that adopts private topics withdraws `subscribe`. Clients then subscribe again, by the rule.
+    // An app that adopts private topics revokes `subscribe`. Clients then resubscribe, and the rule authorizes them.
     const onDenied = (reason: Error): void => {
       const other = this.#access.decide(principal, needsRule ? 'subscribe' : 'rows', { namespace, topic })
       const mayRetry = other.allowed && hasErrorCode(reason, 'NOT_AUTHORIZED')
@@ -158,7 +158,7 @@ export class PubSub implements NodePubSub {
     return subscription as TopicSubscription<unknown> as TopicSubscription<never>
   }
 
-  /** Begins in the past, and becomes live once it has delivered everything acknowledged before the call. */
+  /** Replays history, and goes live after delivering everything acknowledged before the call. */
   async #replay(
     name: TopicName,
     from: TopicPosition | undefined,
@@ -226,7 +226,7 @@ export class PubSub implements NodePubSub {
 /** Small messages share a buffer of this size. */
 const SHARED_BYTES = 8 * 1024
 
-/** Copies messages, unless they are most of what their buffer contains: small ones must not keep a large one in memory. */
+/** Copies messages unless they fill most of their buffer, so that small messages do not pin a large buffer in memory. */
 function ownCopies(messages: readonly Uint8Array[]): readonly Uint8Array[] {
   const buffer = messages[0]?.buffer
   const bytes = messages.reduce((sum, data) => sum + (data.buffer === buffer ? data.length : 0), 0)

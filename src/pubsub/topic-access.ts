@@ -14,7 +14,7 @@ import type { TopicName } from './durable/durable-pages.ts'
 const ACTIONS = { subscribe: 'read', publish: 'insert' } as const
 export type TopicRight = keyof typeof ACTIONS
 
-/** Counted from before the read, and below the second within which a removed member must stop receiving. */
+/** Measured from before the read. A removed member must stop receiving messages within one second. */
 const LEASE_MS = 900
 const TOPICS_PER_QUERY = 1_000
 
@@ -33,7 +33,7 @@ export class TopicAccess {
     this.#components = components
   }
 
-  /** By rights alone. */
+  /** Decides by rights alone, ignoring rules. */
   decide(principal: Principal, right: TopicRight | 'admin' | 'rows', name: TopicName): Decision {
     return this.#components.identity.decide(principal, right, { kind: 'topic', ...name })
   }
@@ -67,7 +67,7 @@ export class TopicAccess {
     )
   }
 
-  /** Like {@link check}, for each message. Calls settle in their order, so messages keep theirs. */
+  /** A cached {@link check}, for use on every message. Calls settle in order, which preserves message order. */
   leased(principal: Principal, right: TopicRight, { namespace, topic }: TopicName): Promise<void> {
     const key = JSON.stringify([namespace, topic, right, principal])
     const known = this.#leases.get(key)
@@ -79,7 +79,7 @@ export class TopicAccess {
       if (this.#leases.get(key)?.verdict === verdict) this.#leases.delete(key)
     }
     this.#leases.set(key, { untilMs, verdict })
-    // A denial is not kept, because the caller may join the team next.
+    // Denials are not cached, because the caller may be about to gain access.
     verdict.then(() => setTimeout(forget, LEASE_MS).unref(), forget)
     return verdict
   }

@@ -73,7 +73,7 @@ export class DeploymentReader {
     )[0]?.[0]
   }
 
-  /** By hash. */
+  /** The size of each chunk, by hash. */
   async chunkSizes(app: string): Promise<ReadonlyMap<string, number>> {
     return new Map(
       await this.#rows<[string, number]>('SELECT hash, length(data) FROM chunks WHERE app = :app', { app }),
@@ -83,7 +83,7 @@ export class DeploymentReader {
   /** Call this while no entry is applied. Chunks never change, so they are read later, one at a time. */
   async capture(): Promise<AsyncIterable<DeploymentItem>> {
     const chunks = await this.#rows<[string, string]>('SELECT app, hash FROM chunks')
-    // An app that was restored, and has no state of its own yet, must survive a second loss.
+    // Includes restored states, so that an app which has not been activated yet survives a second restore.
     const states = await this.#rows<[string, Uint8Array]>(
       "SELECT app, value, max(name) FROM records WHERE name IN ('restored', 'state') GROUP BY app",
     )
@@ -144,7 +144,7 @@ export class DeploymentStore extends DeploymentReader {
       })
   }
 
-  /** Deletes the chunks that were last used long before these. It compares stored times, in case the clock jumps. */
+  /** Deletes chunks last used long before those in `used`. Compares stored times, in case the clock jumps. */
   async collect(app: string, used: readonly string[]): Promise<void> {
     await this.touch(app, used)
     const named = { app, first: used[0] ?? '' }

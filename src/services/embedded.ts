@@ -1,4 +1,4 @@
-/** The data services as the node itself, and an application that embeds it, call them: with the node's principal. */
+/** Wraps the data services for the node itself and for embedding applications, which call with the node's principal. */
 import { type Authenticated, NODE } from '../api/access/index.ts'
 import {
   type BatchService,

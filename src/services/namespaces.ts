@@ -166,7 +166,7 @@ export class Namespaces {
     throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)
   }
 
-  /** Usage comes from every member, so a wallet must not ask for it without limit. */
+  /** Rate-limited for wallets, because collecting usage calls every member. */
   #admit(principal: Principal): void {
     const { identity } = this.#components
     if (isBound(principal) && identity.logins.claimIn(principal.namespace))

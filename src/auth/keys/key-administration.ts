@@ -121,7 +121,7 @@ export abstract class KeyAdministration {
   }
 
   async revoke(id: string, options: CallOptions = {}): Promise<ApiKey> {
-    const { principal, namespace } = await this.#keeper(id, options)
+    const { principal, namespace } = await this.#authorizeKeyChange(id, options)
     await this.write(
       [
         ...revokeKey({ id, caller: idOf(principal) }),
@@ -145,7 +145,7 @@ export abstract class KeyAdministration {
     if (!Number.isSafeInteger(overlapMs) || overlapMs < 0) {
       throw new DebrosError('KEY_INVALID', 'the overlap is a whole number of milliseconds, 0 or more')
     }
-    const { principal, namespace } = await this.#keeper(id, options)
+    const { principal, namespace } = await this.#authorizeKeyChange(id, options)
     const caller = idOf(principal)
     // A caller that replaces its own key must still get the response.
     const overlap = caller === id ? Math.max(overlapMs, KEY_OVERLAP_MIN_MS) : overlapMs
@@ -185,8 +185,7 @@ export abstract class KeyAdministration {
   async claim(options: CallOptions = {}): Promise<string> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = principalIn(options)
-    // In a namespace that nobody owns, such as `default`, many keys and wallets may write. They need more than that
-    // here.
+    // Many keys and wallets may write to an unowned namespace such as `default`, so claiming it requires `admin`.
     const right = isBound(principal) ? 'admin' : 'write'
     enforce(this.decide(principal, right, { kind: 'namespace', namespace }))
     const owner = ownerName(principal)
@@ -211,7 +210,7 @@ export abstract class KeyAdministration {
   }
 
   /** The principal of the call. Throws unless it may change this key. Every key may change itself. */
-  async #keeper(
+  async #authorizeKeyChange(
     id: string,
     options: CallOptions,
   ): Promise<{ readonly principal: Principal; readonly namespace: string }> {

@@ -101,16 +101,13 @@ export class KeyRing {
     return this.#grants.get(namespace)?.get(grantee)
   }
 
-  /** Those with an owner, a grant or an API key. */
+  /** The namespaces with an owner, a grant or an API key. */
   get namespaces(): ReadonlySet<string> {
     const withKeys = [...this.#keys.values()].map(({ namespace }) => namespace)
     return new Set([...this.#owners.keys(), ...this.#grants.keys(), ...withKeys])
   }
 
-  /**
-   * The same for an end user of a login provider. Undefined if the namespace grants nothing to the end user or everybody of
-   * the provider.
-   */
+  /** The grant to a login provider's end user, or else the grant to all users of that provider. */
   grantedToEndUser(namespace: string, name: string): Grant | undefined {
     const everybody = name.slice(0, name.indexOf(':') + 1) + EVERY_WALLET
     return this.grantTo(namespace, name) ?? this.grantTo(namespace, everybody)

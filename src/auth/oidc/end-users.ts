@@ -11,7 +11,7 @@ import { TOKEN_SKEW_MS } from '../limits.ts'
 import { type ResolvedProvider, TENANT, TENANT_ID } from './login-provider.ts'
 import { ProviderKeys, type ProviderKeysComponents } from './provider-keys.ts'
 
-/** Signatures that only the provider can make. With a shared secret, whoever checks tokens could also make them. */
+/** Asymmetric algorithms only. With a shared secret, anyone who verifies tokens could also forge them. */
 const ALGORITHMS = [
   ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
@@ -23,7 +23,7 @@ const KIND_CLAIMS = ['typ', 'type', 'token_use', 'token_type', 'tokenType', 'tok
 const OTHER_KIND = /^(?:refresh|offline|logout)(?:[_-]?token)?$/i
 /** Room for the 100 KB of custom claims that Auth0 allows. */
 const TOKEN_LENGTH_MAX = 160 * 1024
-/** Its tokens may name it without the scheme. */
+/** Google's tokens may omit the scheme from the issuer. */
 const GOOGLE = 'https://accounts.google.com'
 /** Booleans in OpenID Connect, which some providers send as text. */
 const BOOLEANS = ['email_verified', 'phone_number_verified']
@@ -57,7 +57,7 @@ export class EndUsers {
     for (const { keys } of this.#providers) keys.stop()
   }
 
-  /** Whether its name is free. */
+  /** Whether the provider's name is available. */
   mayDeploy({ name, namespace }: ResolvedProvider): boolean {
     return this.#providers.every(
       (one) => one.name !== name || (one.isDeployed && one.namespace === namespace),
@@ -75,7 +75,7 @@ export class EndUsers {
     keys.start()
   }
 
-  /** The names of providers that did not give their keys when they were last asked. */
+  /** The names of the providers whose last key fetch failed. */
   get unreachable(): readonly string[] {
     return this.#providers.filter(({ keys }) => keys.problem !== undefined).map(({ name }) => name)
   }
@@ -104,7 +104,7 @@ export class EndUsers {
     return this.#providerOf(name)?.rights ?? []
   }
 
-  /** Whether this can be the name of an end user, or `*` after the name of a provider, for all of its end users. */
+  /** Whether the name is `provider:subject` or `provider:*` for a configured provider. */
   knows(name: string): boolean {
     return this.#providerOf(name) !== undefined && !name.endsWith(':')
   }
@@ -157,7 +157,7 @@ export class EndUsers {
         throw authInvalid(
           `the token is signed with a key that the login provider "${provider.name}" does not publish`,
         )
-      // Not all of them are a JOSEError: a key that is too short or malformed causes others.
+      // Not every failure is a JOSEError: a short or malformed key causes other errors.
       throw error instanceof DebrosError
         ? error
         : authInvalid(`the token is not valid: ${errorMessage(error)}`)
@@ -179,7 +179,7 @@ function isFrom({ iss, tid }: JWTPayload, { issuer, tenants }: ResolvedProvider)
   return typeof tid === 'string' && TENANT_ID.test(tid) && iss === issuer.replace(TENANT, tid)
 }
 
-/** Whether the token is for this app: the settings name who may present it, and to whom. */
+/** Whether the token's audience and authorized party match this app's settings. */
 function isFor(payload: JWTPayload, { audience, azp: parties }: ResolvedProvider): boolean {
   // Cognito's access tokens have the client where its ID tokens have the audience.
   const named = [payload.aud ?? (payload.token_use === 'access' ? payload.client_id : [])].flat()
@@ -216,15 +216,12 @@ function endUserIn(payload: JWTPayload, provider: ResolvedProvider): PersonPrinc
     name: `${provider.name}:${provider.tenants === undefined ? '' : `${payload.tid}:`}${sub}`,
     namespace: provider.namespace,
     claims,
-    // It may have decimals (RFC 7519), and be as large as the provider likes.
+    // `exp` may be fractional (RFC 7519) and arbitrarily large.
     expiresMs: Math.min(Math.floor(exp * 1_000) + TOKEN_SKEW_MS, Number.MAX_SAFE_INTEGER),
   }
 }
 
-/**
- * The claim with this name, or else the member of an object to which its dots lead. Names can contain dots themselves, as URLs
- * do, so the longest one that exists counts.
- */
+/** Looks up a claim by name or dotted path. Names such as URLs can contain dots, so the longest existing name wins. */
 function claimAt(from: unknown, name: string): unknown {
   if (typeof from !== 'object' || from === null) return undefined
   for (let end = name.length; end > 0; end = name.lastIndexOf('.', end - 1)) {

@@ -1,6 +1,6 @@
 /**
- * The OpenID Connect providers whose tokens count as logins, from the program's options or a JSON file. A mistake here
- * could let strangers in, so nothing is ignored: an unknown name is an error.
+ * Settings of the OpenID Connect providers whose tokens count as logins, from options or a JSON file. A mistake could
+ * admit unauthorized users, so unknown fields are errors.
  */
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
@@ -38,7 +38,7 @@ export interface LoginProvider {
   readonly jwks_uri?: string
 }
 
-/** How callers of other kinds are named. */
+/** Names reserved for other kinds of callers. */
 const TAKEN = ['user', 'wallet', 'key', 'node', 'anonymous', 'everybody', 'person', 'role', 'group']
 const CLAIMS_MAX = 16
 
@@ -111,7 +111,7 @@ function unknownName(name: string): string {
   return `has an unknown name, ${JSON.stringify(name)}${meant === undefined ? '' : `; did you mean "${meant}"?`}`
 }
 
-/** Throws `SERVICE_CONFIG_INVALID`, also if the file cannot be read. */
+/** Throws `SERVICE_CONFIG_INVALID`, even if the file cannot be read. */
 export async function readLoginProviders(path: string, env: Environment): Promise<readonly LoginProvider[]> {
   let text: string
   try {

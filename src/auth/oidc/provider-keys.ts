@@ -2,8 +2,8 @@
  * The public keys of one login provider. They are fetched again from time to time, because providers replace and revoke
  * them, and when a token names a key that is not known yet.
  *
- * `createRemoteJWKSet` of `jose` does that as well. But it rejects known keys while the provider does not answer, and
- * asks it again with every token then. Here, known keys stay valid, and a stranger who sends tokens with invented keys
+ * `createRemoteJWKSet` of `jose` does that as well. But it rejects known keys while the provider does not respond, and
+ * asks it again with every token then. Here, known keys stay valid, and an attacker who sends tokens with invented keys
  * causes one request in a while.
  */
 
@@ -16,9 +16,9 @@ import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
 import type { Clock, Timer } from '../../raft/index.ts'
 import { TENANT } from './login-provider.ts'
 
-/** How long removed keys stay valid at most, if the provider answers. */
+/** How long removed keys stay valid at most, if the provider responds. */
 const REFRESH_MS = 10 * 60_000
-/** How often unknown keys may cause a request: a few times at once, and then every ten seconds. */
+/** The rate limit for fetches caused by unknown keys: a short burst, then one every ten seconds. */
 const REQUESTS = { max: 10, perSecond: 0.1, callersMax: 1 }
 const TIMEOUT_MS = 5_000
 
@@ -49,7 +49,7 @@ export class ProviderKeys {
   #asking: Promise<void> | undefined
   #timer: Timer | undefined
   readonly #stopped = new AbortController()
-  /** Why the provider did not give its keys when it was last asked. Undefined if it did. */
+  /** Why the last key fetch failed. Undefined if it succeeded. */
   problem: string | undefined
 
   constructor(components: ProviderKeysComponents, init: ProviderKeysInit) {
@@ -62,7 +62,7 @@ export class ProviderKeys {
     const { name: provider, issuer, jwks_uri: url = issuer } = this.#init
     if (url.startsWith('http:') && !isLocalUrl(url)) {
       const message =
-        'the keys of a login provider come over plain HTTP: whoever can change them can log in as anybody'
+        'the signing keys of a login provider are fetched over plain HTTP, so a network attacker could forge logins; use HTTPS'
       this.#components.logger.warn({ provider, url }, message)
     }
     const refresh = (): void => void this.#refresh()
@@ -75,7 +75,7 @@ export class ProviderKeys {
     this.#stopped.abort()
   }
 
-  /** Rejects with `LOGIN_PROVIDER_UNREACHABLE` if it cannot know the key, and else as `jose` does. */
+  /** Rejects with `LOGIN_PROVIDER_UNREACHABLE` if an unknown key cannot be fetched, and otherwise as `jose` does. */
   readonly find: FindKey = async (header, token) => {
     const { errors } = await import('jose')
     // The provider may have published the key just before it issued the token, so a response to an earlier request does
@@ -110,14 +110,14 @@ export class ProviderKeys {
 
   /** Never rejects. */
   #refresh(): Promise<void> {
-    this.#asking ??= this.#ask().finally(() => {
+    this.#asking ??= this.#loadKeys().finally(() => {
       this.#ended++
       this.#asking = undefined
     })
     return this.#asking
   }
 
-  async #ask(): Promise<void> {
+  async #loadKeys(): Promise<void> {
     const { logger } = this.#components
     const { name } = this.#init
     this.#begun++
@@ -125,9 +125,9 @@ export class ProviderKeys {
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
       const { createLocalJWKSet } = await import('jose') // imported here, because it would delay the start of a node
       const keys = await this.#fetch(signal)
-      this.#known = createLocalJWKSet(keys as unknown as JSONWebKeySet) // throws if it is none
+      this.#known = createLocalJWKSet(keys as unknown as JSONWebKeySet) // throws unless it is a key set
       this.#published = this.#known.jwks().keys
-      if (this.problem !== undefined) logger.info({ provider: name }, 'the login provider answers again')
+      if (this.problem !== undefined) logger.info({ provider: name }, 'the login provider is reachable again')
       this.problem = undefined
     } catch (error) {
       if (this.#stopped.signal.aborted) return
@@ -135,7 +135,7 @@ export class ProviderKeys {
         const fields = { provider: name, error: errorMessage(error) }
         logger.warn(
           fields,
-          'the keys of a login provider cannot be fetched; only tokens with known keys are accepted',
+          'could not fetch the signing keys of a login provider; accepting only tokens signed with cached keys',
         )
       }
       this.problem = errorMessage(error)
@@ -184,7 +184,7 @@ type FetchDocument = (url: string, signal: AbortSignal) => Promise<Readonly<Reco
 export function fetchThrough(proxy: SocksProxy | undefined): FetchDocument {
   return async (url, signal) => {
     const isSecure = url.startsWith('https:')
-    // Without an agent of its own, the request uses the one that knows the HTTP proxy.
+    // Without an explicit agent, the request uses the global agent, which honours the HTTP proxy.
     const agent = proxy && throughProxy<HttpAgent>(isSecure ? new HttpsAgent() : new HttpAgent(), proxy)
     const headers = { accept: 'application/json' }
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -18,7 +18,7 @@ export interface DailyBytesComponents {
 
 export class DailyBytes {
   readonly #components: DailyBytesComponents
-  /** Only callers that have written since the last save but one. `added` is in addition to `stored`. */
+  /** Holds only callers that have written during the last two save intervals. The total is `stored` plus `added`. */
   readonly #counts = new Map<string, { readonly stored: Promise<number>; added: number; saved: number }>()
 
   constructor(components: DailyBytesComponents) {

@@ -26,8 +26,8 @@ import type { Tenant } from './tenants.ts'
 /** How often the daily counts are saved, and all namespaces of wallets are added up. */
 const INTERVAL_MS = 1_000
 /**
- * Deleting can take space first: full-text indexes record deletions, and triggers may. So a request that only deletes may
- * exceed a quota by this part of its database. That is no way to grow, because the quota stays the base.
+ * Deleting can need space: full-text indexes record deletions, and triggers may write. So a delete-only request may exceed
+ * a quota by this fraction of the database's size. The slack does not accumulate, as it is added to the quota.
  */
 const DELETION_SLACK = 1 / 4
 const DEVICES_SLACK_BYTES = 1024 * 1024
@@ -55,11 +55,13 @@ export class Quotas extends BackgroundJob {
   readonly #daily: DailyBytes
   /** The bytes of keys and messages in flight, by namespace. */
   readonly #reserved = new Map<string, number>()
-  /** The ids of their requests. */
+  /** The request ids of the key and message writes in flight. */
   readonly #inFlight = new Set<string>()
-  /** The sizes of databases whose growth was last charged to the disk. */
+  /** The size of each database when its growth was last charged to the disk. */
   readonly #countedBytes = new Map<string, number>()
-  /** The size of the wallets' namespaces as of this interval's first write, without the `active` ones, written to since. */
+  /**
+   * Sizes of the wallets' namespaces, cached at this interval's first write. `active` namespaces have been written since.
+   */
   #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
 
   constructor(components: QuotasComponents) {
@@ -72,7 +74,7 @@ export class Quotas extends BackgroundJob {
     await repeat(INTERVAL_MS, this.signal, async () => {
       this.#wallets = undefined
       this.#countedBytes.clear()
-      // Every node counts in advance, so that writes need not wait for it after an election.
+      // Every node computes sizes in advance, so that writes need not wait for them after an election.
       if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
       await this.#daily.save({ timeoutMs: INTERVAL_MS }).catch(() => {}) // another node may lead now
     })
@@ -95,7 +97,7 @@ export class Quotas extends BackgroundJob {
     if (this.#diskRoom < Infinity) this.#components.disk.take(bytes)
   }
 
-  /** For all namespaces that are not empty, as this node has applied them. */
+  /** The local sizes of all non-empty namespaces. */
   async storedBytes(): Promise<ReadonlyMap<string, StoredBytes>> {
     const { sql, kv } = this.#components
     const [sizes, { namespaces }] = await Promise.all([kv.sizes(this.#isInForce), sql.stats()])
@@ -166,7 +168,7 @@ export class Quotas extends BackgroundJob {
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {
     const { sql, disk } = this.#components
-    // It copies every page without growing the database, so no limit in the entry would stop it.
+    // VACUUM copies every page without growing the database, so no limit in the entry would stop it.
     const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
     if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
       return Promise.reject(diskFull())
@@ -187,7 +189,7 @@ export class Quotas extends BackgroundJob {
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const before = sql.usedBytes(namespace)
     const { availableBytes = 0 } = disk.space ?? {}
-    // The entry's limit decides, so that a retry gets its outcome. But it counts neither the log nor copied pages.
+    // Normally the entry's size limit decides, so that a retry gets its outcome. But it ignores the log and copied pages.
     const endangersReserve = () =>
       (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
       (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
@@ -218,7 +220,7 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
     const { bytes, exceeded } = roomNow(request.statements?.every(onlyDeletes) ? slackBytes : 0)
-    // Sync clients and their rejected writes are recorded even in a full database, so far beyond the quota they must wait.
+    // Even a full database records sync clients and their rejected writes, so clients must wait once it is far over quota.
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))

@@ -71,7 +71,7 @@ export class Tenants {
   readonly #isInForce: () => boolean
   readonly #isDeleted: (namespace: string) => boolean
   readonly #readTimeMs: number
-  /** Namespaces without a claim or stored limits have the key ``, so callers cannot fill this with invented names. */
+  /** Namespaces without a claim or stored limits share the empty key, so invented names cannot fill this cache. */
   readonly #resolved = new Map<string, Resolved>()
   /** Separate, so that many callers cannot evict the bucket of a namespace. */
   readonly #namespaceRates: Allowance
@@ -120,8 +120,8 @@ export class Tenants {
   }
 
   /**
-   * Whose fair share of the log a request uses. Undefined for trusted callers: all but restricted callers, end users, and
-   * callers in a namespace that a wallet has claimed or whose writes have a time limit.
+   * The fair share of the log that a request uses, or undefined for trusted callers. Untrusted are restricted callers, end
+   * users, and all callers in a namespace that a wallet has claimed or that has a write time limit.
    */
   sharerOf(principal: Principal, namespace: string, restricted: boolean | RowCaller): LogSharer | undefined {
     if ((principal.kind === 'node' && restricted === false) || !this.#isInForce()) return undefined
@@ -176,7 +176,7 @@ export class Tenants {
     return { ...claimed, ...Object.fromEntries(lower.map((name) => [name, chosen[name]])) }
   }
 
-  /** The defaults from which the upgrade has exempted the namespace, and about which nobody has decided since. */
+  /** The default limits from which the upgrade exempted the namespace, unless they have been set or removed since. */
   exemptionsOf(namespace: string): NamespaceLimits {
     const defaults = Object.entries(this.defaultsOf(namespace))
     return Object.fromEntries(defaults.filter(([name]) => this.stored.isExempt(namespace, name)))
@@ -212,7 +212,7 @@ export class Tenants {
     return rejection
   }
 
-  /** Takes all or none, so a caller that exceeds its own rate does not use up that of the namespace. */
+  /** Takes a token from all buckets or none, so a caller over its own rate does not use up the namespace's. */
   #takeTokens(tenant: Tenant): Rejection | undefined {
     const { namespace, share, caller, limits, shareLimits } = tenant
     const buckets = [

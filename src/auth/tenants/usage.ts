@@ -18,7 +18,7 @@ const REQUEST_MS = 0.1
 export class UsageCounts {
   readonly #counts = new Map<string, Counts>()
   #listed = new Set<string>()
-  /** Work of namespaces while they were not listed. It stays here when they are, so that no counter decreases. */
+  /** The usage of unlisted namespaces. It stays here when they become listed, so that no counter decreases. */
   readonly #other: Counts = { ...UNUSED }
 
   add(namespace: string, name: keyof NamespaceUsage, amount = 1): void {

@@ -34,12 +34,12 @@ export class LoginRights {
     return claim?.isByLogin ? claim : undefined
   }
 
-  /** Whether this wallet has such a claim. */
+  /** Whether this wallet owns the namespace through an unconfirmed claim. */
   isClaimant(wallet: string, namespace: string): boolean {
     return this.#components.ring.owner(namespace) === WALLET + wallet && this.claimIn(namespace) !== undefined
   }
 
-  /** Whether the caller's rights come from nothing but a login. What it passes on is marked in the same way. */
+  /** Whether the caller's rights come only from logging in. Rights that it delegates are marked likewise. */
   isByLogin(principal: Principal, namespace: string): boolean {
     const { ring } = this.#components
     if (principal.kind === 'key') return ring.get(principal.id)?.isByLogin === true
@@ -47,7 +47,7 @@ export class LoginRights {
     return this.#grantOf(principal, namespace)?.isByLogin === true
   }
 
-  /** Set for an end user who has only the rights of everybody who logs in. Anybody can become one, so it is not trusted. */
+  /** Defined for an end user who has only the default rights of any login. Anybody can log in, so it is untrusted. */
   publicCaller(principal: Principal, namespace: string): RowCaller | undefined {
     if (principal.kind !== 'wallet' && principal.kind !== 'person') return undefined
     const { ring } = this.#components
@@ -69,7 +69,8 @@ export class LoginRights {
     }
     if (grant !== undefined || principal.kind !== 'person' || isVisitor(principal))
       return { owner, granted: grant?.rights }
-    // Of the grant to everybody, end users only get `rows`: earlier versions let logins grant all other rights to wallets.
+    // End users inherit only `rows` from the `*` grant, because in earlier versions a login could create it with any other
+    // right.
     const all = ring.grantTo(namespace, EVERY_WALLET)
     const hasRows = all?.isByLogin === false && all.rights.includes('rows')
     return { owner, granted: [...endUsers.rightsOf(principal.name), ...(hasRows ? (['rows'] as const) : [])] }
@@ -88,8 +89,8 @@ export class LoginRights {
   }
 
   /**
-   * Throws if such a caller names the table of rules in a write. A node that lags does not know the first rules yet, and must
-   * not let it drop them. SQL cannot spell a table's name in any other way.
+   * Throws if a caller whose rights come only from a login names the rules table in a write. A lagging node may not have
+   * seen the first rules yet, and must not let the caller drop them. SQL has no other way to spell a table's name.
    */
   checkWrite(principal: Principal, request: SqlRequest): void {
     if (request.mode === 'query' || request.caller || !this.isByLogin(principal, request.namespace)) return

@@ -22,7 +22,7 @@ import {
 } from '../statements.ts'
 import type { SystemStatement } from '../system-database.ts'
 
-/** Runs before the first secret is stored, and every login needs one. */
+/** Created with the first secret, which precedes every login. */
 export const LOGIN_SCHEMA: readonly SystemStatement[] = [
   `CREATE TABLE IF NOT EXISTS grants (
     namespace TEXT, grantee TEXT, granted TEXT NOT NULL, version INTEGER NOT NULL DEFAULT 1,
@@ -109,7 +109,7 @@ export function logIn(values: LoginValues): readonly SystemStatement[] {
   ]
 }
 
-/** Without a hash, ends all refresh tokens of the wallet. */
+/** Without a hash, revokes all refresh tokens of the wallet. */
 export function logOut(
   values: { readonly tokenHash: Uint8Array } | { readonly namespace: string; readonly wallet: string },
 ): readonly SystemStatement[] {
@@ -118,7 +118,7 @@ export function logOut(
   return [{ sql: `DELETE FROM refresh_tokens WHERE ${which}`, named: values }]
 }
 
-/** Ends the wallet's API key with this number, and makes the next one valid. */
+/** Revokes the wallet's API key with this number, and makes the next one valid. */
 export function replaceWalletKey(values: {
   readonly namespace: string
   readonly wallet: string
@@ -151,7 +151,7 @@ export function grantRights(values: {
   ]
 }
 
-/** Turns a claim by a login, and all that the wallet has passed on, into ordinary rights. */
+/** Turns a login's claim, and all rights that the wallet has delegated, into ordinary rights. */
 export function confirmClaim(namespace: string): readonly SystemStatement[] {
   const unmark = (table: string, column: string, returning: string): SystemStatement => ({
     sql: `UPDATE ${table} SET ${column} = rtrim(${column}, '${BY_LOGIN}'), version = version + 1

@@ -109,7 +109,7 @@ export class WalletLogin implements NodeLogin {
 
     const refreshToken = randomBytes(32).toString('base64url')
     const login = randomBytes(16).toString('hex')
-    // Rules or a provider that appear after this check suspend what the login is given.
+    // If rules or a provider are added after this check, they suspend the login's rights.
     const isProtected =
       requireWalletGrant ||
       this.#components.endUsers.serves(namespace) ||
@@ -344,7 +344,7 @@ function namespaceOf({ namespace = DEFAULT_NAMESPACE }: CallOptions): string {
   return checkNamespace(namespace)
 }
 
-/** Returns the wallet's public key if it has signed the nonce, the message of the challenge, or one of its own. */
+/** Returns the wallet's public key if it has signed the nonce, the challenge message, or a login message of its own. */
 async function verifySignature(
   { nonce, message, signature, site }: WalletProof,
   wallet: Wallet,

@@ -19,7 +19,7 @@ import { addSigningKey, keepSecret, READ_SECRETS } from './login-statements.ts'
 
 const ROOT = 'root'
 const ALGORITHM = 'RS256'
-/** How long secrets are cached. They never change faster, and a missing key is looked up at once. */
+/** How long secrets are cached. They never change faster, and a missing key is looked up immediately. */
 const CACHED_MS = 60_000
 
 export interface SigningKey {

@@ -73,7 +73,7 @@ function codeOf(
   key: string,
   { open, namespace, wallet, site }: NonceBinding & { readonly open: string; readonly site: string },
 ): string {
-  // Without a site, as in earlier versions, whose nonces are still valid.
+  // An empty site is omitted, so that nonces of earlier versions stay valid.
   const bound = ['nonce', open, namespace, wallet, ...(site === '' ? [] : [site])]
   const code = createHmac('sha256', key).update(JSON.stringify(bound)).digest('hex')
   return digits(BigInt(`0x${code}`), CODE_LENGTH)
@@ -84,11 +84,11 @@ function digits(value: bigint, length: number): string {
   return toBase62(value).padStart(length, '0').slice(-length)
 }
 
-/** Letters and digits. Empty if there is no site, or none that any browser could have. */
+/** Encodes the site in base 62. Empty if there is no site, or it is too long to be real. */
 function siteForNonce(site: LoginSite | undefined): string {
   if (site === undefined) return ''
   const { domain, uri } = site
-  // The URI usually repeats the domain. A space, which neither contains, stands for it.
+  // The URI usually repeats the domain, which is abbreviated to a space. Neither can contain one.
   const bytes = Buffer.from(`${domain} ${uri.replace(domain, ' ')}`)
   return bytes.length > SITE_BYTES_MAX ? '' : toBase62(BigInt(`0x${bytes.toString('hex')}`))
 }

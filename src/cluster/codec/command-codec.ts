@@ -69,7 +69,7 @@ export type Command =
     }
   /** Deletes keys that have expired. */
   | { readonly kind: 'kv-expiry'; readonly stamp: KvStamp; readonly timeMs?: number }
-  /** Changes of keys are remembered for a while from here on. */
+  /** From this entry on, key changes are retained for a while, for change feeds. */
   | { readonly kind: 'kv-followed'; readonly followed: KeysFollowed; readonly stamp: KvStamp }
   /** Every replica computes a digest of its state here. */
   | { readonly kind: 'digest' }
@@ -81,7 +81,7 @@ export type Command =
   | { readonly kind: 'rules-raised'; readonly featureLevel: number; readonly foreignKeys?: boolean }
   /** A lease: row changes of the namespace are recorded until some time after `timeMs`. */
   | { readonly kind: 'rows-followed'; readonly namespace: string; readonly timeMs: number }
-  /** Outcomes of requests up to and including this index are forgotten. Needs a level above the first. */
+  /** Expires request outcomes up to and including this index. Needs a feature level above the first. */
   | { readonly kind: 'requests-forgotten'; readonly through: number }
 
 const NO_REQUEST = {

@@ -62,14 +62,14 @@ export function principalFromWire({ username, password, principal }: PrincipalFi
   return principalOf({ username: username ?? '', password: password ?? '' })
 }
 
-/** The rights of a key are not taken from another node. */
+/** An API key's rights are looked up locally, never accepted from another node. */
 const NOT_LOOKED_UP = { namespace: '', rights: [], patterns: undefined, expiresMs: undefined }
 
 function claimsIn(text: string): Claims {
   return decodeFrame('claims', () => JSON.parse(text) as Claims) // a member has written them
 }
 
-/** These exist only where all members know principals. A member of an older version takes a person for anonymous. */
+/** Bound principals exist only once all members support principals. Older members treat an end user as anonymous. */
 export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
   if (principal.kind === 'key') return { principal: WirePrincipal.encode({ key: { id: principal.id } }) }
   if (principal.kind === 'person') {
@@ -90,7 +90,10 @@ function withPassword(user: UserPrincipal): PrincipalFields {
   return { username: user.username, password: givenCredentials(user)?.password ?? '' }
 }
 
-/** A member decides about the rights of its callers. Only API keys and access tokens can have ended since. */
+/**
+ * The forwarding member has authorized the caller. The leader only rechecks API keys and access tokens, which may have
+ * expired or been revoked since.
+ */
 export function holderToWire(options: Pick<CallOptions, 'principal'>): PrincipalFields {
   const { principal } = options
   return principal !== undefined && isBound(principal) ? encodeHolder(principal) : {}

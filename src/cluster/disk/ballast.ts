@@ -1,4 +1,4 @@
-/** A file without meaning. Deleting it gives a node room to run after another program has filled the disk. */
+/** The ballast file reserves disk space. Deleting it lets a node run after another process has filled the disk. */
 import { randomBytes } from 'node:crypto'
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { diskSpaceOf } from '../../base/system/index.ts'
 const CHUNK_BYTES = 1024 * 1024
 const BALLAST_BYTES = 32 * CHUNK_BYTES
 
-/** Deletes it if the disk is almost exhausted, and creates it if `mayCreate` and there is plenty of room. */
+/** Deletes the ballast if the disk is almost full, and creates it if `mayCreate` and there is plenty of space. */
 export async function adjustBallast(directory: string, { mayCreate = false } = {}): Promise<void> {
   const path = join(directory, 'ballast')
   const { availableBytes, reserveBytes } = await diskSpaceOf(directory)

@@ -1,6 +1,6 @@
 /**
- * Keeps the end of the disk free, so that a full node can still log deletions. Every node watches its own disk and trims
- * its log. Only the leader's disk limits writes, through `Quotas`, so no replica's disk decides what an entry does.
+ * Reserves disk space, so that a full node can still log deletions. Every node monitors its own disk and compacts its log.
+ * Only the leader's disk limits writes, through `Quotas`, so an entry's effect never depends on a replica's disk.
  */
 import type { Checkup, DiskSpace } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -9,7 +9,7 @@ import type { Consensus } from '../consensus.ts'
 import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
 
-/** No write fills this much between two measurements, so with more room they need no limit. */
+/** Writes cannot use this much space between two measurements, so they are unlimited while more is free. */
 const PLENTY_BYTES = 2 * 1024 ** 3
 const MEASURE_MS = { plenty: 1_000, scarce: 100 }
 /** Short-lived nodes with plenty of room are spared writing the ballast. */
@@ -17,7 +17,7 @@ const BALLAST_AFTER_MS = 10 * 60_000
 const RELIEVE_MS = 1_000
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
-/** Freed pages stay while the last two snapshots use them, and so do those that compaction then moves. */
+/** Freed pages stay on disk while the last two snapshots reference them, as do pages that compaction moves later. */
 const SNAPSHOTS_TO_FREE = 8
 
 interface DiskReserveComponents {
@@ -38,7 +38,7 @@ export class DiskReserve extends BackgroundJob {
   #relief: Relief | undefined
   /** Undefined in memory, and on file systems that report no size. */
   space: DiskSpace | undefined
-  /** Growth that may only be in memory so far, and the part of it that a snapshot at `index` has stored. */
+  /** Growth that may not be on disk yet, and how much of it a snapshot at `index` persists. */
   #unsavedBytes = 0
   #saving = { index: 0, bytes: 0 }
   #snapshotsDue = SNAPSHOTS_TO_FREE
@@ -64,12 +64,12 @@ export class DiskReserve extends BackgroundJob {
     return bytes > PLENTY_BYTES ? Infinity : Math.max(0, bytes)
   }
 
-  /** Whether less than this many reserves are available. */
+  /** Whether free space is below this multiple of the reserve. */
   isBelow(reserves: number): boolean {
     return this.space !== undefined && this.space.availableBytes < reserves * this.space.reserveBytes
   }
 
-  /** Call this for each write while the room is finite, also for deletions. */
+  /** Call this for every write, including deletions, while {@link roomBytes} is finite. */
   spend(bytes: number): void {
     this.#unsavedBytes += Math.max(0, bytes)
     this.#snapshotsDue = SNAPSHOTS_TO_FREE
@@ -87,8 +87,8 @@ export class DiskReserve extends BackgroundJob {
     while (await pause(MEASURE_MS[this.roomBytes < Infinity ? 'scarce' : 'plenty'], this.signal)) {
       await this.#measure(this.roomBytes < Infinity || performance.now() - sinceMs > BALLAST_AFTER_MS)
       if (relieving !== undefined) continue
-      relieving = this.#relieve()
-        .catch((error: unknown) => this.#note(error))
+      relieving = this.#reclaimSpace()
+        .catch((error: unknown) => this.#logFailure(error))
         .finally(() => {
           relieving = undefined
         })
@@ -99,8 +99,8 @@ export class DiskReserve extends BackgroundJob {
     const { consensus, dataDir, logger } = this.#components
     const { snapshot, applied } = consensus.status
     const [wasLow, wasFull] = [this.isBelow(2), this.isBelow(1)]
-    await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#note(error))
-    const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#note(error))
+    await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#logFailure(error))
+    const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#logFailure(error))
     if (!found?.totalBytes) return
     this.space = { availableBytes: found.availableBytes, reserveBytes: found.reserveBytes }
     if ((snapshot?.index ?? 0) >= this.#saving.index) {
@@ -108,13 +108,17 @@ export class DiskReserve extends BackgroundJob {
       this.#saving = { index: applied, bytes: this.#unsavedBytes }
     }
     if (this.isBelow(1) && !wasFull)
-      logger.error({ ...this.space }, 'the disk is full, except for its reserve')
-    else if (this.isBelow(2) && !wasLow) logger.warn({ ...this.space }, 'the disk is nearly full')
+      logger.error(
+        { ...this.space },
+        'the disk is full, except for its reserve; delete data or enlarge the disk',
+      )
+    else if (this.isBelow(2) && !wasLow)
+      logger.warn({ ...this.space }, 'the disk is nearly full; delete data or enlarge the disk')
     else if (wasFull && !this.isBelow(1)) logger.info({ ...this.space }, 'the disk is no longer full')
   }
 
   /** A snapshot stores the unsaved growth, and frees the log and the pages of deleted rows. */
-  async #relieve(): Promise<void> {
+  async #reclaimSpace(): Promise<void> {
     const { consensus } = this.#components
     const reserveBytes = this.space?.reserveBytes ?? 0
     if (this.roomBytes > reserveBytes) return
@@ -122,14 +126,15 @@ export class DiskReserve extends BackgroundJob {
     if (!isUrgent && performance.now() < this.#relievedMs + RELIEVE_MS) return
     this.#relievedMs = performance.now()
     const isTight = this.roomBytes < reserveBytes / 2
-    if (isTight && consensus.isLeader) await this.#handOver().catch((error: unknown) => this.#note(error))
+    if (isTight && consensus.isLeader)
+      await this.#transferLeadership().catch((error: unknown) => this.#logFailure(error))
     if (consensus.isLeader && isTight && this.#snapshotsDue-- > 0) await this.#relief?.touch(LIMITS)
     if (isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
       await consensus.takeSnapshot(0, LIMITS)
   }
 
   /** One full disk must not stop a majority that has room. */
-  async #handOver(): Promise<void> {
+  async #transferLeadership(): Promise<void> {
     const { consensus, logger } = this.#components
     const { voters } = consensus.config
     if (voters.length < 3 || performance.now() < this.#askedMs + HAND_OVER_MS) return
@@ -148,8 +153,8 @@ export class DiskReserve extends BackgroundJob {
     await consensus.transferLeadership(to, LIMITS)
   }
 
-  #note(error: unknown): undefined {
-    this.#components.logger.debug({ error: errorMessage(error) }, 'watching the disk failed, and is retried')
+  #logFailure(error: unknown): undefined {
+    this.#components.logger.debug({ error: errorMessage(error) }, 'disk space check failed; retrying')
   }
 }
 

@@ -28,7 +28,7 @@ const ENTRY_MS = 0.02
 const BYTES_PER_MS = 50_000
 /** A larger write could take long just to parse, and would be replicated twice. */
 const TRIAL_BYTES_MAX = 32 * 1024
-/** Expected of a share's trials until one is measured. */
+/** The assumed duration of a share's trials, until one has been measured. */
 const FIRST_TRIAL_MS = 20
 /** Every entry reserves this much more, which bounds their number. */
 const MARGIN_MS = 0.5
@@ -44,7 +44,7 @@ export interface LogSharer extends Sharer {
   readonly onRejected?: () => void
 }
 
-/** The most apply time that a write can take, and that its trial can, if it has one. */
+/** The maximum apply time of a write, and of its trial run if it has one. */
 export interface Cost {
   readonly workMs: number
   readonly trialMs?: number
@@ -85,7 +85,7 @@ export class Admission {
     }
   }
 
-  /** Reads need no turn. But they need the cores that apply entries, so trusted ones count as activity. */
+  /** Reads are not scheduled. They compete with applying for CPU, though, so trusted reads count as activity. */
   read<T>(sharer: LogSharer | undefined, shedder: LoadShedder, work: () => Promise<T>): Promise<T> {
     if (sharer !== undefined) return this.hold(sharer, 0, work)
     this.noteTrusted()
@@ -97,8 +97,8 @@ export class Admission {
   }
 
   /**
-   * On the leader: calls `propose` when it is the sharer's turn, and a second time if that was a trial that was stopped. A
-   * write that is `blocked` gives its turn back while it waits.
+   * On the leader: calls `propose` on the sharer's turn, and again if the trial run exceeded its budget. A `blocked` write
+   * yields its turn while it waits.
    */
   async propose<T>(
     sharer: Sharer,

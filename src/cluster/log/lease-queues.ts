@@ -4,7 +4,7 @@
  * transaction at most, and a transaction for one round of writes per transaction ahead of it.
  *
  * Waiting writes still count in the load shedder of the node that received them, which cannot know that they wait. So
- * there are fewer places here than the shedder always admits, and a namespace gets half of them at most.
+ * there are fewer slots here than the shedder always admits, and a namespace gets half of them at most.
  */
 import {
   type CallLimits,
@@ -18,7 +18,7 @@ import { DEFAULT_SHEDDING } from '../defaults.ts'
 
 /** How long writes keep their turn if none of them finishes. They may be waiting for their fair share of the log. */
 const WRITES_TURN_MS = 100
-/** A waiting write takes one more place for this many bytes, which leaves room in what a member may forward. */
+/** A waiting write takes one more slot per this many bytes, so waiters cannot exhaust a member's forwarding limit. */
 const BYTES_PER_PLACE = 64 * 1024
 
 interface Waiter {
@@ -92,7 +92,10 @@ export class LeaseQueues {
     this.#queues.clear()
   }
 
-  /** Undefined if the write may be proposed now. Otherwise, ask again once this has resolved. Rejects as `acquire` does. */
+  /**
+   * Returns undefined if the write may be proposed now, or else a promise to await before calling again. Rejects as
+   * `acquire` does.
+   */
   blocked(
     write: Holder & { readonly id: string; readonly bytes: number },
     limits: () => CallLimits,

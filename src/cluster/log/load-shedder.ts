@@ -19,10 +19,10 @@ interface LoadShedderInit {
   readonly intervalMs: number
   /** This many are always admitted. */
   readonly inFlightMin: number
-  /** If nothing at all finished for this long, only as many are admitted as are in progress. */
+  /** If no request has finished for this long, concurrency is capped at its current level. */
   readonly stallMs: number
   readonly onRefusal?: () => void
-  /** @default waits by the clock */
+  /** @default a timer */
   readonly pause?: (ms: number) => Promise<void>
 }
 
@@ -32,14 +32,11 @@ export interface LoadShedders {
   readonly writes: LoadShedder
 }
 
-/**
- * How fast the limit grows after an interval without waiting, and after one with up to half the allowed
- * waiting.
- */
+/** Growth factors of the limit: `fast` if queueing took less than half of `waitMs`, otherwise `slow`. */
 const GROWTH = { fast: 1.5, slow: 1.1 }
 /** The delay before a rejection is returned to callers in this process and to other nodes. */
-const REFUSAL_PAUSE_MS = 5
-/** How long the best time is remembered. It may have been for cheaper requests than those that come now. */
+const REJECTION_DELAY_MS = 5
+/** How long the lowest latency serves as the baseline. It may stem from cheaper requests than the current ones. */
 const BEST_AGE_MS = 60_000
 
 export class LoadShedder {
@@ -54,7 +51,7 @@ export class LoadShedder {
   #done = 0
   #leastMs = Number.POSITIVE_INFINITY
   #peak = 0
-  #wasRefusedElsewhere = false
+  #wasRejectedElsewhere = false
   #pause: Promise<void> | undefined
 
   /** `now` in milliseconds on a monotonic clock. */
@@ -67,7 +64,7 @@ export class LoadShedder {
 
   /** Throws `RAFT_BUSY` if work would be rejected now. */
   check(): void {
-    this.#conclude(this.#now())
+    this.#closeInterval(this.#now())
     if (this.#inFlight < this.#limit) return
     this.#init.onRefusal?.()
     // The outcome is certain: nothing was done.
@@ -86,7 +83,7 @@ export class LoadShedder {
     try {
       this.check()
     } catch (error) {
-      await this.#moment()
+      await this.#rejectionDelay()
       throw error
     }
     const startedMs = this.#now()
@@ -98,7 +95,7 @@ export class LoadShedder {
       return result
     } catch (error) {
       // A failed request may have been fast only because nothing was done.
-      if (error instanceof DebrosError && error.code === 'RAFT_BUSY') this.#wasRefusedElsewhere = true
+      if (error instanceof DebrosError && error.code === 'RAFT_BUSY') this.#wasRejectedElsewhere = true
       throw error
     } finally {
       this.#inFlight--
@@ -106,8 +103,8 @@ export class LoadShedder {
   }
 
   /** One delay, shared by all requests rejected meanwhile. */
-  #moment(): Promise<void> {
-    this.#pause ??= (this.#init.pause ?? sleep)(REFUSAL_PAUSE_MS).then(() => {
+  #rejectionDelay(): Promise<void> {
+    this.#pause ??= (this.#init.pause ?? sleep)(REJECTION_DELAY_MS).then(() => {
       this.#pause = undefined
     })
     return this.#pause
@@ -115,14 +112,14 @@ export class LoadShedder {
 
   #count(startedMs: number): void {
     const now = this.#now()
-    this.#conclude(now)
+    this.#closeInterval(now)
     this.#lastDone = now
     this.#done++
     this.#leastMs = Math.min(this.#leastMs, now - startedMs)
   }
 
   /** Adjusts the limit when an interval is over. */
-  #conclude(now: number): void {
+  #closeInterval(now: number): void {
     const elapsedMs = now - this.#since
     if (elapsedMs < this.#init.intervalMs) return
     if (this.#done > 0) this.#adjust(elapsedMs)
@@ -132,19 +129,19 @@ export class LoadShedder {
     this.#done = 0
     this.#leastMs = Number.POSITIVE_INFINITY
     this.#peak = this.#inFlight
-    this.#wasRefusedElsewhere = false
+    this.#wasRejectedElsewhere = false
   }
 
   #adjust(elapsedMs: number): void {
     const { waitMs } = this.#init
     const isLimited = this.#limit !== Number.POSITIVE_INFINITY
     if (this.#leastMs < this.#bestMs) this.#bestMs = this.#leastMs
-    // While there is a limit, requests may be waiting all the time. That must not count as normal.
+    // Under a limit, all requests may be queueing, so their latency must not become the baseline.
     else if (!isLimited) {
       this.#bestMs += (this.#leastMs - this.#bestMs) * Math.min(1, elapsedMs / BEST_AGE_MS)
     }
     const waitedMs = this.#leastMs - this.#bestMs
-    if (waitedMs > waitMs || this.#wasRefusedElsewhere) {
+    if (waitedMs > waitMs || this.#wasRejectedElsewhere) {
       this.#restrict((this.#done / elapsedMs) * (this.#bestMs + waitMs))
     } else if (isLimited) {
       const isNeeded = this.#peak > this.#limit / 2

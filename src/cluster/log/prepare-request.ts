@@ -46,7 +46,7 @@ export interface Prepared {
   readonly principal: Principal
   /** Whether it needs session state, which members of older versions do not support. */
   readonly usesSession: RequestInspection['usesSession']
-  /** Stored if the request succeeds. It is a transaction then. */
+  /** Messages to store if the request succeeds. They make the request a transaction. */
   readonly messages?: StreamCommand
 }
 
@@ -76,7 +76,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   const { requestId: name } = options
   const { usesSession } = inspection
   const principal = principalIn(options)
-  // As it was given, because members of older versions do not know `wholeText`.
+  // Hashes the original request, because older members do not support `wholeText`.
   const requestId =
     name === undefined
       ? freshRequestId()

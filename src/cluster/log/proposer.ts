@@ -1,6 +1,6 @@
 /**
- * The path into the log, for everything that services write. A write has an id, so it can be retried after a lost response
- * and is still applied once. Reads at the leader take the same path.
+ * Sends the services' requests to the leader: all writes, and SQL reads that the leader serves. A write has an id, so it
+ * can be retried after a lost response and is still applied once.
  */
 import { countdown, type Sharer, withinLimits } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
@@ -35,15 +35,15 @@ export interface WriteHead extends PrincipalFields {
 /** See `RequestTag`. */
 export type RequestName = { readonly id: string; readonly since: number }
 
-/** The leader's side of a kind of write. Released versions know the requests and responses, so their formats stay. */
-export interface WriteKind<Write, Result> {
-  /** The call that takes it to the leader. */
+/** The leader's side of one kind of request. Released versions use these wire formats, so they must not change. */
+export interface RequestKind<Write, Result> {
+  /** The RPC method that forwards a request to the leader. */
   readonly method: string
-  /** Puts it into the log of this node, which leads, and waits for the result. */
-  readonly propose: (write: Write, request: RequestName, turn: Turn) => Promise<Result>
-  /** For callers with a fair share. Undefined: it needs no turn. */
+  /** Runs on the leader: proposes a write or serves a read, and waits for the result. */
+  readonly runOnLeader: (write: Write, request: RequestName, turn: Turn) => Promise<Result>
+  /** The cost charged to a caller's fair share. Undefined if the request bypasses scheduling. */
   readonly cost?: (write: Write) => Cost | undefined
-  /** The namespace whose write lease it waits for. Undefined: it changes no database. */
+  /** The namespace whose write lease the request waits for. Undefined if it changes no database. */
   readonly leased?: (write: Write) => string | undefined
   readonly encode: (write: Write, head: WriteHead) => Uint8Array
   /** Validates a forwarded request, and checks its caller again. */
@@ -54,7 +54,7 @@ export interface WriteKind<Write, Result> {
   readonly decodeResult: (bytes: Uint8Array, leader: PeerAddress) => Result
 }
 
-interface WriteCall {
+interface SubmitOptions {
   /** The same for every attempt. @default a new one */
   readonly requestId?: string | undefined
   /** @default this is the first attempt */
@@ -70,23 +70,23 @@ const NO_HEAD: WriteHead = { requestId: new Uint8Array(), sinceIndex: 0, timeout
 
 export class Proposer<Write, Result> {
   readonly #components: ProposerComponents
-  readonly #kind: WriteKind<Write, Result>
+  readonly #kind: RequestKind<Write, Result>
 
-  constructor(components: ProposerComponents, kind: WriteKind<Write, Result>) {
+  constructor(components: ProposerComponents, kind: RequestKind<Write, Result>) {
     this.#components = components
     this.#kind = kind
     components.rpc.handle(kind.method, 'member', (bytes, { signal }) => this.#serve(bytes, signal))
   }
 
-  /** Rejects as {@link Router.backOff} does. */
-  write(write: Write, call: WriteCall, limits: CallLimits): Promise<Result> {
+  /** Runs the request on the leader, with retries. Rejects as {@link Router.backOff} does. */
+  submit(write: Write, call: SubmitOptions, limits: CallLimits): Promise<Result> {
     const { sharer } = call
-    if (sharer === undefined || call.kind === 'read') return this.#write(write, call, limits, 0)
+    if (sharer === undefined || call.kind === 'read') return this.#submit(write, call, limits, 0)
     const bytes = this.#kind.encode(write, NO_HEAD).length
-    return this.#components.admission.hold(sharer, bytes, () => this.#write(write, call, limits, bytes))
+    return this.#components.admission.hold(sharer, bytes, () => this.#submit(write, call, limits, bytes))
   }
 
-  async #write(write: Write, call: WriteCall, limits: CallLimits, bytes: number): Promise<Result> {
+  async #submit(write: Write, call: SubmitOptions, limits: CallLimits, bytes: number): Promise<Result> {
     const { consensus, router, identity } = this.#components
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
@@ -104,7 +104,7 @@ export class Proposer<Write, Result> {
             })
             attempt = attempts.next()
           }
-          return await this.#propose(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
+          return await this.#runOnLeader(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
         }
         const { timeoutMs } = attempt
         const head = {
@@ -124,20 +124,20 @@ export class Proposer<Write, Result> {
     }
   }
 
-  /** Handles a write of a member that believes this node to be the leader. */
+  /** Handles a request forwarded by a member that believes this node to be the leader. */
   async #serve(bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const kind = this.#kind
     const { write, head } = await kind.receive(bytes)
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }
     const { timeoutMs, sharer } = head
-    const proposed = () => this.#propose(write, request, { timeoutMs, signal }, sharer, bytes.length)
-    // Everything that waits for a lease waits for its holder's commit, so that is never shed.
+    const run = () => this.#runOnLeader(write, request, { timeoutMs, signal }, sharer, bytes.length)
+    // The lease holder's commit is never shed, because all waiters for the lease depend on it.
     const isHolder = this.#components.writeLeases?.queues.isHolder(kind.leased?.(write) ?? '', request.id)
     const shedder = isHolder ? undefined : kind.shedder?.(write)
-    return kind.encodeResult(await (shedder?.run(proposed, sharer) ?? proposed()), write)
+    return kind.encodeResult(await (shedder?.run(run, sharer) ?? run()), write)
   }
 
-  #propose(
+  #runOnLeader(
     write: Write,
     request: RequestName,
     limits: CallLimits,
@@ -150,21 +150,21 @@ export class Proposer<Write, Result> {
     const cost = sharer && kind.cost?.(write)
     const namespace = kind.leased?.(write)
     const isLeased = queues !== undefined && namespace !== undefined
-    const propose = (turn: Turn): Promise<Result> => {
-      const proposal = kind.propose(write, request, turn)
-      return isLeased ? queues.track(namespace, proposal) : proposal
+    const run = (turn: Turn): Promise<Result> => {
+      const running = kind.runOnLeader(write, request, turn)
+      return isLeased ? queues.track(namespace, running) : running
     }
     const blocked = (left: () => CallLimits): Promise<void> | undefined =>
       isLeased
         ? queues.blocked({ share: namespace, caller: sharer?.caller, id: request.id, bytes }, left)
         : undefined
     const unscheduled = (turn: CallLimits, left = countdown(turn)): Promise<Result> =>
-      blocked(left)?.then(() => unscheduled(left(), left)) ?? propose(turn)
+      blocked(left)?.then(() => unscheduled(left(), left)) ?? run(turn)
     const isHolder = isLeased && queues.isHolder(namespace, request.id)
     const result =
       sharer === undefined || cost === undefined
         ? unscheduled(limits)
-        : admission.propose(sharer, { ...cost, bytes }, limits, propose, blocked)
+        : admission.propose(sharer, { ...cost, bytes }, limits, run, blocked)
     return isHolder ? result.finally(() => queues.release(namespace, request.id)) : result
   }
 }

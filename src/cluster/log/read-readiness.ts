@@ -1,6 +1,6 @@
 /**
  * Decides when a node may serve reads from its own databases. At a start they are rebuilt from the newest snapshot and the
- * log after it, and show the past until that is done. So a read waits:
+ * log after it, and are stale until that is done. So a read waits:
  * - on any node, for everything it had applied before it stopped (see raft/log/applied-file.ts), because somebody
  *   may have seen that. It was committed, so it is applied again even if no other node is running. It also waits
  *   for a snapshot that is being received from the leader.
@@ -14,14 +14,14 @@ import type { ReadScope } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
 import { notLeader } from './router.ts'
 
-type Standing = Pick<Consensus, 'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable'>
+type ReadState = Pick<Consensus, 'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable'>
 
 /**
- * Rejects with `NODE_CATCHING_UP` if that takes longer than the caller waits, or as {@link
- * Consensus.readIndex} does.
+ * Waits until this node can serve reads. Rejects with `NODE_CATCHING_UP` on timeout, or as {@link Consensus.readIndex}
+ * does.
  */
 export async function untilResumed(
-  consensus: Standing,
+  consensus: ReadState,
   limits: CallLimits,
   scope?: ReadScope,
 ): Promise<void> {
@@ -30,7 +30,7 @@ export async function untilResumed(
 
 /** For a `weak` read. Rejects with `RAFT_NOT_LEADER`, or as {@link untilResumed} does. */
 export async function untilLeading(
-  consensus: Standing & Pick<Consensus, 'leaseMs'>,
+  consensus: ReadState & Pick<Consensus, 'leaseMs'>,
   limits: CallLimits,
 ): Promise<void> {
   if (!consensus.isLeader) throw notLeader()
@@ -38,7 +38,7 @@ export async function untilLeading(
 }
 
 async function caughtUp(
-  consensus: Standing,
+  consensus: ReadState,
   { timeoutMs }: CallLimits,
   wait: Promise<unknown>,
 ): Promise<void> {

@@ -9,7 +9,7 @@ import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { type CallLimits, callAborted, callTimeout } from '../consensus.ts'
 
 /** Failures after which the same request can simply be retried: it was not applied and will not be. */
-const TRY_AGAIN = new Set([
+const RETRY_NOT_APPLIED = new Set([
   'RAFT_NO_LEADER',
   'RAFT_NOT_LEADER',
   'RAFT_TRANSFERRING',
@@ -77,9 +77,8 @@ export class Attempts {
 }
 
 /**
- * The controller of a call that waits for another node, until its caller gives up or another node leads. One
- * controller and a listener, because `AbortSignal.any` takes several times as long, and every forwarded
- * request needs one.
+ * Aborts a forwarded call when its caller cancels or the leader changes. Uses a controller and a listener, because
+ * `AbortSignal.any` is several times slower and every forwarded request needs this.
  */
 class RemoteCall extends Linked {
   readonly leaderId: string
@@ -121,11 +120,11 @@ export class Router {
   readonly #components: RouterComponents
   readonly #selfId: string
   readonly #leaderWaitMs: number
-  /** Each ends a pause between attempts. */
+  /** Callbacks that wake requests from their backoff. */
   readonly #pauses = new Set<() => void>()
   /**
-   * Since when this node has known of no leader, on the monotonic clock. Undefined while it knows one, and at
-   * first, because there may be one already.
+   * The monotonic time since which no leader has been known. Undefined while one is known, and at startup, when the
+   * cluster may already have one.
    */
   #leaderlessSince: number | undefined
   readonly #calls = new LinkedList<RemoteCall>()
@@ -201,7 +200,7 @@ export class Router {
       throw conclude(error, kind, mayHaveHappened, timeoutMs)
     }
     if (kind === 'write' && error.outcome === 'unknown') attempts.mayHaveHappened = true
-    // Without a leader, trying in between only takes CPU time from the election.
+    // Without a leader, frequent retries only take CPU time from the election.
     await this.#pause(
       this.#leaderlessSince === undefined ? delayMs : Math.min(RETRY_DELAY_MS.max, leftMs),
       signal,
@@ -266,13 +265,13 @@ function responseMissing(message: string, cause: unknown): DebrosError {
 }
 
 function isRetryable({ code }: DebrosError, kind: RoutedKind, mayHaveHappened: boolean): boolean {
-  if (TRY_AGAIN.has(code)) return true
+  if (RETRY_NOT_APPLIED.has(code)) return true
   if (kind !== 'once' && ASK_AGAIN.has(code)) return true
   // It was rejected because this node was so far behind that it could not rule out a duplicate.
   return kind === 'write' && code === 'REQUEST_FORGOTTEN' && !mayHaveHappened
 }
 
-/** Whether the leader or the stream to it had no room for a request, which certainly changed nothing. */
+/** Whether the leader or the stream to it was overloaded, and the request certainly had no effect. */
 function isOverload({ code, outcome, cause }: DebrosError, { kind, mayHaveHappened }: Attempts): boolean {
   if (kind !== 'read' && (mayHaveHappened || outcome !== 'not-applied')) return false
   return code === 'RPC_BUSY' || (code === 'PEER_UNREACHABLE' && hasErrorCode(cause, 'CALL_TIMEOUT'))
@@ -293,14 +292,16 @@ function conclude(
   if (failure.outcome === 'applied') return failure
   if (kind === 'read') {
     if (failure.code === 'PEER_CALL_TIMEOUT') return callTimeout(timeoutMs, 'not-applied')
-    return TRY_AGAIN.has(failure.code) || ASK_AGAIN.has(failure.code) ? leaderNotFound(failure) : failure
+    return RETRY_NOT_APPLIED.has(failure.code) || ASK_AGAIN.has(failure.code)
+      ? leaderNotFound(failure)
+      : failure
   }
   if (failure.code === 'PEER_CALL_TIMEOUT') return callTimeout(timeoutMs, 'unknown')
   if (mayHaveHappened || ASK_AGAIN.has(failure.code)) {
     if (failure.outcome === 'unknown' && failure.code !== 'PEER_CALL_LOST') return failure
     return leadershipLost(failure)
   }
-  return TRY_AGAIN.has(failure.code) ? leaderNotFound(failure) : failure
+  return RETRY_NOT_APPLIED.has(failure.code) ? leaderNotFound(failure) : failure
 }
 
 function leadershipLost(cause: DebrosError): DebrosError {

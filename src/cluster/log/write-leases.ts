@@ -19,7 +19,7 @@ interface WriteLeasesComponents {
   readonly rpc: Pick<Rpc, 'handle' | 'call'>
 }
 
-/** Each is a call whose request is the id followed by the namespace, and whose response is 1 if the lease is held. */
+/** One RPC each. The request is the id followed by the namespace; the response is 1 if the lease is held. */
 const ACTIONS = ['acquire', 'renew', 'release'] as const
 type Action = (typeof ACTIONS)[number]
 
@@ -38,7 +38,7 @@ export class WriteLeases {
         const namespace = checkNamespace(text.slice(REQUEST_ID_BYTES))
         // The member cancels the call when its own time is up.
         const limits = { timeoutMs: TIMER_MS_MAX, signal }
-        const isHeld = await this.#lead(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)
+        const isHeld = await this.#runOnLeader(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)
         return Uint8Array.of(Number(isHeld))
       })
     }
@@ -50,8 +50,8 @@ export class WriteLeases {
    */
   async acquire(namespace: string, commitId: string, limits: CallLimits): Promise<WriteLease> {
     const tell = (action: Action): Promise<boolean> =>
-      this.#ask(action, namespace, commitId, { timeoutMs: this.#leaseMs.idle }).catch(() => false)
-    await this.#ask('acquire', namespace, commitId, limits).catch((error: unknown) => {
+      this.#sendToLeader(action, namespace, commitId, { timeoutMs: this.#leaseMs.idle }).catch(() => false)
+    await this.#sendToLeader('acquire', namespace, commitId, limits).catch((error: unknown) => {
       void tell('release') // the grant may be on its way
       throw error
     })
@@ -62,9 +62,9 @@ export class WriteLeases {
     if (!this.#components.consensus.isLeader) this.queues.drop(notLeader())
   }
 
-  #ask(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
+  #sendToLeader(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
     const { router, rpc } = this.#components
-    const local = (attempt: CallLimits) => this.#lead(action, namespace, id, attempt)
+    const local = (attempt: CallLimits) => this.#runOnLeader(action, namespace, id, attempt)
     const remote = async (leader: PeerAddress, attempt: CallLimits) => {
       const [isHeld] = await rpc.call(
         leader,
@@ -77,7 +77,7 @@ export class WriteLeases {
     return router.route({ kind: 'read', local, remote }, limits) // it can be retried like a read
   }
 
-  async #lead(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
+  async #runOnLeader(action: Action, namespace: string, id: string, limits: CallLimits): Promise<boolean> {
     if (!this.#components.consensus.isLeader) throw notLeader()
     if (action === 'renew') return this.queues.renew(namespace, id)
     if (action === 'acquire') await this.queues.acquire(namespace, id, limits)
@@ -102,7 +102,7 @@ export class WriteLease {
     }, leaseMs.renewal).unref()
   }
 
-  /** As far as this node knows. A lost lease never comes back: acquire another. */
+  /** This node's view, which may be stale. A lost lease cannot be regained: acquire a new one. */
   get isHeld(): boolean {
     return this.#isHeld
   }
@@ -118,7 +118,7 @@ export class WriteLease {
     }
   }
 
-  /** Idempotent. `isCommitted`: the leader has answered the commit, so it need not be told. */
+  /** Idempotent. `isCommitted`: the leader has responded to the commit, so it need not be told. */
   release(isCommitted = false): void {
     if (this.#isHeld && !isCommitted) void this.#tell('release')
     this.#isHeld = false

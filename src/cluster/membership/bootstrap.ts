@@ -38,7 +38,7 @@ const PATIENCE_ROUNDS = 5
 
 /** The response of one address. */
 export interface Heard {
-  /** Its key, proven by the connection. */
+  /** The peer's key, authenticated by the connection. */
   readonly peerId: string
   readonly waiting: WaitingNode
 }
@@ -93,20 +93,18 @@ export class Bootstrap {
   #listed: readonly string[] = []
   /** Addresses reported by other waiting nodes. */
   readonly #reported = new Set<string>()
-  /**
-   * This node's address, and those at which it has just reached itself: a name may lead elsewhere next time.
-   */
+  /** This node's address, and those that resolved to this node in this round. DNS may resolve differently next time. */
   #own = new Set<string>()
   /** The bootstrap this node has consented to. The same object until the consent changes. */
   #consent: FoundingRecord | undefined
   #claim: string | undefined
   /** Consents are recorded one after the other. */
   #last: Promise<unknown> = Promise.resolve()
-  #roundsInVain = 0
-  /** By address: why it did not help in this round. */
+  #roundsWaited = 0
+  /** This round's failure reasons, by address. */
   #failures = new Map<string, string>()
-  /** The same of all rounds, as it was logged. */
-  readonly #told = new Set<string>()
+  /** The failures already logged, across all rounds. */
+  readonly #loggedFailures = new Set<string>()
   /** Why the last member that was found did not let this node join. */
   #refusal: string | undefined
 
@@ -120,7 +118,7 @@ export class Bootstrap {
     this.#consent = await this.#components.store.readBootstrap()
   }
 
-  /** Rejects with `BOOTSTRAP_TIMEOUT`, or at once if waiting is pointless. */
+  /** Rejects with `BOOTSTRAP_TIMEOUT`, or immediately if waiting is pointless. */
   async run(): Promise<BootstrapOutcome> {
     const { timeoutMs, roundMs, signal, pause = (ms) => sleep(ms, undefined, { signal }) } = this.#init
     const deadlineMs = performance.now() + timeoutMs
@@ -176,7 +174,7 @@ export class Bootstrap {
     const self = normal(this.#init.self.address)
     const own = new Set([self])
     const listed = new Set(this.#listed.map(normal))
-    // Only the founder can release this node or let it join.
+    // Only the bootstrapping node can release this node from its consent, or let it join.
     const founder = this.#consent === undefined ? [] : [this.#consent.address]
     const known = new Set([...this.#listed, ...founder, ...this.#reported])
     const addresses = [...known].filter((address) => normal(address) !== self)
@@ -194,8 +192,8 @@ export class Bootstrap {
         }
       } catch (error) {
         this.#init.signal.throwIfAborted()
-        this.#throwIfInVain(error, address)
-        this.#note(address, error)
+        this.#throwIfPermanent(error, address)
+        this.#recordFailure(address, error)
       }
     })
     await Promise.all(asked)
@@ -204,10 +202,10 @@ export class Bootstrap {
   }
 
   /**
-   * Waiting does not help if this node has to change. If only the other one rejects it, that one may have the wrong
-   * credentials file.
+   * Throws if this node is misconfigured, which no retry fixes. Credentials that only the peer rejects are retried,
+   * because the peer's credentials file may be the wrong one.
    */
-  #throwIfInVain(error: unknown, address?: string): void {
+  #throwIfPermanent(error: unknown, address?: string): void {
     const { authorizer } = this.#components
     const { credentials } = this.#init
     const refusal = error instanceof DebrosError && error.code === 'JOIN_FAILED' ? error.cause : error
@@ -220,18 +218,22 @@ export class Bootstrap {
     throw new DebrosError(refusal.code, `${address} responded: ${refusal.message}`, { cause: refusal })
   }
 
-  /** Logs each response once. A node that is not there yet is normal, but any other needs somebody to look. */
-  #note(address: string, error: unknown): void {
+  /** Logs each failure once. A node that is not up yet is normal; any other failure needs an operator. */
+  #recordFailure(address: string, error: unknown): void {
     const reason = whyNotReached(address, error)
     this.#failures.set(address, reason)
     const told = `${address} ${reason}`
-    if (this.#told.has(told)) return
-    this.#told.add(told)
+    if (this.#loggedFailures.has(told)) return
+    this.#loggedFailures.add(told)
     const isAbsent = error instanceof DebrosError && error.retryable
     const { logger } = this.#components
     const fields = { address, error: reason }
-    if (isAbsent) logger.info(fields, 'this address has no node to found the cluster with yet')
-    else logger.warn(fields, 'this address refuses to found the cluster with this node')
+    if (isAbsent) logger.info(fields, 'waiting for a peer to bootstrap the cluster')
+    else
+      logger.warn(
+        fields,
+        'a peer rejected the bootstrap request; retrying. Check the configuration of both nodes',
+      )
   }
 
   async #join(members: readonly Present[]): Promise<Accepted | undefined> {
@@ -239,16 +241,16 @@ export class Bootstrap {
       return await this.#components.join(members.map(({ address }) => address))
     } catch (error) {
       this.#init.signal.throwIfAborted()
-      this.#throwIfInVain(error)
+      this.#throwIfPermanent(error)
       this.#refusal = errorMessage(error)
-      this.#components.logger.info({ error: this.#refusal }, 'not admitted yet; trying again')
+      this.#components.logger.info({ error: this.#refusal }, 'could not join the cluster yet; retrying')
       return undefined
     }
   }
 
   /**
-   * `before`: the consent that existed before the question was asked. Older responses say nothing about it.
-   * Only this method withdraws a consent, so it is still the current one.
+   * Withdraws consent to an abandoned claim. `before` is the consent from before this round's requests, because older
+   * responses prove nothing about it. Only this method withdraws consent, so `before` is still current.
    */
   async #release(before: FoundingRecord | undefined, present: readonly Present[]): Promise<void> {
     if (before === undefined) return
@@ -263,14 +265,14 @@ export class Bootstrap {
   async #claimIfDue(present: readonly Present[]): Promise<string | undefined> {
     const free = present.filter(({ waiting }) => waiting.foundingId === undefined)
     if (this.#consent !== undefined || !this.#isEnough(free)) {
-      this.#roundsInVain = 0
+      this.#roundsWaited = 0
       return undefined
     }
     free.sort((a, b) => compare(a.waiting.nodeId, b.waiting.nodeId) || compare(a.peerId, b.peerId))
     const lowest = free[0]?.waiting.nodeId
     const isLowest = lowest === undefined || this.#init.self.id <= lowest
-    if (!isLowest && this.#roundsInVain++ < PATIENCE_ROUNDS) return undefined
-    this.#roundsInVain = 0
+    if (!isLowest && this.#roundsWaited++ < PATIENCE_ROUNDS) return undefined
+    this.#roundsWaited = 0
     return await this.#claimBootstrap(free)
   }
 
@@ -293,8 +295,8 @@ export class Bootstrap {
       return true
     })
     if (!began) return undefined
-    // If this fails halfway, nothing is bootstrapped under this id. If it fails while the bootstrap is being
-    // recorded, that is decided after a restart.
+    // A failure while collecting consent abandons this id. After a failure while recording the bootstrap, the next start
+    // goes by what is on disk.
     const consenting: Present[] = []
     for (const other of others) {
       if (await this.#consents(other, clusterId)) consenting.push(other)
@@ -307,7 +309,7 @@ export class Bootstrap {
     await this.#components.store.writeBootstrap({ clusterId, founder: self.peerId, address: self.address })
     this.#components.logger.info(
       { clusterId, nodes: consenting.length + 1 },
-      'founding the cluster, with the consent of the others',
+      'bootstrapping a new cluster, as agreed with the other nodes',
     )
     return clusterId
   }
@@ -319,7 +321,7 @@ export class Bootstrap {
     } catch (error) {
       this.#components.logger.debug(
         { address, error: errorMessage(error) },
-        'no consent to founding the cluster',
+        'bootstrap consent request failed',
       )
       return false
     }
@@ -351,7 +353,7 @@ export class Bootstrap {
   }
 }
 
-/** Makes addresses comparable that can be written in two ways. */
+/** Normalizes an address for comparison. */
 function normal(address: string): string {
   return address.replace(/^localhost:/i, '127.0.0.1:').toLowerCase()
 }

@@ -1,5 +1,5 @@
 /**
- * Carries out operators' requests to the leader: handing over leadership, removing a node, and finalising an upgrade.
+ * Carries out operators' requests to the leader: transferring leadership, removing a node, and finalising an upgrade.
  * Any node accepts these requests and forwards them to the leader.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -40,7 +40,7 @@ export interface ClusterChangesComponents {
 
 export interface ClusterChangesInit {
   readonly selfId: string
-  /** The name of this node in its own answers. */
+  /** The name of this node in its own responses. */
   readonly servedBy: () => string
   /** This node has transferred leadership on request. `to`: the successor, if the request named it. */
   readonly onSteppedDown?: (to: string | undefined) => void
@@ -165,7 +165,7 @@ export class ClusterChanges {
       throw new DebrosError('RAFT_TRANSFER_FAILED', `node ${leader} was elected instead`, { retryable: true })
     }
     this.#init.onSteppedDown?.(to)
-    logger.info({ leader }, 'handed over the lead as an operator asked')
+    logger.info({ leader }, 'transferred leadership on request')
     return leader
   }
 
@@ -187,13 +187,12 @@ export class ClusterChanges {
   }
 
   /**
-   * Removes a silent member, on the leader's own initiative. So it requires that a majority of all members
-   * answers, counting the one to be removed, and that this one does not. Rejects as `removeNode` does, or
-   * with `RAFT_NO_LEADER`.
+   * Removes an unresponsive member automatically. As no operator is involved, a majority of the current membership must
+   * respond, and the member itself must not. Rejects as `removeNode` does, or with `RAFT_NO_LEADER`.
    */
   async removeSilent(id: string, limits: CallLimits): Promise<boolean> {
     await this.#components.consensus.readIndex(limits)
-    if ((await this.#answering(limits)).has(id)) {
+    if ((await this.#responsiveMembers(limits)).has(id)) {
       throw rejected(`node ${id} responds to requests, although the leader does not hear from it`, true)
     }
     return await this.#remove(id, limits)
@@ -208,7 +207,7 @@ export class ClusterChanges {
       if (!consensus.isLeader) throw notLeader()
       if (consensus.config.members.some((member) => member.id === id)) {
         await this.checkLeaving(id, remaining)
-        if (id === this.#init.selfId) await this.#leaveLead(remaining)
+        if (id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
         if (await this.#tryRemove(id, remaining, deadlineMs)) {
           logger.info({ id }, `node ${id} was removed from the cluster`)
           return true
@@ -235,10 +234,10 @@ export class ClusterChanges {
   }
 
   /**
-   * A leader that is to be removed hands over first. So the others need not wait for an election timeout, and
-   * the next leader removes it. Always throws: `RAFT_NOT_LEADER` sends the caller to that leader.
+   * Transfers leadership before this node's removal, which saves the others an election timeout. Always throws:
+   * `RAFT_NOT_LEADER` redirects the caller to the new leader, which performs the removal.
    */
-  async #leaveLead(limits: CallLimits): Promise<never> {
+  async #stepDownForRemoval(limits: CallLimits): Promise<never> {
     try {
       await this.#transfer(undefined, limits)
     } catch (error) {
@@ -249,7 +248,7 @@ export class ClusterChanges {
     throw notLeader()
   }
 
-  /** Refuses to remove a node if no majority of answering voters would be left. No command could repair that. */
+  /** Rejects a removal that would leave no quorum of responsive voters, which no command could repair. */
   async checkLeaving(id: string, limits: CallLimits): Promise<void> {
     const { consensus } = this.#components
     const { voters } = consensus.config
@@ -257,7 +256,7 @@ export class ClusterChanges {
     const staying = voters.filter((voter) => voter !== id)
     if (staying.length === 0) throw rejected('the last voter cannot be removed', false)
     // The leader's view can be two election timeouts old, so it also asks each member now.
-    const answering = await this.#answering(limits)
+    const answering = await this.#responsiveMembers(limits)
     const silent = staying.filter((voter) => !consensus.hears(voter) || !answering.has(voter))
     if (2 * (staying.length - silent.length) > staying.length) return
     throw rejected(
@@ -268,8 +267,8 @@ export class ClusterChanges {
     )
   }
 
-  /** Asks all members. Returns the ids of those that answer, and of this node. */
-  async #answering({ signal }: CallLimits): Promise<ReadonlySet<string>> {
+  /** Asks all members. Returns the ids of those that respond, and of this node. */
+  async #responsiveMembers({ signal }: CallLimits): Promise<ReadonlySet<string>> {
     const { consensus, rpc } = this.#components
     const asked = consensus.config.members.map(async (member): Promise<readonly string[]> => {
       if (member.id === this.#init.selfId) return [member.id]
@@ -329,7 +328,10 @@ export async function leaveCluster(
       const fields = { attempt, error: errorMessage(error) }
       const isFinal = error instanceof DebrosError && !error.retryable && error.outcome === 'not-applied'
       if (isFinal || attempt === LEAVE_ATTEMPTS) {
-        logger.warn(fields, 'this node could not leave its cluster; it stops as a member')
+        logger.warn(
+          fields,
+          'could not leave the cluster before shutdown; if this node is still a member, run "debros cluster remove"',
+        )
         return
       }
       logger.debug(fields, 'could not leave the cluster yet')

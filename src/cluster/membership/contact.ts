@@ -13,10 +13,10 @@ import type { ClusterSecret } from './secret.ts'
 const POLL_MS = 20
 const CHANGE_TIMEOUT_MS = 10_000
 
-/** Members asked at one time. The next round asks others. */
+/** The most members queried per round. Rounds rotate through the members. */
 const ASKED_MAX = 8
 
-/** A node that knows it was removed asks this many times less often. */
+/** Multiplies the polling interval once this node knows that it was removed. */
 const REMOVED_PAUSE_FACTOR = 5
 
 export interface ContactComponents {
@@ -47,11 +47,11 @@ export class Contact {
   readonly #components: ContactComponents
   readonly #init: ContactInit
   #round = 0
-  /** It is asking to join again, so it need not report that it was removed. */
+  /** Set while this node is rejoining, when its removal need not be reported. */
   #rejoining = false
   readonly #answered = Promise.withResolvers<void>()
   #reported: Detached['reason'] | undefined
-  /** Refusals, and addresses at which another cluster answered, that were logged. */
+  /** The rejections already logged, and the addresses already logged as belonging to another cluster. */
   readonly #warned = new Set<string>()
 
   constructor(components: ContactComponents, init: ContactInit) {
@@ -72,7 +72,7 @@ export class Contact {
   }
 
   /**
-   * Resolves once the cluster has answered whether this node is a member. Resolves at once if the node does
+   * Resolves once the cluster has confirmed whether this node is a member. Resolves immediately if the node does
    * not ask.
    */
   get answered(): Promise<void> {
@@ -84,7 +84,7 @@ export class Contact {
     let due = rejoin
     while (!signal.aborted && (due || this.#hasMoved())) {
       try {
-        await this.#tell(rejoin)
+        await this.#announceOnce(rejoin)
         this.#answered.resolve()
         due = false
         await this.#untilKnown(rejoin)
@@ -93,25 +93,25 @@ export class Contact {
         if (isFinal(error)) {
           this.#components.logger.warn(
             fields,
-            'the cluster refuses this node with its present address or role',
+            'the cluster rejected the address or role of this node; fix the configuration and restart it',
           )
           return
         }
-        this.#notYet(error)
+        this.#logAnnounceFailure(error)
         await this.#untilLeader(joinIntervalMs)
       }
     }
   }
 
-  /** Most failures end with the next leader. Others need somebody who reads about them, once. */
-  #notYet(error: unknown): void {
+  /** Most failures clear up with the next leader. A rejected address needs an operator, so it gets one warning. */
+  #logAnnounceFailure(error: unknown): void {
     const fields = { error: errorMessage(error) }
     const { logger } = this.#components
     const isRefusal = error instanceof DebrosError && error.code.startsWith('JOIN_ADDRESS_')
     if (isRefusal && !this.#warned.has(error.message)) {
       this.#warned.add(error.message)
-      logger.warn(fields, 'the cluster does not list this node at its present address yet; trying again')
-    } else logger.debug(fields, 'the cluster does not know yet that this node is back')
+      logger.warn(fields, 'the cluster has not accepted the address of this node yet; retrying')
+    } else logger.debug(fields, 'could not announce this node to the cluster; retrying')
   }
 
   #hasMoved(): boolean {
@@ -119,7 +119,7 @@ export class Contact {
     return known !== undefined && known.address !== this.#init.self.address
   }
 
-  /** Waits for the next attempt, which is due at once when there is a new leader. */
+  /** Waits for the next attempt, which is due immediately when there is a new leader. */
   async #untilLeader(atMostMs: number): Promise<void> {
     const { driver } = this.#components
     const { signal } = this.#init
@@ -131,7 +131,7 @@ export class Contact {
     } while (!signal.aborted && performance.now() < deadlineMs)
   }
 
-  /** Waits until the local log lists this node as it is, or until something must have gone wrong. */
+  /** Waits until the local membership has this node's current address, for at most two election timeouts. */
   async #untilKnown(rejoin: boolean): Promise<void> {
     const { signal, electionTimeoutMs } = this.#init
     const deadlineMs = performance.now() + 2 * electionTimeoutMs
@@ -141,14 +141,14 @@ export class Contact {
     }
   }
 
-  async #tell(rejoin: boolean): Promise<void> {
+  async #announceOnce(rejoin: boolean): Promise<void> {
     const { consensus } = this.#components
     const { self } = this.#init
     const known = this.#known()
-    // Without an address to join, its configured vote does not count.
+    // The configured voter status only applies when the node has an address to join.
     const member = rejoin || known === undefined ? self : { ...self, voter: known.voter }
     if (consensus.isLeader) await this.#changeSelf(member, known)
-    else await this.#askAnybody(member, rejoin)
+    else await this.#joinThroughAny(member, rejoin)
   }
 
   async #changeSelf(member: Member, known: Member | undefined): Promise<void> {
@@ -167,8 +167,8 @@ export class Contact {
     await consensus.changeMembership([{ type: 'add', member }], limits)
   }
 
-  /** A node that was removed in the meantime only asks if it is to `rejoin`. */
-  async #askAnybody(member: Member, rejoin: boolean): Promise<void> {
+  /** Sends the join request to one member after another. A removed node only does so if `rejoin` is set. */
+  async #joinThroughAny(member: Member, rejoin: boolean): Promise<void> {
     const { network, driver } = this.#components
     const { clusterId, signal, joinCredentials: credentials } = this.#init
     const secret = this.#init.secret.required()
@@ -176,7 +176,7 @@ export class Contact {
     const request = { nodeId, address, voter, clusterId, ...(credentials && { credentials }) }
     let failure: unknown = new Error('there is nobody to ask')
     const leader = driver.config.members.find(({ id }) => id === driver.leader)?.address
-    const others = await this.#whom()
+    const others = await this.#addressesToQuery()
     for (const asked of new Set(leader === undefined ? others : [leader, ...others])) {
       try {
         if (!rejoin && !(await this.#isStillIn(asked))) return
@@ -196,7 +196,7 @@ export class Contact {
     return confirmed !== true || this.#isIn(members)
   }
 
-  /** Runs until the signal aborts. With `now`, it does not wait before it asks for the first time. */
+  /** Polls the members while there is no leader, until the signal aborts. `now` skips the initial delay. */
   async keepInTouch({ now }: { readonly now: boolean }): Promise<void> {
     const { driver } = this.#components
     const { signal } = this.#init
@@ -204,7 +204,7 @@ export class Contact {
     while (!signal.aborted) {
       if (driver.leader !== undefined) this.#reattached()
       else if (this.#knowsOfRemoval()) this.#detach('removed')
-      else await this.#ask()
+      else await this.#checkMembership()
       await this.#pause()
     }
   }
@@ -235,11 +235,11 @@ export class Contact {
     return members.some((member) => member.id === id && member.peerId === peerId)
   }
 
-  async #ask(): Promise<void> {
+  async #checkMembership(): Promise<void> {
     const { driver } = this.#components
     let answer: Accepted | undefined
     let superseded: string | undefined
-    const asked = (await this.#whom()).map(async (address) => {
+    const asked = (await this.#addressesToQuery()).map(async (address) => {
       let by: string | undefined
       try {
         const given = await this.#lookUp(address, (peerId) => {
@@ -249,7 +249,7 @@ export class Contact {
       } catch (error) {
         if (hasErrorCode(error, 'JOIN_CLUSTER_RECOVERED') && this.#hasKeyOfMember(by))
           superseded = errorMessage(error)
-        else this.#couldNotLearn(address, error)
+        else this.#logLookupFailure(address, error)
       }
     })
     await Promise.all(asked)
@@ -261,7 +261,7 @@ export class Contact {
   }
 
   /** The addresses to ask: some of the known members, different ones each time, and the addresses to join. */
-  async #whom(): Promise<string[]> {
+  async #addressesToQuery(): Promise<string[]> {
     const others = this.#others().map(({ address }) => address)
     const from = others.length === 0 ? 0 : (this.#round++ * ASKED_MAX) % others.length
     const members = [...others.slice(from), ...others.slice(0, from)].slice(0, ASKED_MAX)
@@ -277,9 +277,9 @@ export class Contact {
   }
 
   /** Silence may be temporary, but a response from another cluster is a mistake that needs fixing. */
-  #couldNotLearn(address: string, error: unknown): void {
+  #logLookupFailure(address: string, error: unknown): void {
     const fields = { asked: address, error: errorMessage(error) }
-    const message = 'could not learn who the members are'
+    const message = 'membership lookup failed; retrying. Check that the address belongs to this cluster'
     const isOther = error instanceof DebrosError && error.code.startsWith('JOIN_CLUSTER_')
     if (isOther && !this.#warned.has(address)) this.#components.logger.warn(fields, message)
     else this.#components.logger.debug(fields, message)
@@ -325,7 +325,7 @@ function isFinal(error: unknown): boolean {
 }
 
 /**
- * A node that has restarted becomes ready after this time even if no member has answered its announcement.
+ * A node that has restarted becomes ready after this time even if no member has responded to its announcement.
  */
 const REJOIN_WAIT_MS = 5_000
 
@@ -334,9 +334,7 @@ const COMPANY_WAIT_MS = 10_000
 
 interface ReadinessInit {
   readonly electionTimeoutMs: number
-  /**
-   * The number of nodes this node has just bootstrapped its cluster with; 0 if it bootstrapped it alone or not at all.
-   */
+  /** How many nodes have just bootstrapped the cluster together; 0 if this node did so alone or not at all. */
   readonly company: number
   readonly signal: AbortSignal
 }

@@ -18,7 +18,7 @@ export type Accepted = Extract<JoinResponse, { type: 'accepted' }>
 const JOIN_TIMEOUT_MS = 10_000
 
 /** Failures that retrying will not fix. */
-const HOPELESS = new Set([
+const PERMANENT_ERRORS = new Set([
   'JOIN_ADDRESS_IS_HTTP',
   'JOIN_ADDRESS_UNREACHABLE',
   'JOIN_SECRET_WRONG',
@@ -32,7 +32,7 @@ const HOPELESS = new Set([
 ])
 
 export function isHopeless(error: unknown): boolean {
-  return error instanceof DebrosError && HOPELESS.has(error.code) && !error.retryable
+  return error instanceof DebrosError && PERMANENT_ERRORS.has(error.code) && !error.retryable
 }
 
 export interface JoinInit {
@@ -47,7 +47,7 @@ export interface JoinInit {
 }
 
 /**
- * Asks until a member lets this node join. Rejects with `JOIN_FAILED` or `JOIN_ADDRESS_IS_HTTP`, or at once
+ * Asks until a member lets this node join. Rejects with `JOIN_FAILED` or `JOIN_ADDRESS_IS_HTTP`, or immediately
  * if retrying is pointless.
  */
 export async function joinCluster(
@@ -69,8 +69,12 @@ export async function joinCluster(
         if (attempt === 1) await checkNoHttp(address, error, signal)
         const fields = { address, attempt, error: whyNotReached(address, error) }
         // Nodes that start together often ask before the first one is up.
-        if (attempt === 1) components.logger.info(fields, 'not admitted yet; trying again')
-        else components.logger.warn(fields, 'could not join yet; trying again')
+        if (attempt === 1) components.logger.info(fields, 'could not join the cluster yet; retrying')
+        else
+          components.logger.warn(
+            fields,
+            'could not join the cluster yet; check that a member is running at this address and has a leader',
+          )
       }
     }
   }
@@ -108,7 +112,7 @@ export class JoinAddresses {
   readonly #discover: (() => Promise<readonly string[]>) | undefined
   readonly #logger: Logger
   /** The last failure. Discovery runs every second or so, and each failure is logged once. */
-  #told: string | undefined
+  #lastFailure: string | undefined
 
   constructor(
     { logger }: { readonly logger: Logger },
@@ -132,13 +136,13 @@ export class JoinAddresses {
     if (this.#discover === undefined) return this.#given
     try {
       const found = await this.#discover()
-      this.#told = undefined
+      this.#lastFailure = undefined
       return [...new Set([...this.#given, ...found])]
     } catch (error) {
       const reason = errorMessage(error)
-      if (reason !== this.#told)
-        this.#logger.warn({ error: reason }, 'could not discover other nodes; trying again')
-      this.#told = reason
+      if (reason !== this.#lastFailure)
+        this.#logger.warn({ error: reason }, 'node discovery failed; retrying')
+      this.#lastFailure = reason
       return this.#given
     }
   }

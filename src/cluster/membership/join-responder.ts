@@ -23,7 +23,7 @@ export interface JoinResponderComponents {
   readonly authorizer: Authorizer
   readonly counters: Counters
   readonly featureLevel: { readonly inForce: number }
-  /** Rejects a change that would leave the cluster without a majority of answering voters. */
+  /** Rejects a change that would leave the cluster without a majority of responsive voters. */
   readonly checkLeaving: (id: string, limits: CallLimits) => Promise<void>
   readonly reach: Pick<Reach, 'check'>
   readonly logger: Logger
@@ -59,7 +59,7 @@ export class JoinResponder {
 
   async respond(request: JoinRequest, context: JoinContext): Promise<JoinResponse> {
     if (request.lookup === true) return await this.#lookUp(request)
-    // Takes seconds if nobody answers, so others need not wait for it.
+    // Outside the queue, because checking an unreachable address takes seconds.
     await this.#checkReach(request, context)
     const { signal } = context
     const answer = this.#last.then(() => {
@@ -83,7 +83,7 @@ export class JoinResponder {
     if (!isNew && known.address === address) return
     if (isNew) {
       this.#checkVersion(request)
-      // The leader connects to no address for a node that may not join.
+      // Checked first, so that an unauthorized node cannot make the leader dial an address.
       this.#checkPermission(request)
     }
     this.#checkAddress({ id, peerId, address, voter })
@@ -91,10 +91,7 @@ export class JoinResponder {
     checkMembersReachable(id, remoteHost, members)
   }
 
-  /**
-   * Returns the leader's list if possible, and this node's otherwise. Even that helps a node that knows no
-   * leader.
-   */
+  /** Returns the leader's member list if possible, or else this node's, which still helps a node without a leader. */
   async #lookUp(request: JoinRequest): Promise<JoinResponse> {
     this.#checkCluster(request)
     const { consensus } = this.#components
@@ -188,7 +185,7 @@ export class JoinResponder {
     this.#components.logger.info({ id, address, voter }, `node ${id} joined`)
   }
 
-  /** A member asks again after a restart. Its address or its vote may have changed. */
+  /** Handles a member that rejoins after a restart, possibly with a new address or voter status. */
   async #renew(known: Member, wanted: Member, request: JoinRequest): Promise<void> {
     const { consensus, counters, logger } = this.#components
     const { id, address, voter } = wanted
@@ -207,7 +204,7 @@ export class JoinResponder {
       { type: 'add', member: wanted },
       ...(losesVote ? [{ type: 'demote', id } as const] : []),
     ])
-    logger.info({ id, address, voter }, `node ${id} came back with another address or vote`)
+    logger.info({ id, address, voter }, `node ${id} rejoined with a new address or voter status`)
   }
 
   /** Waits for other changes that are under way, such as the promotion of a node that joined before. */
@@ -247,9 +244,8 @@ export class JoinResponder {
   }
 
   /**
-   * Whether a known node has lost its log. Then it has another key, or has kept only its key and says that it was never
-   * in a cluster, although it has acknowledged entries. A node that merely repeats its request because the first response
-   * was lost has acknowledged none.
+   * Whether a known node has lost its log: it has a new key, or it reports no cluster although it has acknowledged
+   * entries. A node that is only retrying after a lost response has acknowledged none.
    */
   #lostItsLog(known: Member, { peerId, clusterId }: JoinRequest): boolean {
     if (known.peerId !== peerId) return true
@@ -259,8 +255,8 @@ export class JoinResponder {
   }
 
   /**
-   * The promises of a node that lost its disk must no longer count. So the old member is removed first,
-   * and then the new one is added. If the old one still answers, two nodes have the same name.
+   * The votes and acknowledgements of a node that lost its disk must no longer count, so the old member is removed before
+   * the new one is added. If the old member still responds, two nodes have the same id.
    */
   async #forget(known: Member): Promise<void> {
     if (this.#components.consensus.hears(known.id)) {
@@ -272,7 +268,7 @@ export class JoinResponder {
     }
     this.#components.logger.warn(
       { id: known.id },
-      `node ${known.id} returns without its log; its old membership is removed`,
+      `node ${known.id} has lost its Raft log; removing it and adding it again as a new member`,
     )
     await this.#change([{ type: 'remove', id: known.id }])
   }
@@ -293,8 +289,8 @@ export function joinNotAuthorized(nodeId: string, permission: 'join' | 'join-rea
 type AnswerJoin = (request: JoinRequest, context: RpcContext) => Promise<JoinResponse>
 
 /**
- * Passes on requests to join. It is there from the start, because nodes that bootstrap a cluster together have to
- * reach each other before any of them is a member.
+ * Dispatches join requests. It exists from startup, because nodes that bootstrap a cluster together must reach each other
+ * before any of them is a member.
  */
 export class JoinHandler {
   #member: AnswerJoin | undefined

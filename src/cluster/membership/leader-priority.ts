@@ -54,7 +54,7 @@ interface Offer {
   /** The leader's term and commit index at that time. */
   readonly term: number
   readonly commit: number
-  /** Offers in a row at which the voter had applied what was committed at the one before. */
+  /** The number of consecutive offers at which the voter had applied the previous offer's commit index. */
   readonly steady: number
 }
 
@@ -63,7 +63,9 @@ export class LeaderPriority extends BackgroundJob {
   readonly #init: LeaderPriorityInit
   readonly #now: () => number
   readonly #offers = new Map<string, Offer>()
-  /** Includes successful transfers: if another one is due so soon, the node could not stay leader. */
+  /**
+   * Transfer attempts by node. Successful ones back off too: needing another so soon means the node could not stay leader.
+   */
   readonly #attempts = new Map<string, { readonly atMs: number; readonly backoffMs: number }>()
   /** Set when an operator has made this node the leader. */
   #kept = { term: 0, untilMs: 0 }
@@ -100,7 +102,7 @@ export class LeaderPriority extends BackgroundJob {
     const { selfId, priority } = this.#init
     const { voters, members } = consensus.config
     if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
-    // As the leader, it would serve that data, and send it to others in snapshots.
+    // As the leader, this node would serve diverged data and spread it through snapshots.
     if (isDiverged()) return
     // Without a majority, its campaign would only depose the leader.
     const reached = members.filter(
@@ -188,7 +190,10 @@ export class LeaderPriority extends BackgroundJob {
       logger.info({ to }, `transferring leadership to node ${to}, which has a higher priority`)
       await consensus.transferLeadership(to, { timeoutMs: this.#offerMs })
     } catch (error) {
-      logger.warn({ to, backoffMs, error: errorMessage(error) }, `node ${to} did not take over as leader`)
+      logger.warn(
+        { to, backoffMs, error: errorMessage(error) },
+        `leadership transfer to node ${to} failed; retrying after a backoff`,
+      )
     } finally {
       this.#transferring = false
     }

@@ -34,13 +34,13 @@ export interface ReachComponents {
 const ITSELF = 'it finds itself there'
 const REFUSED = 'connection refused'
 
-type Sought = Pick<Member, 'id' | 'peerId' | 'address'>
+type Target = Pick<Member, 'id' | 'peerId' | 'address'>
 
 export class Reach {
   readonly #components: ReachComponents
-  readonly #self: Sought
+  readonly #self: Target
 
-  constructor(components: ReachComponents, self: Sought) {
+  constructor(components: ReachComponents, self: Target) {
     this.#components = components
     this.#self = self
     components.rpc.handle(METHOD, 'member', async (request, { peerId, signal }: RpcContext) => {
@@ -50,8 +50,8 @@ export class Reach {
     })
   }
 
-  /** Throws `JOIN_ADDRESS_UNREACHABLE` unless this very node answers at its address. */
-  async check({ id, peerId, address }: Sought, signal?: AbortSignal): Promise<void> {
+  /** Throws `JOIN_ADDRESS_UNREACHABLE` unless this very node responds at its address. */
+  async check({ id, peerId, address }: Target, signal?: AbortSignal): Promise<void> {
     const limit = AbortSignal.timeout(DIAL_TIMEOUT_MS)
     let found: string
     let isCertain = true
@@ -70,15 +70,13 @@ export class Reach {
       'JOIN_ADDRESS_UNREACHABLE',
       `node ${by} at ${from} cannot reach node ${id} at ${address}: ${found}. Start ${id} with an address at which ` +
         'every member reaches it: --adv-addr (with the flags of rqlited: -raft-addr or -raft-adv-addr)',
-      // Within a machine, neither a firewall nor a name server can be late.
+      // A failure on loopback is final: no firewall or DNS change can still be pending.
       { retryable: !(isCertain && isLocal(address)) },
     )
   }
 
-  /**
-   * The same for this node, by asking other members. Succeeds if there is none that can say.
-   */
-  async checkSelf(others: readonly Sought[], signal: AbortSignal): Promise<void> {
+  /** Asks other members to check this node's address. Succeeds if none of them can perform the check. */
+  async checkSelf(others: readonly Target[], signal: AbortSignal): Promise<void> {
     const { id: nodeId, address } = this.#self
     const request = ReachRequest.encode({ nodeId, address })
     for (const other of others) {
@@ -96,7 +94,7 @@ export class Reach {
  * Throws `JOIN_ADDRESS_UNREACHABLE` if a node on another machine is to join members that are listed at loopback
  * addresses, because it could not reach them. `remoteHost`: where the node connects from.
  */
-export function checkMembersReachable(nodeId: string, remoteHost: string, members: readonly Sought[]): void {
+export function checkMembersReachable(nodeId: string, remoteHost: string, members: readonly Target[]): void {
   if (isOnThisMachine(remoteHost)) return
   const local = members.filter((member) => member.id !== nodeId && isLocal(member.address))
   if (local.length === 0) return
@@ -109,7 +107,7 @@ export function checkMembersReachable(nodeId: string, remoteHost: string, member
   )
 }
 
-/** Why a node could not ask at an address of another one. */
+/** Describes why a request to another node's address failed. */
 export function whyNotReached(address: string, error: unknown): string {
   const isUnreachable = error instanceof DebrosError && error.code === 'PEER_UNREACHABLE'
   if (!isUnreachable || !isRefused(error)) return errorMessage(error)
@@ -141,15 +139,15 @@ function isRefused(error: unknown): boolean {
 
 const PROBE_TIMEOUT_MS = 1_000
 
-/** Codes of failures that only a node-to-node listener answers with. */
-const SPOKEN = /^(?:JOIN|RAFT|RPC)_/
+/** Error codes that only a node-to-node listener returns. */
+const PEER_ERROR_CODE = /^(?:JOIN|RAFT|RPC)_/
 
 /**
  * Detects the common mistake of joining through an HTTP API: throws `JOIN_ADDRESS_IS_HTTP` if the address that failed
  * as a node with `error` responds to HTTP requests.
  */
 export async function checkNoHttp(address: string, error: unknown, signal: AbortSignal): Promise<void> {
-  if (error instanceof DebrosError && SPOKEN.test(error.code)) return
+  if (error instanceof DebrosError && PEER_ERROR_CODE.test(error.code)) return
   const answers = await Promise.all([
     answersHttp(address, 'http', signal),
     answersHttp(address, 'https', signal),
@@ -167,7 +165,7 @@ function answersHttp(address: string, scheme: 'http' | 'https', signal: AbortSig
   const limit = AbortSignal.any([signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)])
   return new Promise((resolve) => {
     const options = { ...CONNECTING, ...target, path: '/readyz', signal: limit, agent: false }
-    // The other side may be anything, so it is sent nothing but this question. Nodes answer it at once.
+    // The server could be anything, so it gets only this probe. Nodes respond immediately.
     const request =
       scheme === 'http' ? http.get(options) : https.get({ ...options, rejectUnauthorized: false })
     request.on('response', (response) => {

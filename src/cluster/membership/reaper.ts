@@ -20,7 +20,7 @@ export interface ReaperComponents {
     hears(id: string): boolean
   }
   /**
-   * Removes a member, unless the member answers after all or no majority of answering voters would be left.
+   * Removes a member, unless the member responds after all or no majority of responsive voters would be left.
    */
   readonly remove: (id: string, limits: CallLimits) => Promise<unknown>
   readonly counters: Counters
@@ -29,7 +29,7 @@ export interface ReaperComponents {
 
 export interface ReaperInit {
   readonly selfId: string
-  /** Silence after which voters are removed, milliseconds. 0: never. */
+  /** Milliseconds without contact after which a voter is removed. 0: never. */
   readonly nodeTimeoutMs: number
   /** The same for learners. */
   readonly readOnlyNodeTimeoutMs: number
@@ -84,11 +84,11 @@ export class Reaper extends BackgroundJob {
     }
     for (const { id } of members) {
       if (this.signal.aborted || !consensus.isLeader || consensus.status.term !== term) return
-      if (id !== this.#init.selfId) await this.#look(id)
+      if (id !== this.#init.selfId) await this.#checkMember(id)
     }
   }
 
-  async #look(id: string): Promise<void> {
+  async #checkMember(id: string): Promise<void> {
     const { consensus } = this.#components
     const now = this.#now()
     if (consensus.hears(id)) {
@@ -111,12 +111,15 @@ export class Reaper extends BackgroundJob {
     try {
       await remove(id, { timeoutMs: REMOVAL_TIMEOUT_MS, signal: this.signal })
       counters.add('store', 'nodes_reaped_ok')
-      logger.warn(fields, `node ${id} was silent for too long and is removed from the cluster`)
+      logger.warn(fields, `removed node ${id} from the cluster because it was unreachable for too long`)
       this.#silentSince.delete(id)
     } catch (error) {
       counters.add('store', 'nodes_reaped_failed')
       this.#retryAt.set(id, this.#now() + RETRY_MS)
-      logger.warn({ ...fields, error: errorMessage(error) }, `node ${id} is silent, but cannot be removed`)
+      logger.warn(
+        { ...fields, error: errorMessage(error) },
+        `could not remove unreachable node ${id}; retrying`,
+      )
     }
   }
 }

@@ -22,9 +22,9 @@ export interface ClusterSecretComponents {
 
 export interface ClusterSecretInit {
   readonly given: string | undefined
-  /** Whether to store the secret, and give it to members. Not if it is public. */
+  /** Whether to store the secret and share it with members. False if the secret is public. */
   readonly isKept: boolean
-  /** Whether this node is in a cluster, or is to join one. Otherwise it makes a secret for its own. */
+  /** Whether this node is in a cluster or about to join one. Otherwise it generates a new secret. */
   readonly hasOthers: boolean
 }
 
@@ -46,7 +46,7 @@ export class ClusterSecret {
   ): Promise<ClusterSecret> {
     const stored = (await components.dataDir.clusterSecret.read())?.trim() || undefined
     const secret = new ClusterSecret(components, given ?? stored, isKept)
-    if (secret.#value === undefined && !hasOthers) await secret.#make()
+    if (secret.#value === undefined && !hasOthers) await secret.#generate()
     return secret
   }
 
@@ -83,7 +83,7 @@ export class ClusterSecret {
     }
   }
 
-  /** Gives the secret to other members. If this node has none, asks them until one answers. */
+  /** Gives the secret to other members. If this node has none, asks them until one responds. */
   async share(
     { rpc }: { readonly rpc: Pick<RpcService, 'handle' | 'call'> },
     { selfId, members, signal }: ShareInit,
@@ -91,46 +91,49 @@ export class ClusterSecret {
     rpc.handle(METHOD, 'member', async () =>
       SecretResponse.encode({ secret: this.#isKept ? this.required() : '' }),
     )
-    let isTold = false
+    let hasWarned = false
     while (this.#value === undefined && !signal.aborted) {
       const others = members().filter(({ id }) => id !== selfId)
-      if (others.length === 0) await this.#make()
+      if (others.length === 0) await this.#generate()
       for (const member of others) {
         const options = { timeoutMs: ASK_TIMEOUT_MS, signal }
         const secret = await rpc
           .call(member, METHOD, new Uint8Array(), options)
           .then((answer) => decodeFrame('secret response', () => SecretResponse.decode(answer)).secret)
-          .catch(() => '') // it may be down, or run a version that does not know the question
+          .catch(() => '') // it may be down, or run a version that lacks this RPC
         if (secret === '') continue
         this.#value = secret
         await this.keep()
-        this.#components.logger.info({ from: member.id }, 'got the cluster secret, which was missing here')
+        this.#components.logger.info(
+          { from: member.id },
+          'fetched the missing cluster secret from another member',
+        )
         return
       }
       if (this.#value !== undefined) return
-      if (!isTold) this.#tellMissing()
-      isTold = true
+      if (!hasWarned) this.#warnMissing()
+      hasWarned = true
       await pause(PAUSE_MS, signal)
     }
   }
 
-  #tellMissing(): void {
+  #warnMissing(): void {
     const { dataDir, logger } = this.#components
     logger.warn(
       {},
-      'this member has no copy of the cluster secret, so it can let nobody join. It asks the others for it; if they ' +
+      'the cluster secret is missing, so this node cannot accept joins. Requesting it from the other members; if they ' +
         `do not have it either, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
     )
   }
 
-  async #make(): Promise<void> {
+  async #generate(): Promise<void> {
     assert(this.#value === undefined, 'a known secret is never replaced')
     this.#value = randomBytes(32).toString('hex')
     if (!(await this.keep())) return
     const { dataDir, logger } = this.#components
     logger.info(
       { file: `${dataDir.location}/cluster.secret` },
-      'made a cluster secret; nodes that are to join need a copy of this file',
+      'generated a cluster secret; joining nodes need a copy of this file',
     )
   }
 }

@@ -18,13 +18,13 @@ export interface Effects {
   readonly sql?: {
     readonly item: SqlItem
     readonly timeMs: number
-    /** It changes nothing. Only its position is in the log. */
+    /** A read changes nothing: the log holds only its position. */
     readonly isRead: boolean
     readonly mayChangeDatabase: boolean
     /** Whether it is for the database `_system`. */
     readonly isSystem: boolean
   }
-  /** With the messages of a SQL request, this only counts if it succeeds there. */
+  /** For the messages of a SQL request, this is only applied if the SQL succeeds. */
   readonly kv?: KvApplyItem
   /** Whether the outcome is remembered, so that a retried request gets it. */
   readonly isRequest: boolean
@@ -33,8 +33,8 @@ export interface Effects {
 const NONE: Effects = { isRequest: false }
 
 /**
- * `featureLevel` is the one in force before the entry. A new leader may not know it yet, so the expiry of request
- * outcomes depends on it instead of on the entry.
+ * `featureLevel` is the level in force before the entry. It decides how request outcomes expire, because the entry's own
+ * level may come from a new leader that was not yet up to date.
  */
 export function effectsOf(
   { index, data }: Pick<Entry, 'index' | 'data'>,

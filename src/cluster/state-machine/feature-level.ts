@@ -96,7 +96,7 @@ export class FeatureLevel {
       const leads = via.isLeader && !this.#isNew
       // A leader's log has every committed entry. If none can change the setting, writes need not wait for a read index.
       if (applied.foreignKeys === this.#foreignKeys && (!leads || via.settingsApplied)) return
-      // It fails if the leader changes, and is then called again.
+      // Fails if the leader changes, which calls `roleChanged` again.
       const comparing = this.#compareForeignKeys(via, limits).catch(() => {})
       if (leads) await comparing
     })
@@ -144,7 +144,7 @@ export class FeatureLevel {
     await this.#putInForce(this.#newest, limits)
     this.#components.logger.info(
       { featureLevel: this.#newest },
-      'the upgrade is final: no member can go back to the version before',
+      'finalized the upgrade; members can no longer be downgraded',
     )
   }
 
@@ -159,13 +159,13 @@ export class FeatureLevel {
     } else if (!consensus.isLeader) {
       logger.warn(
         fields,
-        'database.foreign_keys has no effect until the leader has the same setting: give it to every node',
+        'database.foreign_keys has no effect until the leader has the same setting; set it on every node',
       )
     } else {
       await this.#putInForce(this.inForce, limits, consensus)
       logger.warn(
         {},
-        `foreign keys are ${fields.configured ? 'now' : 'no longer'} enforced, as database.foreign_keys says on this leader`,
+        `foreign keys are ${fields.configured ? 'now' : 'no longer'} enforced, following the database.foreign_keys setting of this leader`,
       )
     }
   }
@@ -183,21 +183,18 @@ export class FeatureLevel {
         if (known > this.inForce) {
           await this.#putInForce(known, limits)
           this.#isNew = false
-          logger.debug(
-            { featureLevel: known },
-            'every member knows these rules for log entries; they are used from now on',
-          )
+          logger.debug({ featureLevel: known }, 'raised the feature level, which every member supports')
           continue
         }
         if (this.inForce >= allowed && this.#behind.length === 0) {
           logger.info(
             { featureLevel: this.#newest },
-            'every member runs the new version; "debros cluster finalize" enables its new features; after that, no member can go back',
+            'every member runs the new version; "debros cluster finalize" enables its new features and rules out a downgrade',
           )
           return
         }
       } catch (error) {
-        logger.debug({ error: errorMessage(error) }, 'newer rules for log entries are not in force yet')
+        logger.debug({ error: errorMessage(error) }, 'could not raise the feature level; retrying')
       }
       await pause(pauseMs, signal)
       pauseMs = Math.min(pauseMs * PAUSE_MS.factor, PAUSE_MS.max)

@@ -37,7 +37,7 @@ export interface IntegrityComponents {
 
 export interface IntegrityInit {
   readonly selfId: string
-  /** Between two comparisons; 0: never. */
+  /** The interval between consistency checks; 0 disables them. */
   readonly intervalMs: number
 }
 
@@ -64,7 +64,7 @@ export class Integrity extends BackgroundJob {
     const { signal } = this
     if (intervalMs === 0) return
     await Promise.all([
-      repeat(intervalMs, signal, () => this.#look()),
+      repeat(intervalMs, signal, () => this.#check()),
       this.#components.scrub.run(intervalMs, signal),
     ])
   }
@@ -84,21 +84,24 @@ export class Integrity extends BackgroundJob {
       { index, diverged, agreeing, unchecked, at },
       agreeing.length === 0
         ? `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} is corrupt or differs, and there is no majority to repair it from (docs/operating/recovery.md)`
-        : `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} differs from that of ${agreeing.join(', ')}; it is repaired once a majority of the members has verified its own`,
+        : `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} differs from that of ${agreeing.join(', ')}; it is repaired once a majority of the members has verified its own data`,
     )
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { consensus, scrub, logger } = this.#components
     if (!consensus.isLeader) return
     try {
-      // A single node only adds to its log to raise the alarm, or to end it.
+      // A single node only writes a log entry to raise or clear the alarm.
       const isAlarmed = (this.#last?.diverged.length ?? 0) > 0
       if (consensus.config.members.length < 2 && (await scrub.verdict()).isCorrupt === isAlarmed) return
       await this.#compare(this.signal)
     } catch (error) {
       // The next leader, or the next comparison, will report it.
-      logger.warn({ error: errorMessage(error) }, 'the consistency check could not be completed')
+      logger.warn(
+        { error: errorMessage(error) },
+        'the consistency check could not be completed; retrying at the next interval',
+      )
     }
   }
 

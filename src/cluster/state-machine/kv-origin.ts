@@ -58,8 +58,8 @@ export async function findKvOrigin(components: KvOriginComponents): Promise<KvOr
 }
 
 /**
- * While a restarted node replays its log, the databases have not come as far as the store was. What became of later
- * messages is only known when they have.
+ * While a restarted node replays its log, the databases lag behind the key-value store. Whether later outbox messages were
+ * stored is unknown until the databases catch up.
  */
 function knownThrough(
   entries: readonly Entry[],
@@ -102,14 +102,13 @@ function* itemsOf(
 const REFUSED_MAX = 100_000
 
 /**
- * Remembers for which requests with SQL and messages the messages were stored: those whose SQL succeeded. The key-value
- * store is durable, and the databases are not. So if the store has to be rebuilt from the log, this provides the
- * outcomes from the databases.
+ * Records which SQL requests succeeded, and so had their outbox messages stored. The key-value store needs these outcomes
+ * when it is rebuilt from the log without the databases.
  */
 export class MessageOutcomes {
   /** Log indexes of requests whose messages were not stored. */
   #refused = new Set<number>()
-  /** Nothing is known up to this index, and after {@link through}. */
+  /** Outcomes are known only after this index, up to {@link through}. */
   #since = 0
   #through = 0
 

@@ -17,7 +17,7 @@ import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS } from '../defaults.ts'
 import type { NodeStateMachine } from './state-machine.ts'
 
-const LOOK_MS = 60_000
+const CHECK_INTERVAL_MS = 60_000
 
 export interface OutcomeExpiryComponents {
   readonly consensus: Pick<Consensus, 'isLeader' | 'propose'>
@@ -25,7 +25,7 @@ export interface OutcomeExpiryComponents {
   /** Keeps the notes for the next process. */
   readonly notes: PeerBookStore
   readonly logger: Logger
-  /** Identifies this run of the operating system. @default Linux's boot id */
+  /** Identifies the current boot of the operating system. @default Linux's boot id */
   readonly bootId?: () => Promise<string | undefined>
   /** Milliseconds on a monotonic clock that all processes share. @default process.hrtime */
   readonly now?: () => number
@@ -45,12 +45,9 @@ export class OutcomeExpiry extends BackgroundJob {
   readonly #components: OutcomeExpiryComponents
   readonly #clusterId: string
   readonly #now: () => number
-  /**
-   * By this time, everything up to `index` had been applied. Oldest first. Of those that are old enough, only
-   * the last is kept.
-   */
+  /** When each index had been applied, oldest first. Only the newest expired record is kept. */
   #seen: Seen[] = []
-  /** Undefined if the system does not say, so that notes could be of an earlier run, with another clock. */
+  /** Undefined if the system has no boot id. Stored notes could then be from an earlier boot, with another clock. */
   #bootId: string | undefined
 
   constructor(components: OutcomeExpiryComponents, { clusterId }: OutcomeExpiryInit) {
@@ -62,9 +59,9 @@ export class OutcomeExpiry extends BackgroundJob {
 
   protected async run(): Promise<void> {
     await this.resume()
-    // A process may not live until the next look.
+    // Checks immediately, because the process may exit before the first interval.
     await this.look()
-    await repeat(LOOK_MS, this.signal, () => this.look())
+    await repeat(CHECK_INTERVAL_MS, this.signal, () => this.look())
   }
 
   /** Continues with the notes of the last process. Never rejects. */
@@ -90,7 +87,7 @@ export class OutcomeExpiry extends BackgroundJob {
     try {
       await notes.write(JSON.stringify({ ...this.#head, seen: this.#seen }))
     } catch (error) {
-      logger.debug({ error: errorMessage(error) }, 'the age of requests could not be noted')
+      logger.debug({ error: errorMessage(error) }, 'could not save the ages of request outcomes')
     }
   }
 
@@ -121,7 +118,7 @@ interface Notes {
   readonly seen: readonly Seen[]
 }
 
-/** None if they are missing, or about another cluster or another run of the system. Throws if they are corrupt. */
+/** Empty if the notes are missing, or from another cluster or boot. Throws if they are corrupt. */
 function parseNotes(text: string | undefined, head: Pick<Notes, 'clusterId' | 'bootId'> | undefined): Seen[] {
   if (text === undefined || head === undefined) return []
   const { clusterId, bootId, seen }: Partial<Notes> = JSON.parse(text)

@@ -4,7 +4,7 @@ import type { SqlMachine } from '../../sql/index.ts'
 
 /** A step reads 256 KiB, so a pass reads at most 8 MiB per second. */
 const STEP_PAUSE_MS = 32
-/** Leaves the disk to the replay of the log. */
+/** Delays the first pass, so that it does not compete with log replay for the disk. */
 const FIRST_DELAY_MS = 10_000
 /** The pause after a pass is at least this many times as long as the pass. */
 const IDLE_FACTOR = 10
@@ -38,7 +38,12 @@ export class Scrub {
       while (!(await this.#step())) if (!(await pause(STEP_PAUSE_MS, signal))) return
       await archive
         ?.scrub(signal)
-        .catch((error: unknown) => logger.warn({ error: errorMessage(error) }, 'cannot scrub the archive'))
+        .catch((error: unknown) =>
+          logger.warn(
+            { error: errorMessage(error) },
+            'could not verify the archive; retrying in the next scrub',
+          ),
+        )
       logger.debug({}, 'scrub completed')
       pauseMs = Math.max(intervalMs, IDLE_FACTOR * (performance.now() - beganMs))
     }
@@ -58,7 +63,10 @@ export class Scrub {
         logger.warn({ pages: rewritten }, 'rewriting corrupt pages from memory; check the disk')
       const found = corrupt.filter((name) => !this.#corrupt.includes(name))
       if (found.length > 0)
-        logger.error({ namespaces: found }, 'DATA CORRUPT: pages do not match their hashes')
+        logger.error(
+          { namespaces: found },
+          'DATA CORRUPT: pages do not match their hashes; check the disk, and see docs/operating/recovery.md',
+        )
       this.#corrupt = corrupt
       this.#isScrubbed ||= isLast
       return isLast

@@ -8,7 +8,7 @@ import type { KnownBlocks, ListedBlock, SnapshotMeta, SnapshotReader, Snapshots 
 import { findKnownBlocks, type SqlKnownBlocks, type WantedBlock } from '../../sql/index.ts'
 import { frameLength, HEADER_BYTES, SectionReader } from './snapshot-sections.ts'
 
-/** Like the blocks by which databases are hashed. */
+/** Matches the block size used to hash databases. */
 const BLOCK_BYTES = 32 * 1024
 
 export interface BlocksInit {
@@ -18,7 +18,7 @@ export interface BlocksInit {
   readonly before?: number
 }
 
-/** `chunks`: the whole snapshot. Whatever it contains, no byte is lost. */
+/** Splits `chunks`, the whole snapshot, into blocks. No byte is dropped, even if the content is malformed. */
 export async function* blocksOf(
   chunks: AsyncIterable<Uint8Array>,
   { offset, before = 0 }: BlocksInit,
@@ -65,7 +65,10 @@ export async function openKnownBlocks(
     if (checkpoint === undefined) return undefined
     blocks = findKnownBlocks(checkpoint, directory)
   } catch (error) {
-    logger.warn({ error: errorMessage(error) }, 'cannot read the last snapshot to compare it')
+    logger.warn(
+      { error: errorMessage(error) },
+      'could not read the local snapshot for an incremental transfer; fetching the full snapshot',
+    )
     return undefined
   }
   let isUsable = true
@@ -78,12 +81,15 @@ export async function openKnownBlocks(
         return listed.map((block) => (isWanted(block) ? found.next().value : undefined))
       } catch (error) {
         isUsable = false
-        logger.warn({ error: errorMessage(error) }, 'cannot compare databases with those of a snapshot')
+        logger.warn(
+          { error: errorMessage(error) },
+          'could not compare local databases with the incoming snapshot; fetching all remaining blocks',
+        )
         return []
       }
     },
     end: () => {
-      blocks.end().catch(() => {}) // it has ended then
+      blocks.end().catch(() => {}) // a failure means that it has ended already
     },
   }
 }

@@ -32,7 +32,7 @@ import {
 import { StateDigests } from './state-digests.ts'
 import { Tombstones } from './tombstones.ts'
 
-/** The key-value store's applied index is never further behind. So little is replayed after a restart. */
+/** The maximum lag of the key-value store's applied index, which bounds replay after a restart. */
 const KV_INDEX_LAG_MAX = 1_000
 
 /** Errors that mean local corruption. Other members have the same data, so it can be replaced. */
@@ -89,7 +89,7 @@ export type CommandResult =
   | { readonly kind: 'requests' }
   | { readonly kind: 'kv-expiry' | 'kv-followed' }
 
-/** The results of entries that are about the state as a whole, which are known at once. */
+/** The constant results of entries that concern the state as a whole. */
 const RESULTS: { readonly [K in LogCommand['kind']]?: CommandResult } = {
   'kv-expiry': { kind: 'kv-expiry' },
   'kv-followed': { kind: 'kv-followed' },
@@ -140,14 +140,14 @@ export class NodeStateMachine implements StateMachine {
   readonly messages = new MessageOutcomes()
   tombstones = new Tombstones()
   #appliedIndex = 0
-  /** Index of the stored snapshot that is only for this node, if that is the last one. */
+  /** The index of the latest stored snapshot, if it is local-only. */
   #ownIndex: number | undefined
   /** The key-value store cannot be repaired, whatever its index. */
   #isKvLost = false
   /** The apply, snapshot or restore in progress, and the reader that has paused applying. */
   #changing: Promise<unknown> = Promise.resolve()
   #paused: Promise<void> | undefined
-  /** Whether foreign keys are enforced: as the log says from feature level 5, and for the entries before. */
+  /** Whether foreign keys are enforced: the log's setting from feature level 5, and the setting for older entries. */
   #loggedForeignKeys: boolean | undefined
   #olderForeignKeys: boolean | undefined
 
@@ -159,7 +159,7 @@ export class NodeStateMachine implements StateMachine {
   /** The feature level for new log entries, see `feature-level.ts`. */
   featureLevel = FIRST_LEVEL
   /**
-   * The index of the last remembered request, and the index up to which outcomes were forgotten, as far as
+   * The index of the last remembered request, and the index up to which outcomes have expired, as far as
    * this process knows.
    */
   readonly requests = { last: 0, forgottenThrough: 0 }
@@ -180,7 +180,7 @@ export class NodeStateMachine implements StateMachine {
     return this.#loggedForeignKeys ?? this.#olderForeignKeys ?? false
   }
 
-  /** Sets whether the next entries before feature level 5 enforce foreign keys. Until then, the SQL machine decides. */
+  /** Sets whether entries below feature level 5 enforce foreign keys. Until this is called, the SQL machine decides. */
   async useOlderForeignKeys(foreignKeys: boolean): Promise<void> {
     this.#olderForeignKeys = foreignKeys
     await this.#useFeatureLevel(this.featureLevel)
@@ -198,7 +198,7 @@ export class NodeStateMachine implements StateMachine {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    // A change that is still waiting is not `#changing`, or the next pause would wait for it, and it for that pause.
+    // A waiting change must not become `#changing`, or it would deadlock with the next pause.
     if (this.#paused !== undefined) return this.#paused.then(() => this.#change(change))
     const changing = change()
     this.#changing = changing
@@ -286,15 +286,14 @@ export class NodeStateMachine implements StateMachine {
     this.messages.applied(last)
     const advancesKv = items.length > 0 || last - this.#kv.appliedIndex > KV_INDEX_LAG_MAX
     if (advancesKv && items.at(-1)?.index !== last) items.push({ index: last, command: undefined })
-    // After a restart, the store may have applied all of it already. It then skips it, whatever the outcome in the
-    // databases.
+    // After a restart, the store skips the items it has already applied, whatever their outcome in the databases.
     const applyingKv = items.length > 0 ? this.#kv.apply(items) : undefined
     if (inDatabases.length > 0) applyingKv?.then(this.#init.onKeysApplied, () => {}) // awaited below
     const [outcomes = []] = await Promise.all([applyingKv, applyingSql])
     if (items.some(({ stamp }) => stamp !== undefined)) this.#init.onLogTime?.()
     for (const [i, step] of inStore.entries()) {
       const outcome = outcomes[i]
-      // The outcome was forgotten before the entry was replayed. No caller in this process waits for it.
+      // A replayed entry has no outcome if that has expired. No caller in this process is waiting for it.
       if (step.kv?.request !== undefined && outcome !== undefined) step.result = { kind: 'kv', outcome }
     }
     for (const { entry, sql, result } of inDatabases) {
@@ -476,8 +475,7 @@ export class NodeStateMachine implements StateMachine {
       await this.#sql.restore(reader.section('sql'))
       this.#loggedForeignKeys = about.foreignKeys
       await this.#useFeatureLevel(featureLevel)
-      // At a start, the key-value store may already contain all of it. It then skips what it has applied when
-      // the log is replayed.
+      // At startup, the key-value store may already be at or past the snapshot. It then skips those entries during replay.
       if (this.#kv.appliedIndex < kvAppliedIndex || this.#isKvLost) {
         if (isOwn) throw storeLost(this.#kv.appliedIndex, kvAppliedIndex)
         await this.#kv.restore(reader.section('kv'), kvAppliedIndex)

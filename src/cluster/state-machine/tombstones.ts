@@ -12,7 +12,7 @@ export interface NamespaceRecord {
   /** The index of the last entry that deleted or reopened it. */
   readonly index?: number
   readonly deletedMs?: number
-  /** The namespaces from which its database may have been copied, also indirectly. */
+  /** The namespaces from which its database may have been branched, directly or indirectly. */
   readonly sources?: readonly string[]
 }
 

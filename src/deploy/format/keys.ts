@@ -22,12 +22,12 @@ export function generationOf(secret: string, app: string, key: string): number |
   return isValid ? generation : undefined
 }
 
-/** The user of a node with an app, unless it has a credentials file. It is the same on all nodes. */
+/** The default operator of a node that hosts an app and has no credentials file. It is the same on all nodes. */
 export function operatorOf(secret: string): Credentials {
   return { username: 'operator', password: derive(secret, 'operator').toString('hex') }
 }
 
-/** Encrypts and authenticates JSON, so that it is valid only as this app's record of this name. */
+/** Encrypts and authenticates JSON, bound to the app and the record's name. */
 export function seal(secret: string, app: string, name: string, value: unknown): Uint8Array {
   const nonce = randomBytes(NONCE_BYTES)
   const cipher = createCipheriv('aes-256-gcm', derive(secret, 'record', app, name), nonce)

@@ -1,4 +1,4 @@
-/** Between a node and the process that runs its app's server code. */
+/** Messages between a node and the process that runs its app's server code. */
 import type { ScheduledEvent } from '../../client/index.ts'
 
 /** The verified caller of a request, as JSON in base64. The node overwrites it. */
@@ -21,7 +21,7 @@ export interface StartApp {
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
-  /** The process ends itself unless it gets another one in time, in case its node is frozen. */
+  /** The process kills itself unless the lease is renewed in time, in case its node is frozen. */
   | { readonly type: 'lease'; readonly untilMs: number }
 
 /** A monotonic clock that both processes share, because a message may wait behind blocking code. */

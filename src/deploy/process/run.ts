@@ -23,7 +23,7 @@ export function runAppProcess(): Promise<never> {
   process.on('disconnect', () => process.exit())
   // A service manager signals all processes, but the node still needs this one for its last requests.
   process.on('SIGTERM', () => {})
-  // One request's forgotten promise must not fail all others.
+  // An unhandled rejection in one request must not fail all others.
   process.on('unhandledRejection', printError)
   process.on('message', (message: ToApp) => {
     if (message.type === 'start') {

@@ -1,4 +1,4 @@
-/** A thread that kills the app's process, also while its main thread is in an endless loop. */
+/** A thread that kills the app's process, even if the main thread is stuck in a loop. */
 import { Worker } from 'node:worker_threads'
 
 const CHECK_MS = 100
@@ -21,7 +21,7 @@ setInterval(() => {
   if (Atomics.add(checks, 0, 1) > ${BLOCKED_MS_MAX / CHECK_MS}) end('the app blocked its event loop for ${BLOCKED_MS_MAX / 1_000} seconds')
 }, ${CHECK_MS})`
 
-/** Post it the milliseconds that are left of a lease. */
+/** To set a lease, post its remaining milliseconds to the returned worker. */
 export function startWatchdog(memoryMiB: number): Worker {
   const checks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   setInterval(() => Atomics.store(checks, 0, 0), 5 * CHECK_MS)

@@ -50,10 +50,7 @@ export class DurablePages {
     return this.#kv.appliedIndex
   }
 
-  /**
-   * Reads what follows after a position, or from the oldest message within the limits. Undefined if the topic is not
-   * durable.
-   */
+  /** Reads the messages after a position, or from the oldest retained one. Undefined if the topic is not durable. */
   read(name: TopicName, after: StreamPosition | undefined): Promise<DurablePage | undefined> {
     const stream = streamOf(name)
     const key = `${after && topicCursorOf(after)} ${stream.namespace}:${stream.name}`
@@ -72,7 +69,7 @@ export class DurablePages {
     const { records, ...about } = page
     const last = records.at(-1)
     if (last !== undefined && last.offset < first) {
-      // Messages beyond the limit are removed in groups. This whole page is beyond it.
+      // Messages past retention are removed in batches, and this whole page is awaiting removal.
       return await this.#read(stream, { index: last.index, offset: first - 1 })
     }
     return {
@@ -101,13 +98,13 @@ export function streamName(topic: string): string {
   return `topic:${topic}`
 }
 
-/** Undefined for a stream that is none of a topic. */
+/** Undefined if the stream does not belong to a topic. */
 export function topicOf(stream: string): string | undefined {
   const start = streamName('')
   return stream.startsWith(start) ? stream.slice(start.length) : undefined
 }
 
-/** Recent records stay in memory. Whoever reads one gets the same message, which is encoded once for all of them. */
+/** Recent records stay in memory. Their subscribers share one message object, so it is encoded only once. */
 const MESSAGES = new WeakMap<StreamRecord, DurableMessage>()
 
 export function messageOf(record: StreamRecord, log: string): DurableMessage {

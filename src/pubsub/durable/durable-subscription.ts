@@ -27,7 +27,7 @@ const GONE = 'older messages are no longer retained'
 
 export interface DurableSubscriptionInit {
   readonly name: TopicName
-  /** Deliver everything after this position. Undefined: begin with the oldest kept message. */
+  /** Deliver everything after this position. Undefined: begin with the oldest retained message. */
   readonly from: StreamPosition | undefined
   /**
    * Set if the subscriber asked for missed messages: it is notified when it has caught up with this index, and if
@@ -51,7 +51,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   #unwatch = (): void => {}
   /** The topic is not durable. If that changes, no earlier messages are missing. */
   #isAbsent = false
-  /** Events of the live topic that have not been taken yet. It is read again afterwards. */
+  /** Undelivered events of the live topic, which is not read again until they are taken. */
   #arrived: readonly EventBatch<ReplayEvent>[] = []
   #isListening = false
   /** Whether a read has events, and waits for their authorization. */

@@ -114,7 +114,7 @@ export class DurableTopics {
     this.pages = new DurablePages(components.kv, components)
     this.#writer = new Proposer(components, {
       method: METHOD,
-      propose: (...write) => this.#propose(...write),
+      runOnLeader: (...write) => this.#propose(...write),
       cost: ({ command }) => ({ workMs: command.operations.length * WORK_MS.kvOperation }),
       encode: ({ command, publishedMs = 0, payer }, head) =>
         StreamsWriteRequest.encode({ ...head, streams: streamsToWire(command), publishedMs, payer }),
@@ -169,13 +169,11 @@ export class DurableTopics {
     if (limits === undefined) operations.push(forgetOrigin(name.topic))
     const payer = this.has(name) ? undefined : quotas.check(principalIn(options), name.namespace)
     await this.#write({ namespace: name.namespace, operations }, options, { payer })
-    // From now on, messages published through this node are kept.
+    // After catching up, this node stores the messages published through it.
     await this.catchUp(options)
   }
 
-  /**
-   * Resolves once this node has applied everything that had been acknowledged, with an index up to which that is so.
-   */
+  /** Waits until this node has applied all acknowledged writes, and returns the read index. */
   async catchUp(options: CallOptions): Promise<number> {
     const { consensus, router } = this.#components
     return await router.attempt((remaining) => consensus.readIndex(remaining), limitsOf(options), 'read')
@@ -206,7 +204,7 @@ export class DurableTopics {
     }, limitsOf(options))
   }
 
-  /** The place of a cursor from before a restore, or undefined. Call {@link catchUp} first. */
+  /** Translates a cursor from before a restore, or returns undefined. Call {@link catchUp} first. */
   async restoredPosition(
     name: TopicName,
     cursor: TopicPosition,
@@ -233,8 +231,8 @@ export class DurableTopics {
   }
 
   /**
-   * Adds messages of a backup, in this order. Those of a group were published at the same moment, and go into one log
-   * entry. If this fails, any of them may be missing.
+   * Appends a backup's messages in order. Each group shares a timestamp and one log entry. After a failure, any of the
+   * messages may be missing.
    */
   async addOld(
     namespace: string,
@@ -281,7 +279,7 @@ export class DurableTopics {
     await featureLevel.require(FEEDS_LEVEL, limits, 'durable topics')
     const sharer = this.#components.identity.sharerOf({ ...options, namespace: command.namespace })
     const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
-    return await shedders.writes.run(() => this.#writer.write({ command, ...more }, call, limits), sharer)
+    return await shedders.writes.run(() => this.#writer.submit({ command, ...more }, call, limits), sharer)
   }
 
   async #propose(

@@ -1,7 +1,6 @@
 /**
- * Cursors of durable topics: the index of a log entry, which means the same on every node, followed by a point and the
- * message's number in the topic, because an entry may hold several messages. They name their log, see
- * `feeds/core/cursor.ts`.
+ * A durable topic's cursor is a log index, which is the same on every node, then a dot and the message's offset in the
+ * topic, because an entry may hold several messages. It also names its log, see `feeds/core/cursor.ts`.
  */
 import type { Cursor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -31,16 +30,16 @@ export function parseTopicCursor(cursor: Cursor): TopicPosition {
 }
 
 /**
- * Where the messages of a restored topic came from. A restore gives them new cursors, so subscribers that still have
- * the old ones need these to continue. An origin is the only record of a stream beside the topic's.
+ * The source of a restored topic's messages. A restore assigns new cursors, and the origin translates the old ones so that
+ * subscribers can resume. It is stored as the only record of a separate stream.
  */
 export interface TopicOrigin {
-  /** The name of the log of which the backup was taken, and the index at which it was. */
+  /** The log's name and index when the backup was taken. */
   readonly log: string
   readonly through: number
   /** The topic had every message after this index. */
   readonly since: number
-  /** The offset that the first message had. It is 1 now. */
+  /** The original offset of the first message, whose offset is now 1. */
   readonly first: number
   readonly messages: number
 }
@@ -56,7 +55,7 @@ export function forgetOrigin(topic: string): StreamOperation {
   return { kind: 'keep', stream: originStream(topic), limits: undefined }
 }
 
-/** The place of a cursor from before a restore. Undefined for other cursors, and those that are newer than the backup. */
+/** Translates a cursor from before a restore. Undefined for other cursors, including those newer than the backup. */
 export async function restoredPosition(
   streams: KvStreams,
   { namespace, topic }: TopicName,
@@ -69,9 +68,9 @@ export async function restoredPosition(
   const origin = JSON.parse(Buffer.from(record.data).toString()) as TopicOrigin
   const seen = offset - origin.first + 1
   if (log !== origin.log || index > origin.through) return undefined
-  // Messages after the cursor were gone before the backup. Readers notice that by an index before the topic's.
+  // Messages after the cursor had expired before the backup. An index before the topic's start signals the gap.
   if (index < origin.since || seen < 0) return { index: 0 }
-  // Likewise if the topic has been deleted since the origin was noted, or has dropped newer messages.
+  // Readers also see a gap if the topic has since been deleted, or has dropped newer messages.
   return seen > origin.messages ? undefined : { index: record.index, offset: seen }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Gossipsub among the members of a cluster.
  *
- * Gossipsub is made for thousands of strangers, each of which knows a few others. Members of a cluster trust each
+ * Gossipsub is made for thousands of untrusted peers, each of which knows a few others. Members of a cluster trust each
  * other, and each is connected to all others. So every message takes one hop: its publisher sends it to all subscribed
  * members (`floodPublish`), and nobody forwards it. That preserves the order of each publisher, avoids the mesh, which
  * takes a heartbeat (1 s) to build, and sends nothing twice. Two members without a connection do not receive each
@@ -30,7 +30,7 @@ import { trustConnections } from './proven-messages.ts'
 const STREAMS_MAX = 4
 const OPEN_TIMEOUT_MS = 2_000
 const REOPEN_DELAY_MS = 100
-/** Repeats attempts that have failed. */
+/** The interval for retrying failed connections. */
 const CHECK_INTERVAL_MS = 1_000
 
 /** Gossipsub counts a subscription as its topic's length plus 1 KiB (`maxTopicBytesPerPeer`). */
@@ -59,7 +59,7 @@ export class Gossip {
   readonly #links = new Map<string, Stream>()
   /** Members that closed their last stream to us properly, so that everything they sent has arrived. */
   readonly #finished = new Set<string>()
-  /** Streams whose other side accepts nothing at the moment. */
+  /** Streams that are stalled by backpressure. */
   readonly #stalled = new WeakSet<Stream>()
   /** Called after every change of connections or subscriptions. */
   readonly #waiting = new Set<() => void>()
@@ -73,7 +73,7 @@ export class Gossip {
     this.#components = components
     this.#init = init
     const create = gossipsub(SETTINGS)
-    // It is one, though its type does not say so.
+    // Gossipsub is `Startable`, although its type does not say so.
     this.#gossip = create(this.#gossipComponents()) as GossipSub & Startable
     trustConnections(this.#gossip)
   }
@@ -105,7 +105,7 @@ export class Gossip {
     return this.#links.has(peerId)
   }
 
-  /** Whether a disconnected member had sent us everything before. */
+  /** Whether a member's messages all arrived before it disconnected. */
   hasFinished(peerId: string): boolean {
     return this.#finished.has(peerId)
   }
@@ -147,7 +147,7 @@ export class Gossip {
     }
   }
 
-  /** Resolves when the subscribed members accept more. Does not wait for members that accept nothing. */
+  /** Resolves when the streams to the subscribed members have drained. Skips stalled streams. */
   async publish(topic: string, data: Uint8Array): Promise<void> {
     const { recipients } = await this.#gossip.publish(topic, data)
     await Promise.all(recipients.map((peer) => this.#drained(this.#links.get(peer.toString()))))
@@ -176,7 +176,7 @@ export class Gossip {
     } catch (error) {
       logger.warn(
         { from, topic: msg.topic, error: errorMessage(error) },
-        'dropped a malformed batch of messages',
+        'dropped a malformed batch of pub/sub messages from a member',
       )
     }
   }
@@ -216,7 +216,7 @@ export class Gossip {
       this.#opened(remotePeer.toString(), stream)
       return stream
     }
-    // Gossipsub uses nothing else of it.
+    // Gossipsub uses only these fields.
     return { status, direction, remotePeer, remoteAddr, newStream } as Connection
   }
 
@@ -231,7 +231,7 @@ export class Gossip {
       this.#changed()
       this.#reconnect()
     })
-    // By then, gossipsub uses the stream.
+    // Deferred until gossipsub has started using the stream.
     setImmediate(() => {
       if (stream.status !== 'open') {
         // Gossipsub does not notice the end of the stream, and would keep it.
@@ -271,7 +271,7 @@ export class Gossip {
           stream.addEventListener('remoteCloseWrite', onEnd)
           this.#finished.delete(peerId)
           handler(stream, this.#observed(connection))
-          // The end may have come before. Gossipsub receives the data first.
+          // The stream may have ended already. Deferred, so that gossipsub receives the data first.
           if (stream.remoteWriteStatus === 'closed') queueMicrotask(onEnd)
           // Messages on an earlier stream may have been lost.
           setImmediate(() => {
@@ -311,8 +311,8 @@ async function closed(stream: Stream): Promise<void> {
 }
 
 /**
- * The same key, but parsed once. libp2p parses it again for every signature, which takes almost as long as signing.
- * Replaced if `Ed25519PrivateKey` of `@libp2p/crypto` keeps what it has parsed.
+ * Caches the parsed key. libp2p parses it for every signature, which takes almost as long as signing. Remove this once
+ * `Ed25519PrivateKey` of `@libp2p/crypto` caches it.
  */
 function signingFast(key: PrivateKey): PrivateKey {
   const [d, x] = [key.raw.subarray(0, 32), key.raw.subarray(32)].map((half) =>
@@ -359,7 +359,7 @@ const SETTINGS: Partial<GossipsubOpts> = {
   batchPublish: true,
   allowPublishToZeroTopicPeers: true,
   ignoreDuplicatePublishError: true,
-  // One after the other, because their order could change otherwise.
+  // Handles messages sequentially, to preserve their order.
   awaitRpcHandler: true,
   awaitRpcMessageHandler: true,
   // Only a faulty member would send a message more than once.

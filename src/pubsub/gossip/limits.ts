@@ -1,4 +1,4 @@
-/** Limits of topics. Those that callers meet are in `src/api/pubsub.ts`. */
+/** Internal limits of topics. The public limits are in `src/api/pubsub.ts`. */
 
 export { PUBSUB_LIMITS } from '../../api/index.ts'
 
@@ -6,15 +6,15 @@ export { PUBSUB_LIMITS } from '../../api/index.ts'
 export const BATCH_BYTES = 256 * 1024
 
 /**
- * How long publishers wait for a node that accepts no more. After that, the node is skipped until it does, and learns
- * how many messages it has missed.
+ * How long publishers wait on a node's backpressure. The node is then skipped until its stream drains, and learns how many
+ * messages it has missed.
  */
 export const STALL_MS = 500
 
 /** How long a newly connected node may take to report which topics it subscribes to. Nobody waits longer for it. */
 export const MEETING_MS = 2_000
 
-/** How long the members of a lost node are kept, in case they come back. */
+/** How long presence members on an unreachable node are kept, in case it comes back. */
 export const ABSENCE_MS = 2_000
 
 /** An idle topic without subscribers is forgotten after this time. */

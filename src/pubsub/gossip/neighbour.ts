@@ -3,12 +3,12 @@ import { MEETING_MS } from './limits.ts'
 
 export class Neighbour {
   /**
-   * Resolves once both nodes know what the other subscribes to, or after a while, because the node may be dead. Until then,
-   * messages could miss it. It learns later how many it has missed.
+   * Resolves once both nodes have exchanged their subscriptions, or on timeout, because the peer may be dead. Until then,
+   * the peer could miss messages. It learns later how many.
    */
   readonly met: Promise<void>
   hasMet = false
-  /** Changes with every stream to it. */
+  /** Incremented for every new stream to the peer. */
   link = 0
   readonly #end: () => void
   #told = false

@@ -22,7 +22,7 @@ function merge(a: PresentMember, b: PresentMember): PresentMember {
   return { id, meta, changedMs, joinedMs: Math.min(a.joinedMs, b.joinedMs) }
 }
 
-/** The members of a topic at each of several places. */
+/** A topic's members, grouped by place: a node or a subscription. */
 export class Presence<Place> {
   readonly #places = new Map<Place, Map<string, PresentMember>>()
 

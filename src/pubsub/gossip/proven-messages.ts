@@ -5,7 +5,7 @@
  *
  * Gossipsub also keeps a record of every id for two minutes, for its scores. Here, all messages share one id.
  *
- * Replaced if gossipsub gets a setting to accept messages from their authors without verifying them.
+ * Remove this if gossipsub gets a setting to accept messages from their authors without verifying them.
  */
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type { PeerId } from '@libp2p/interface'
@@ -36,8 +36,8 @@ interface Result {
 const MESSAGE_ID = { msgId: new Uint8Array(0), msgIdStr: '' }
 
 /**
- * If a later version of gossipsub has a different structure, this has no effect except that it is slower, and needs more
- * memory. Gossipsub verifies the first message itself, to see whether its result is still in the form used here.
+ * If a later gossipsub has different internals, this patch does nothing, which only costs time and memory. Gossipsub
+ * verifies the first message itself, to confirm that its result still has the expected shape.
  */
 export function trustConnections(gossip: GossipSub): void {
   const inside = gossip as unknown as Inside

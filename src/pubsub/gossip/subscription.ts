@@ -114,7 +114,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     else listener()
   }
 
-  /** The reader first gets the waiting events, unless it is no longer allowed to. */
+  /** Queued events are delivered before the error, unless `atOnce` is set because the subscriber has lost access. */
   fail(error: Error, { atOnce }: { readonly atOnce: boolean }): void {
     if (atOnce) this.#take()
     this.#finish(error)

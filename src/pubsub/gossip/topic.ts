@@ -8,10 +8,10 @@ import { eventBytes, type Subscription } from './subscription.ts'
 type Reply = TopicPositions['positions'][number]
 type TopicPost = NonNullable<TopicBatch['items'][number]['post']>
 
-/** A node that has published this recently may have published more before it was lost. */
+/** If a node published within this time before it became unreachable, further messages may have been lost. */
 const RECENT_MS = 10_000
 
-/** How far we have received another node's run, see TopicBatch. */
+/** Our position in another node's sequence of messages (its run), see TopicBatch. */
 interface Position {
   readonly run: number
   readonly messages: number
@@ -27,7 +27,7 @@ export class Topic {
   readonly presence = new Presence<string>()
   /** The members at this node. */
   readonly local = new Presence<Subscription>()
-  /** Each promise resolves when the node sends us the messages published there. */
+  /** By node: resolves once that node forwards its messages on this topic to us. */
   readonly registrations = new Map<string, Promise<void>>()
   /** Resolves when gossipsub knows that we subscribe to the topic. */
   opened: Promise<void> = Promise.resolve()
@@ -109,9 +109,9 @@ export class Topic {
   }
 
   /**
-   * Call this when the node has answered that it sends us everything after this position. With `wasLive`, subscribers
-   * had already been promised all earlier messages. `isSameStream`: what it sent before the response still arrives.
-   * Returns false if changes of members have overtaken the response.
+   * Call this when the node has confirmed that it sends everything after this position. `wasLive`: subscribers were
+   * already promised all earlier messages. `isSameStream`: messages sent before the response still arrive. Returns false
+   * if presence changes have overtaken the response.
    */
   registered(
     from: string,
@@ -133,10 +133,7 @@ export class Topic {
     return isCurrent
   }
 
-  /**
-   * Call this when the node cannot be reached, and neither can its members. `hasFinished`: it had sent everything
-   * before.
-   */
+  /** Call this when the node is unreachable. Removes its presence members. `hasFinished`: all its messages have arrived. */
   lost(
     from: string,
     { sinceMs, hasFinished }: { readonly sinceMs: number; readonly hasFinished: boolean },

@@ -7,8 +7,8 @@
  * ```
  *   subscriber's node                      every other member
  *   tells gossipsub it wants the topic --> gossipsub sends it what is published from now on
- *   pubsub/follow                      --> waits for that, and answers where it is: run, messages, members
- *   all have answered: it is live
+ *   pubsub/follow                      --> waits for that, and returns its position: run, messages, members
+ *   all have responded: it is live
  * ```
  *
  * Each batch says how many messages came before it. If some are missing, subscribers get a `lost` event. After a lost
@@ -74,7 +74,7 @@ export class Topics {
     this.#components = components
     this.#gossip = new Gossip(components, {
       onMessage: (topic, from, data) => this.#received(topic, from, data),
-      onLink: (peerId, isUp) => (isUp ? void this.#introduce(peerId) : void this.#missed(peerId)),
+      onLink: (peerId, isUp) => (isUp ? void this.#introduce(peerId) : void this.#linkLost(peerId)),
     })
   }
 
@@ -207,7 +207,7 @@ export class Topics {
     this.#gossip.subscribe(topic.name)
     topic.isOpen = true
     for (const peerId of this.#neighbours.keys()) {
-      if (this.#gossip.isLinked(peerId)) this.#askFor(topic, peerId)
+      if (this.#gossip.isLinked(peerId)) this.#subscribeAt(topic, peerId)
     }
   }
 
@@ -230,13 +230,13 @@ export class Topics {
     await this.#gossip.untilSubscribed(peerId, [], limits).catch(() => {})
   }
 
-  #askFor(topic: Topic, peerId: string): void {
+  #subscribeAt(topic: Topic, peerId: string): void {
     const { signal } = topic.closing
     const asked = this.#ask(peerId, [topic], { introduction: false, signal }).catch((error: unknown) => {
       if (signal.aborted) return
       this.#components.logger.debug(
         { peerId, error: errorMessage(error) },
-        'a member does not send a topic yet',
+        'could not subscribe to a topic at a member; retrying',
       )
       void this.#introduce(peerId)
     })
@@ -255,7 +255,7 @@ export class Topics {
       const reply = positions[i]
       if (reply === undefined || topic.closing.signal.aborted) continue
       const how = { wasLive: wereLive[i] === true, isSameStream: !introduction }
-      if (!topic.registered(peerId, reply, how)) this.#askFor(topic, peerId)
+      if (!topic.registered(peerId, reply, how)) this.#subscribeAt(topic, peerId)
     }
   }
 
@@ -285,7 +285,7 @@ export class Topics {
         return
       } catch (error) {
         const fields = { peerId, error: errorMessage(error) }
-        this.#components.logger.debug(fields, 'a member does not know yet which topics this node follows')
+        this.#components.logger.debug(fields, 'could not send topic subscriptions to a member; retrying')
         await sleep(RETRY_MS, undefined, { ref: false })
       }
     }
@@ -324,7 +324,7 @@ export class Topics {
     const topic = this.#topics.get(name)
     if (topic === undefined) return
     const batch = decodeFrame('batch of messages', () => TopicBatch.decode(data))
-    if (!topic.receive(from, batch)) this.#askFor(topic, from)
+    if (!topic.receive(from, batch)) this.#subscribeAt(topic, from)
   }
 
   #senderOf(name: string): TopicSender {
@@ -405,7 +405,7 @@ export class Topics {
   }
 
   /** Call this when a member cannot be reached. If that lasts, its subscribers are removed from the topics. */
-  async #missed(peerId: string): Promise<void> {
+  async #linkLost(peerId: string): Promise<void> {
     const sinceMs = performance.now()
     for (const topic of this.#topics.values()) topic.registrations.delete(peerId)
     await sleep(ABSENCE_MS, undefined, { ref: false })
@@ -422,7 +422,7 @@ export class Topics {
     }
   }
 
-  /** Names of topics with subscribers at any member that answers, sorted. */
+  /** Names of topics with subscribers at any member that responds, sorted. */
   async names(prefix: string): Promise<readonly string[]> {
     const request = TopicQuery.encode({ prefix })
     const answers = await this.#askAll('pubsub/topics', request, (bytes) => TopicNames.decode(bytes).topics)
@@ -433,7 +433,7 @@ export class Topics {
     return [...this.#topics.keys()].filter((name) => name.startsWith(prefix))
   }
 
-  /** The topic's members at all nodes that answer, sorted by id. */
+  /** The topic's members at all nodes that respond, sorted by id. */
   async membersOf(name: string): Promise<readonly PresentMember[]> {
     const request = TopicMembersQuery.encode({ topic: name })
     const answers = await this.#askAll('pubsub/members', request, (bytes) =>

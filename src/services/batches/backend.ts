@@ -1,4 +1,4 @@
-/** What the coordinator of batches needs from its node. The simulator has an implementation of its own. */
+/** The node's interface to the batch coordinator. The simulator has its own implementation. */
 import type { Holder } from '../../base/index.ts'
 import type { CallLimits, WriteLease } from '../../cluster/index.ts'
 import type { Clock } from '../../raft/index.ts'
@@ -24,7 +24,7 @@ export interface BatchBackend {
   newId(): string
   /** Runs a batch as one linearizable read or one entry. */
   run(batch: SqlBatch, call: RunningCall, requestId: string): Promise<AppliedBatch>
-  /** Whose share of open transactions the caller uses. Rejects if it may not have any. */
+  /** Returns the share to which the caller's open transactions count. Rejects if the caller may not open any. */
   admit(call: RunningCall): Promise<Holder>
   acquire(namespace: string, commitId: string, limits: CallLimits): Promise<Lease>
   /** Resolves once this node has applied all entries of the namespace that were committed before the call. */

@@ -1,4 +1,4 @@
-/** Authorizes and validates batches. Those of a transaction go to the node that has its draft, the others run here. */
+/** Authorizes and validates batches. A batch in an open transaction goes to the node with the draft; others run here. */
 import { requirePrincipal } from '../../api/access/index.ts'
 import {
   abortOf,
@@ -120,7 +120,7 @@ export class Batches implements GuardedBatches {
     this.#coordinator.stop()
   }
 
-  /** Sends a call to the node that has the transaction. It continues there if its caller gives up. */
+  /** Sends a call to the node that owns the transaction. The call keeps running there if its caller cancels. */
   async #send(call: Call, caller: BatchCaller, limits: CallLimits): Promise<Uint8Array> {
     const { consensus, rpc } = this.#components
     const { namespace, principal, mayWrite, restricted } = caller

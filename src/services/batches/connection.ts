@@ -37,7 +37,7 @@ interface Progress {
   opensAt: number
   /** Why no further step can run. */
   failure?: StepError
-  /** Of the error that has rolled the transaction back, because its handle has none. */
+  /** Details of the error that rolled back the transaction, which its handle does not carry. */
   details?: StepError['details']
 }
 
@@ -49,7 +49,7 @@ const READ_ONLY = stepErrorOf({
 /** Why a transaction could not begin. These are results of its first step, as in SQLite. */
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
-/** One call at a time. */
+/** Calls must not overlap. */
 export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
@@ -107,7 +107,7 @@ export class BatchConnection {
     return described ?? abortOf(this.ended)
   }
 
-  /** Rolls back. Not during a call. */
+  /** Rolls back. Must not be called while another call is running. */
   abort(reason: Pick<StepError, 'code' | 'message'>): void {
     if (this.open === undefined) return
     this.open.close()

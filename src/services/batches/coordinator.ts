@@ -22,9 +22,9 @@ export const TRANSACTION_LIMITS = Object.freeze({
   idleMs: 30_000,
   /** A transaction pins a version of the database, so even an active one must end. */
   ageMs: 600_000,
-  /** For the node. A namespace gets half of them, and a credential a quarter. */
+  /** Open transactions per node. A namespace gets at most half, and a credential a quarter. */
   openMax: 256,
-  /** How long the last response of an ended transaction is retained, its size, and that of all together. */
+  /** Retention of a finished transaction's last response: duration, maximum size, and maximum total size. */
   retainedMs: 60_000,
   responseBytesMax: 1024 * 1024,
   retainedBytesMax: 32 * 1024 * 1024,
@@ -41,7 +41,7 @@ interface Entry {
   endsMs: number
   /** The number of the next request. */
   position: number
-  /** The request before it, which may still be running. */
+  /** The previous request, which may still be running. */
   last?: { readonly digest: string; readonly response?: Promise<BatchResponse>; readonly bytes?: number }
   isBusy: boolean
   describing?: Promise<unknown>
@@ -75,7 +75,7 @@ export class Coordinator {
     await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
     const digest = hash('sha256', encodeBatchCall(batch))
-    // A retry of several requests begins with an old handle, and must not learn that its COMMIT was not applied.
+    // A retry of several requests starts with an old handle. Its COMMIT may have been applied, so the outcome is unknown.
     if (position < entry.position - 1) throw responseLost()
     if (position === entry.position - 1 && entry.last?.digest === digest)
       return await (entry.last.response ?? Promise.reject(responseLost()))
@@ -91,14 +91,14 @@ export class Coordinator {
       entry.last = bytes <= responseBytesMax ? { digest, response, bytes } : { digest }
       return await response
     } finally {
-      this.#rest(entry)
+      this.#scheduleExpiry(entry)
     }
   }
 
   async describe(sql: string, handle: TransactionHandle, caller: BatchCaller) {
     const { entry, position } = this.#find(handle, caller)
     this.#occupy(entry, position)
-    const describing = entry.connection.describe(sql).finally(() => this.#rest(entry))
+    const describing = entry.connection.describe(sql).finally(() => this.#scheduleExpiry(entry))
     entry.describing = describing
     return (await describing) ?? Promise.reject(expired())
   }
@@ -131,7 +131,7 @@ export class Coordinator {
     const endsMs = limits.signal?.aborted ? 0 : this.#backend.clock.now() + ageMs
     const entry = { id, owner: ownerOf(caller), connection, endsMs, position: 0, isBusy: false }
     this.#entries.set(id, entry)
-    this.#rest(entry)
+    this.#scheduleExpiry(entry)
     return { ...outcome, transaction: this.#handleOf(entry) }
   }
 
@@ -168,15 +168,15 @@ export class Coordinator {
     this.#unschedule(entry)
   }
 
-  /** Schedules the end of an entry that no request uses. */
-  #rest(entry: Entry, isIdle = false): void {
+  /** Schedules the expiry of an idle entry. */
+  #scheduleExpiry(entry: Entry, isIdle = false): void {
     const { clock } = this.#backend
     entry.isBusy = false
     const leftMs = isIdle ? 0 : Math.min(idleMs, entry.endsMs - clock.now())
     if (leftMs <= 0 || this.#isStopped) entry.connection.abort(TIMED_OUT)
     if (this.#isStopped) return
     if (entry.connection.open) {
-      entry.timer = clock.after(leftMs, () => this.#rest(entry, true))
+      entry.timer = clock.after(leftMs, () => this.#scheduleExpiry(entry, true))
       return
     }
     entry.timer = clock.after(retainedMs, () => this.#remove(entry))

@@ -13,10 +13,12 @@ import {
 } from '../../sql/portable/index.ts'
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
-/** The part of a call's time for the lease or the draft. The caller must still learn that nothing was applied. */
+/**
+ * The fraction of a call's timeout for waiting on the lease or draft. The rest is for reporting that nothing was applied.
+ */
 const WAIT_SHARE = 0.9
 
-/** One call at a time. Close it after any rejection. */
+/** Calls must not overlap. Close the transaction after any rejection. */
 export class OpenTransaction {
   readonly #backend: BatchBackend
   readonly #commitId: string
@@ -72,7 +74,7 @@ export class OpenTransaction {
     this.#isFresh = true
   }
 
-  /** Returns the result of the batch's step, which has committed on the draft. `requestId` replaces the lease's. */
+  /** Proposes the draft's commit, and returns the result of the committing step. `requestId` overrides the lease's id. */
   async commit(
     entry: NonNullable<DraftOutcome['commit']>,
     batch: SqlBatch,

@@ -30,7 +30,7 @@ import type { LoadSteps, StepOptions } from './load-steps.ts'
 const ENTRY_VALUES_MAX = 50_000
 /** Room for what the leader adds to an entry: its clock, a seed, an index. */
 const STAMP_BYTES = 64
-/** The bytes that a log entry has for each write of a device besides statements and effects. The device itself takes no more. */
+/** An entry's overhead per offline write, beyond statements and effects. It also bounds the sync client's own fields. */
 const DEVICE_WRITE_BYTES = 64
 const WAITING_MAX = 64
 
@@ -38,7 +38,7 @@ export class LargeRequests {
   readonly #steps: LoadSteps
   /** Room for the request in an entry. */
   readonly #roomBytes: number
-  /** Few requests can be staged at a time, and a share that waits for the log must not hold them all. */
+  /** Staging slots are few, and a share that is waiting for the log must not hold them all. */
   readonly #turns = new FairScheduler({
     capacity: 2,
     shareCapacity: 1,
@@ -118,7 +118,7 @@ export class LargeRequests {
     }
   }
 
-  /** Yields nothing if the request fits in an entry. Lets other work run while it encodes. */
+  /** Returns no pieces if the request fits in an entry. Yields to the event loop while encoding. */
   async #piecesOf(request: SqlRequest, id: string): Promise<Uint8Array[]> {
     const tag = { id, since: 0, timeMs: 0 }
     const parts: Uint8Array[] = []
@@ -147,7 +147,7 @@ function hasMany(statements: readonly SqlStatement[]): boolean {
   return false
 }
 
-/** A piece may have been kept, but nothing was written. */
+/** A piece may have been staged, but the request was not applied. */
 function notApplied(error: unknown, timeoutMs: number): unknown {
   if (!(error instanceof DebrosError) || error.outcome === 'not-applied') return error
   if (error.code === 'CALL_ABORTED') return callAborted('not-applied', error.cause)
@@ -157,7 +157,7 @@ function notApplied(error: unknown, timeoutMs: number): unknown {
 /** The size of a number, and roughly what a log entry adds to each value. */
 const NUMBER_BYTES = 8
 const OVERHEAD_BYTES = 8
-/** For each UTF-16 unit of a string. */
+/** The most UTF-8 bytes per UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3
 
 /** An upper bound of the statements' size in a log entry. */

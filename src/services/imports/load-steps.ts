@@ -39,11 +39,11 @@ import { LoadRequest as WireRequest } from '../../wire/index.ts'
 
 const METHOD = 'db/load'
 const BUSY = new Set(['RAFT_BUSY', 'RPC_BUSY'])
-/** Before a piece is sent again to a log that was too busy. */
+/** The backoff for resending a piece when the log is busy. */
 const BACKOFF = { delayMs: 10, delayMaxMs: 500 }
 const ABORT_TIMEOUT_MS = 5_000
 const LOAD = { permissions: ['load'], what: 'load' } as const
-/** It shows one namespace's data to whoever may read another. */
+/** Branching exposes one namespace's data to the readers of another. */
 const BRANCH = { permissions: ['all'], what: 'copy a database' } as const
 
 export interface LoadStepsComponents extends CallerChecks {
@@ -58,14 +58,14 @@ export interface LoadStepsComponents extends CallerChecks {
 
 type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never
 
-/** A step without what the leader adds: its clock, a seed and the feature level. */
+/** A step without the fields that the leader adds: time, seed and feature level. */
 export type Step = DistributiveOmit<SqlLoad, 'mode' | 'timeMs' | 'seed' | 'featureLevel'>
 
 export interface StepOptions {
   readonly principal: Principal
   /** The same for every attempt. @default a new one */
   readonly requestId?: string
-  /** For a step of a request: how the request runs. @default the step of a load */
+  /** The mode of the split request to which the step belongs. @default the step belongs to an import */
   readonly requestMode?: SqlMode | undefined
   readonly payer?: Payer
   /** See `sinceFirst`. @default this is the first attempt */
@@ -85,7 +85,7 @@ export class LoadSteps {
     this.#servedBy = servedBy
     this.#proposer = new Proposer(components, {
       method: METHOD,
-      propose: (...write) => this.#propose(...write),
+      runOnLeader: (...write) => this.#propose(...write),
       cost: ({ step }) => ({ workMs: step.step === 'commit' ? WORK_MS.full : 0 }),
       leased: ({ step }) => (step.step === 'commit' ? step.namespace : undefined),
       encode: ({ step, requestMode, payer }, head) =>
@@ -101,15 +101,12 @@ export class LoadSteps {
     })
   }
 
-  /** Whether every member knows requests in pieces. */
+  /** Whether every member supports split requests. */
   get takeRequests(): boolean {
     return this.#components.featureLevel.inForce >= SPLIT_REQUESTS_LEVEL
   }
 
-  /**
-   * Returns the reason if the piece was not kept. The first piece of a load waits until there is room for
-   * another load.
-   */
+  /** Returns the reason if the piece was not staged. The first piece of an import waits for a free slot. */
   async stage(
     step: Extract<Step, { step: 'stage' }>,
     options: StepOptions,
@@ -128,12 +125,12 @@ export class LoadSteps {
     const { consensus, featureLevel } = this.#components
     const { principal, requestMode, payer, sharer, requestId = freshRequestId() } = options
     const { since = sinceFirst(() => consensus.commitIndex) } = options
-    await this.#untilKnown(options, limits)
+    await this.#requireLevel(options, limits)
     const call = { requestId, since, sharer, caller: () => principalToWire(principal, featureLevel) }
     const pauses = new Pauses(limits)
     for (;;) {
       try {
-        return await this.#proposer.write({ step, requestMode, payer }, call, pauses.remaining)
+        return await this.#proposer.submit({ step, requestMode, payer }, call, pauses.remaining)
       } catch (error) {
         const isBusy = error instanceof DebrosError && BUSY.has(error.code) && error.outcome === 'not-applied'
         if (!isBusy || !(await pauses.next())) throw error
@@ -141,13 +138,13 @@ export class LoadSteps {
     }
   }
 
-  /** All replicas forget these pieces after a while anyway. */
+  /** Best effort: staged pieces expire on all replicas anyway. */
   abandon(load: Pick<Step, 'loadId' | 'namespace'>, options: StepOptions): void {
     this.send({ ...load, step: 'abort' }, options, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
   }
 
-  /** The first feature level has no requests in pieces, so members that know only that are sent none. */
-  async #untilKnown({ requestMode }: Pick<StepOptions, 'requestMode'>, limits: CallLimits): Promise<void> {
+  /** Waits for the feature level that added split requests, so that older members never receive one. */
+  async #requireLevel({ requestMode }: Pick<StepOptions, 'requestMode'>, limits: CallLimits): Promise<void> {
     if (requestMode === undefined) return
     await this.#components.featureLevel.require(SPLIT_REQUESTS_LEVEL, limits, 'requests of this size')
   }
@@ -158,7 +155,7 @@ export class LoadSteps {
     limits: CallLimits,
   ): Promise<DatabaseResponse> {
     const { consensus, featureLevel, identity, quotas } = this.#components
-    await this.#untilKnown({ requestMode }, limits)
+    await this.#requireLevel({ requestMode }, limits)
     const timeMs = Date.now()
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
     const request = step.step === 'commit' ? { ...name, timeMs } : undefined
@@ -202,7 +199,7 @@ function completed(step: Step, { seed, ...stamp }: Stamp): SqlLoad {
   return step.step === 'commit' ? { ...step, ...common, seed } : { ...step, ...common }
 }
 
-/** Pauses that get longer, within the caller's time limit. */
+/** Exponential backoff within the caller's timeout. */
 class Pauses {
   readonly #deadlineMs: number
   readonly #signal: AbortSignal | undefined

@@ -45,7 +45,7 @@ export interface LoadsComponents {
   readonly featureLevel: Pick<FeatureLevel, 'require'>
 }
 
-/** Runs one load, and releases what it used, whatever the outcome. */
+/** One import in progress. */
 interface Load {
   readonly loadId: string
   readonly namespace: string
@@ -218,7 +218,7 @@ export class Loads {
     }
   }
 
-  /** All replicas forget these pieces after a while anyway. */
+  /** Best effort: staged pieces expire on all replicas anyway. */
   #giveUp({ loadId, namespace, principal }: Load): void {
     this.#components.steps.abandon({ loadId, namespace }, { principal })
   }
@@ -248,7 +248,7 @@ function loadFailed(
   return new DebrosError('LOAD_FAILED', `the load failed: ${message}`, { retryable, outcome, cause })
 }
 
-/** Replicas may or may not have kept this piece. */
+/** Whether or not replicas have staged this piece, no database has changed. */
 function asNotApplied(error: unknown): never {
   if (!(error instanceof DebrosError) || error.outcome === 'not-applied') throw error
   throw loadFailed(errorMessage(error), { retryable: true, cause: error })

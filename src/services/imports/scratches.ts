@@ -1,7 +1,4 @@
-/**
- * Limits how many copies of databases are being worked on, each in its own thread, and makes sure that these
- * threads end.
- */
+/** Limits the number of scratch databases, each of which has its own thread, and makes sure that the threads exit. */
 import { type CallLimits, DebrosError, FairScheduler } from '../../base/index.ts'
 import { createSqlScratch, type SqlMachine, type SqlScratch } from '../../sql/index.ts'
 

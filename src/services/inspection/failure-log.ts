@@ -5,7 +5,7 @@ import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.
 import { VISITOR } from '../../sql/portable/index.ts'
 import { redactReason, redactSql, SQL_CHARS_MAX } from './redact.ts'
 
-/** For each kind, so that a burst of slow requests does not evict the denials. */
+/** The limit per kind of record, so that a burst of slow requests does not evict the denials. */
 const RECORDS_MAX = 50
 const NAMESPACES_MAX = 64
 const TEXT_CHARS_MAX = 300

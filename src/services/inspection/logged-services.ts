@@ -80,7 +80,10 @@ function rethrow(error: unknown, report: Report): never {
   throw error
 }
 
-/** `input` is a statement, a list of them, or a batch. It may be invalid. Without a position, any may be the cause. */
+/**
+ * `input` is a statement, a list of statements or a batch, and may be invalid. Without `at`, any statement may have
+ * failed.
+ */
 function statementsOf(input: unknown, at: number | undefined): string[] {
   const given = Object(input).steps ?? input
   const list = Array.isArray(given) ? given : [given]

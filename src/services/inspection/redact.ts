@@ -20,7 +20,7 @@ const SAFE_CODES = new Set(['NOT_AUTHORIZED', 'LIMIT_EXCEEDED', 'CALL_TIMEOUT', 
 export function redactSql(whole: string, hasSyntaxError = false): string {
   const sql = whole.slice(0, SQL_CHARS_MAX)
   const words = wordsOf(sql)
-  // In a badly quoted statement, as with 'O'Brien', parts of a value look like names. So it ends where values may begin.
+  // With bad quoting, as in 'O'Brien', parts of a value look like names. So the text is cut where values may begin.
   const isBroken =
     hasSyntaxError || words.some((word, i) => word.kind === 'illegal' || isGlued(word, words[i + 1]))
   let text = ''

@@ -111,7 +111,7 @@ export class KvService implements GuardedStorage {
     this.#components = components
     this.#proposer = new Proposer(components, {
       method: WRITE,
-      propose: (...write) => this.#propose(...write),
+      runOnLeader: (...write) => this.#propose(...write),
       cost: ({ operations }) => ({ workMs: operations.length * WORK_MS.kvOperation }),
       encode: (write, head) =>
         KvWriteRequest.encode({ ...head, kv: kvCommandToWire(write), payer: write.payer }),
@@ -223,7 +223,7 @@ export class KvService implements GuardedStorage {
     if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
     const sharer = this.#components.identity.sharerOf(options)
     const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
-    const result = await shedders.writes.run(() => this.#proposer.write(write, call, limits), sharer)
+    const result = await shedders.writes.run(() => this.#proposer.submit(write, call, limits), sharer)
     return options.hidesEntries === true && result.kind === 'conflict'
       ? { ...result, actual: undefined }
       : result
@@ -247,7 +247,7 @@ export class KvService implements GuardedStorage {
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }
-    // An empty batch needs no right, so outsiders could use up the rate with it. Those with a namespace use their own.
+    // An empty batch needs no right, so it must not count against another namespace's rate. Bound callers use their own.
     if (isBound(principal)) this.#components.identity.admit(principal, principal.namespace)
     else if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }

@@ -1,8 +1,7 @@
 /**
- * Writes batches of queued requests. If there is no leader, or nobody knows whether a batch was applied, it
- * is tried again under the same request id, so it is applied once. If a batch is rejected, it is taken apart
- * and written request by request, and only a request that is rejected by itself is given up. Retrying it
- * forever, as rqlite does, would let one forbidden statement block all writes behind it.
+ * Writes batches of queued requests. Without a leader, or after an unknown outcome, a batch is retried under the same
+ * request id, so it is applied once. A rejected batch is split into its requests, and only those that fail on their own
+ * are dropped. Retrying forever, as rqlite does, would let one forbidden statement block all later writes.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -40,7 +39,7 @@ interface BatchWriterInit {
 }
 
 export interface QueuedRequest extends BatchItem {
-  /** Has no statements: it only asks for everything before it to be written immediately. */
+  /** A flush marker has no statements, and makes everything before it be written immediately. */
   readonly isMarker: boolean
 }
 
@@ -101,8 +100,8 @@ export class BatchWriter {
     } catch (error) {
       if (!(error instanceof DebrosError)) return this.#drop(batch, toError(error))
       if (error.outcome === 'applied') return batch.length // by an attempt whose response was lost
-      const isItself = !this.#init.signal.aborted && error.outcome === 'not-applied' && batch.length > 1
-      return isItself ? 'take-apart' : this.#drop(batch, error)
+      const shouldSplit = !this.#init.signal.aborted && error.outcome === 'not-applied' && batch.length > 1
+      return shouldSplit ? 'take-apart' : this.#drop(batch, error)
     }
   }
 
@@ -119,10 +118,10 @@ export class BatchWriter {
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
-        if (signal.aborted || !mayHelp(error)) throw error
+        if (signal.aborted || !isRetryable(error)) throw error
         counters.add('queue', 'num_retries')
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
-        logger[level]({ error: errorMessage(error) }, 'queued writes cannot be written yet; trying again')
+        logger[level]({ error: errorMessage(error) }, 'could not commit queued writes; retrying')
       }
       await sleep(delayMs, undefined, { signal }).catch(() => {}) // the next attempt ends immediately
       delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
@@ -153,7 +152,7 @@ export class BatchWriter {
     const requests = batch.filter(({ isMarker }) => !isMarker).length
     counters.add('queue', 'requests_dropped', requests)
     const reason = isStopped ? 'the node stopped' : error.message
-    logger.error({ requests, error: reason }, 'queued writes were given up')
+    logger.error({ requests, error: reason }, 'dropped queued writes; they will not be retried')
     if (!isStopped && error instanceof DebrosError) return error
     return new DebrosError('QUEUE_STOPPED', `a queued write was given up: ${reason}`, {
       outcome: 'unknown',
@@ -162,10 +161,7 @@ export class BatchWriter {
   }
 }
 
-/**
- * How many requests were carried out. All share the batch's limit, so those after the statement that used it
- * up were not started.
- */
+/** How many requests ran. They share the batch's time limit, so none started after the statement that exhausted it. */
 function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[]): number {
   const ended = results.findIndex(isEnded)
   if (ended < 0) return batch.length
@@ -185,7 +181,7 @@ function hasResult(statement: StatementInput): boolean {
 }
 
 /** Whether retrying the same write can still succeed. */
-function mayHelp(error: unknown): boolean {
+function isRetryable(error: unknown): boolean {
   if (!(error instanceof DebrosError)) return false
   if (error.outcome === 'unknown') return error.code !== 'REQUEST_FORGOTTEN'
   return error.outcome === 'not-applied' && error.retryable
@@ -220,13 +216,13 @@ export function batchLength(items: readonly BatchItem[], batchSize: number): num
     bytes += next.bytes
     if (statements > DEFAULT_SQL_LIMITS.statementsMax || bytes > WRITE_BATCH_BYTES_MAX) break
     if (first.usesSession === true || next.usesSession === true) break
-    if (!goTogether(first.options, next.options)) break
+    if (!canShareBatch(first.options, next.options)) break
   }
   return length
 }
 
-/** A request with an id of its own is applied under that id, and one write has one principal. */
-function goTogether(a: QueuedOptions, b: QueuedOptions): boolean {
+/** Requests cannot share a batch if either has its own id, or if their namespaces or principals differ. */
+function canShareBatch(a: QueuedOptions, b: QueuedOptions): boolean {
   if (a.requestId !== undefined || b.requestId !== undefined) return false
   return a.namespace === b.namespace && isSamePrincipal(a.principal, b.principal)
 }

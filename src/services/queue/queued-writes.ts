@@ -194,7 +194,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     this.#begin()
   }
 
-  /** Waiting for more would gain nothing. */
+  /** Whether the batch should be written without waiting for more requests. */
   #isFull(): boolean {
     if (this.#isStopping || this.#waiters.length > 0 || this.#items.length >= this.#init.batchSize)
       return true

@@ -22,7 +22,7 @@ import { checkKnown, type LeftOutComponents, leftOutOf } from './namespace-conte
 const BACKUPS_MAX = 8
 /** A backup that nobody has read from for this long is abandoned. */
 export const BACKUP_IDLE_MS = 300_000
-/** The rest of the time is left for writes and the network. */
+/** Throttles backups, to leave time for writes and the network. */
 const BACKUP_PACE = { parts: 4, usingIsWork: false }
 
 export interface BackupsComponents {
@@ -58,9 +58,10 @@ export class Backups {
     if (options.local === true) await untilResumed(this.#components.consensus, limitsOf(options))
     else await this.#catchUp(options)
     if (options.mustExist === true) await checkKnown(this.#components, namespace)
-    const chunks = await this.#lend(() => {
-      if (format === 'sql') return this.#worked(namespace, options, async (copy) => copy.dump(options.tables))
-      if (vacuum) return this.#worked(namespace, options, vacuumed)
+    const chunks = await this.#openCounted(() => {
+      if (format === 'sql')
+        return this.#fromScratchCopy(namespace, options, async (copy) => copy.dump(options.tables))
+      if (vacuum) return this.#fromScratchCopy(namespace, options, vacuumed)
       return this.#image(namespace, format)
     })
     this.#components.counters.add('store', 'num_backups')
@@ -79,7 +80,7 @@ export class Backups {
   }
 
   /** Counts open backups, from before they are opened until they are released. */
-  async #lend(open: () => Promise<Opened>): Promise<LentChunks> {
+  async #openCounted(open: () => Promise<Opened>): Promise<LentChunks> {
     if (this.#open >= BACKUPS_MAX) {
       throw new DebrosError('BACKUP_BUSY', 'too many backups are being taken; try again later', {
         retryable: true,
@@ -114,8 +115,8 @@ export class Backups {
     }
   }
 
-  /** The result of work on a copy. The copy keeps its own thread until the result was read to the end. */
-  async #worked(
+  /** Runs `work` on a scratch copy, which keeps its thread until the result has been read to the end. */
+  async #fromScratchCopy(
     namespace: string,
     options: BackupOptions,
     work: (copy: SqlScratch) => Promise<AsyncIterable<Uint8Array>>,
@@ -153,7 +154,7 @@ interface LentChunksInit {
   /** Releases the source. Called once. */
   readonly release: () => void
   readonly idleMs: number
-  /** The error for reads after that. */
+  /** Creates the error for reads after the idle timeout. */
   readonly expired: () => Error
 }
 

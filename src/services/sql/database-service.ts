@@ -266,12 +266,12 @@ export class SqlService implements GuardedDatabase {
     return !(await this.#components.sql.classify(namespace, statements)).includes(false)
   }
 
-  /** For `Batches`. Counts the request, and throws as `request` rejects. */
+  /** For `Batches`. Counts the request, and throws the same errors as `request`. */
   authorizeBatch(inputs: readonly StatementInput[], options: SqlOptions): SqlCaller {
     const access = this.#authorize('request', options)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const caller = callerFor(access, options)
-    // Its statements are refused one by one, when they run.
+    // A restricted caller's statements are checked individually, when they run.
     if (caller !== undefined) checkRestricted(caller, [])
     const publicCaller = this.#components.identity.logins.publicCaller(options.principal, namespace)
     const mayWrite = access !== 'read-only'
@@ -325,14 +325,14 @@ export class SqlService implements GuardedDatabase {
       })
       const decided = await deciding.catch((cause: unknown) => {
         if (rest === writes || !(cause instanceof DebrosError)) throw cause
-        // Otherwise the client would take the writes of earlier entries for those of a clone.
+        // Otherwise the client would mistake the writes of earlier entries for a clone's.
         throw new DebrosError(cause.code, cause.message, {
           outcome: 'unknown',
           retryable: cause.retryable,
           cause,
         })
       })
-      // Costly writes end an entry early, and the log would carry the others again and again.
+      // Expensive writes end an entry early. Adapt the count, or the remaining writes would be logged repeatedly.
       count = Math.min(countMax, 2 * rest.writes.filter(({ number }) => number <= decided).length || 1)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
@@ -352,7 +352,7 @@ export class SqlService implements GuardedDatabase {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
     }
     const { namespace = DEFAULT_NAMESPACE } = options
-    // Not for a batch, whose requests were already accepted.
+    // Skipped for a batch, whose requests were already accepted.
     if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
     const prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
     const mayBeLarge = this.#checkWrite(prepared)
@@ -429,7 +429,7 @@ export class SqlService implements GuardedDatabase {
   /** For writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */
   authorizeWrite(options: CallOptions & SqlAccessOptions): void {
     if (this.#authorize('execute', options) === 'full') return
-    // Decided again, for the reason.
+    // Authorizes again, to throw an error with the reason.
     this.#authorize('execute', { ...options, allRows: true })
   }
 
@@ -547,8 +547,8 @@ export class SqlService implements GuardedDatabase {
     const caller = () => principalToWire(principal, featureLevel)
     const write = { request, logged, executionTimeoutMs, usesSession, messages }
     const sharer = this.#sharerOf(prepared)
-    const send = () => this.#proposer.write(write, { requestId, since, caller, kind, sharer }, limits)
-    // Before it is forwarded, because a leader of an older version would run its statements one by one.
+    const send = () => this.#proposer.submit(write, { requestId, since, caller, kind, sharer }, limits)
+    // Checked before forwarding, because an older leader would run the statements one by one.
     return logged && needsSessions(featureLevel, prepared)
       ? featureLevel.require(SESSION_LEVEL, limits).then(send)
       : send()
@@ -563,7 +563,7 @@ export class SqlService implements GuardedDatabase {
   }
 }
 
-/** A restricted caller cannot choose. Others may act for one. */
+/** A restricted caller always acts as itself. Unrestricted callers may act on behalf of a restricted one. */
 function callerFor(access: SqlAccess, { caller }: RowSecurityOptions): RowSecurityOptions['caller'] {
   return typeof access === 'string' ? caller : access
 }
@@ -576,7 +576,7 @@ function counted(
   return ownCounts ? { ...response, results: withOwnCounts(request.statements, response.results) } : response
 }
 
-/** The results that reads have in a write request. A transaction ends at its first error. */
+/** Converts read results to their form in a write request. A transaction ends at its first error. */
 function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlResult[] {
   const failed = isTransaction ? results.findIndex(({ kind }) => kind === 'error') : -1
   return (failed < 0 ? results : results.slice(0, failed + 1)).map((result) =>

@@ -65,7 +65,7 @@ export class LocalReads {
     return this.#components.consensus.config.learners.includes(this.#selfId) ? 'none' : 'weak'
   }
 
-  /** Waits until this node has applied again what it had applied before it stopped. */
+  /** Waits until this node has replayed everything that it had applied before its restart. */
   resumed(namespace: string, options: ReadOptions): Promise<void> {
     return untilResumed(this.#components.consensus, limitsOf(options), sqlScope(namespace))
   }
@@ -97,8 +97,8 @@ export class LocalReads {
   }
 
   /**
-   * The rows of the only statement, in parts, from this node's own copy. Any node has it as fresh as the leader, so
-   * nothing large has to be sent between nodes.
+   * Streams the statement's rows from the local database. Any node can be as fresh as the leader, so large results never
+   * travel between nodes.
    */
   async *stream(
     { request, executionTimeoutMs }: Reading,
@@ -157,7 +157,7 @@ export class LocalReads {
     const began = performance.now()
     const seed = randomUint32()
     const timeMs = Date.now()
-    // A read is not remembered, so each gets its own id, even if the caller chose one.
+    // Reads are not deduplicated, so each gets a fresh id, even if the caller chose one.
     const tag = { id: freshRequestId(), since, timeMs }
     const place = await commit({
       request: tag,
@@ -192,7 +192,7 @@ export class LocalReads {
 
   /** Ends when the caller gives up, so that it does not block a thread for others. */
   async #read(
-    { request, executionTimeoutMs, ...foretold }: Reading,
+    { request, executionTimeoutMs, ...timeAndSeed }: Reading,
     signal: AbortSignal | undefined,
   ): Promise<LocalResult> {
     const { batch, caller, namespace, statements, transaction, qualifyColumns = false } = request
@@ -204,7 +204,7 @@ export class LocalReads {
       qualifyColumns,
       signal,
       ...deadline,
-      ...foretold,
+      ...timeAndSeed,
       ...this.#timeLimits.ofRead(request),
     }
     const results = await this.counted(request, () =>

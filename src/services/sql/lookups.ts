@@ -1,4 +1,4 @@
-/** The main thread's part in the reads of I/O workers: it names a version that is fresh enough, and admits their callers. */
+/** The main thread's side of point reads on I/O workers: it picks a version that is fresh enough, and admits the callers. */
 
 import { ANONYMOUS, type Authorizer, type Principal, permits } from '../../api/access/index.ts'
 import {
@@ -25,9 +25,9 @@ import {
 } from '../../cluster/index.ts'
 import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
 
-/** A follower forwards weak reads, as rqlite does, until a thread has had this many. */
+/** A follower forwards weak reads, as rqlite does, until an I/O worker has more than this many. */
 const BUSY_READS = 32
-/** It also forwards them for this long after it has failed to catch up, because the leader can answer immediately. */
+/** After failing to catch up, a follower forwards weak reads for this long, because the leader can respond immediately. */
 const LAGGING_MS = 2_000
 
 interface LookupsComponents {
@@ -97,7 +97,7 @@ export class Lookups implements LookupService {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
-    // Even if it is readable: a follower then stops delaying entries, for longer than a permit lasts.
+    // Called even if already readable: it makes a follower apply entries without delay for longer than a permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
     else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
@@ -112,7 +112,7 @@ export class Lookups implements LookupService {
     if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
     if (!admitted.includes('trusted')) return { admitted }
-    // A namespace that takes turns in the log must not be slowed down for its own reads.
+    // A namespace with a fair share of the log must not be throttled because of its own reads.
     if (identity.tenants.sharerOf(ANONYMOUS, namespace, false) === undefined) admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
@@ -127,7 +127,7 @@ export class Lookups implements LookupService {
     const restricted = caller !== undefined && !('kind' in caller) && caller
     if (restricted && featureLevel.inForce < ROW_SECURITY_LEVEL) return undefined
     if (!allowsBudget(tenants.of(principal, namespace, restricted))) return undefined
-    // While other shares are active, untrusted callers are limited to theirs, which only the reader pool can do.
+    // Under contention, untrusted callers are limited to their fair share, which only the reader pool enforces.
     const holder = tenants.holderOf(principal, namespace, restricted)
     if (holder.isContended?.() === true) return undefined
     if (tenants.tryAdmit(principal, namespace, restricted) !== undefined) return undefined

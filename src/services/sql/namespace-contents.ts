@@ -1,4 +1,4 @@
-/** Finds out which data namespaces have, for backups: whether there is any, and which a SQL backup leaves out. */
+/** Inspects namespaces for backups: whether they have any data, and what a SQL backup omits. */
 
 import { DEFAULT_NAMESPACE, DebrosError, isNamespace, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
@@ -10,7 +10,7 @@ export interface Stores {
   readonly kv: Pick<KvMachine, 'list' | 'streams'>
 }
 
-/** Whether it has a database, keys or durable topics. */
+/** Whether the namespace has a database, keys or durable topics. */
 export async function hasData({ sql, kv }: Stores, namespace: string): Promise<boolean> {
   return (
     (await sql.stats()).namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0) ||
@@ -20,8 +20,8 @@ export async function hasData({ sql, kv }: Stores, namespace: string): Promise<b
 }
 
 /**
- * Throws `NAMESPACE_NOT_FOUND`, which names no other namespace, unless it has data, an API key or an owner. Namespaces
- * are created by their first write, so a misspelt name would look like an empty one.
+ * Throws `NAMESPACE_NOT_FOUND` unless the namespace has data, an API key or an owner. The error reveals no other names.
+ * Namespaces are created by their first write, so a misspelt name would look like an empty namespace.
  */
 export async function checkKnown(stores: Stores, namespace: string): Promise<void> {
   if (namespace === DEFAULT_NAMESPACE || (await hasData(stores, namespace))) return
@@ -35,7 +35,7 @@ export async function checkKnown(stores: Stores, namespace: string): Promise<voi
   throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${namespace}`)
 }
 
-/** More names are only counted: each wallet may have a namespace. */
+/** The most names to list. The rest are only counted, because each wallet may have a namespace. */
 const NAMES_MAX = 3
 
 export interface LeftOutComponents {
@@ -57,7 +57,7 @@ export async function leftOutOf(
   const { namespaces } = await sql.stats()
   const filled = namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes > 0 ? [name] : []))
   const others = filled.filter((name) => name !== namespace && isNamespace(name))
-  // The store cannot be read while it is repaired. Only one that was in use needs that.
+  // The store is unreadable during a repair. Assume that it has keys, because an unused store needs no repair.
   const hasKeys = await kv.hasKeys().catch(() => true)
   const hasAccess = filled.includes(SYSTEM_NAMESPACE) && (await hasAccessTables(sql))
   return [

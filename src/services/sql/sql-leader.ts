@@ -29,6 +29,7 @@ import {
   NEEDED,
   type Prepared,
   principalFromWire,
+  type RequestKind,
   type RequestName,
   responseFromWire,
   responseToWire,
@@ -38,7 +39,6 @@ import {
   type Turn,
   WORK_MS,
   type WriteHead,
-  type WriteKind,
 } from '../../cluster/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
 import {
@@ -79,7 +79,7 @@ interface SqlLeaderInit {
   readonly timeLimits: TimeLimits
 }
 
-export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
+export class SqlLeader implements RequestKind<LeaderRequest, DatabaseResponse> {
   readonly method = 'db/request'
   readonly decodeResult = responseFromWire
   readonly #components: SqlLeaderComponents
@@ -90,16 +90,16 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
     this.#init = init
   }
 
-  async propose(
-    proposal: LeaderRequest,
+  async runOnLeader(
+    submitted: LeaderRequest,
     { id, since }: RequestName,
     limits: Turn,
   ): Promise<DatabaseResponse> {
-    const { request, messages } = proposal
-    if (!proposal.logged || request.mode === 'query') return await this.#read(proposal, since, limits)
+    const { request, messages } = submitted
+    if (!submitted.logged || request.mode === 'query') return await this.#read(submitted, since, limits)
     const { consensus, featureLevel, sql, quotas, messages: outbox } = this.#components
     const { timeLimits, servedBy } = this.#init
-    if (needsSessions(featureLevel, proposal)) await featureLevel.require(SESSION_LEVEL, limits)
+    if (needsSessions(featureLevel, submitted)) await featureLevel.require(SESSION_LEVEL, limits)
     const timeMs = Date.now()
     const limited = timeLimits.ofWrite(request)
     const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)
@@ -201,7 +201,7 @@ export class SqlLeader implements WriteKind<LeaderRequest, DatabaseResponse> {
   }
 }
 
-/** Adds what decides about a request's limits. Each node derives that from the principal. */
+/** Adds the fields that select a request's limits. Each node derives them from the principal. */
 export function classified<Write extends Pick<Prepared, 'request' | 'principal'>>(
   { identity }: SqlLeaderComponents,
   write: Write,
@@ -228,7 +228,7 @@ function trialOf(request: SqlRequest, stepsMax = 0) {
   }
 }
 
-/** An entry applies only as many offline writes as its budget has shares for. */
+/** Each offline write needs a minimum share of the entry's budget, so the trial grows with their number. */
 function trialMsOf({ device }: SqlRequest): number {
   if (device === undefined || device.writes.length === 1) return WORK_MS.trial
   return Math.min(WORK_MS.full, (device.writes.length * SHARE_WORK_MIN) / stepsIn(1))

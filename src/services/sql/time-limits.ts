@@ -27,7 +27,7 @@ interface TimeLimitsComponents {
 }
 
 const SQLITE_TOOBIG = 18
-/** The text of a read may take this part of its time, because it is inspected on the main thread. */
+/** The fraction of a read's time limit allowed for analyzing its SQL, which happens on the main thread. */
 const READ_TEXT_SHARE = 0.1
 
 export class TimeLimits {
@@ -69,7 +69,7 @@ export class TimeLimits {
     }
   }
 
-  /** Adds to the errors of stopped statements which limit it was, unless it was the request's own. */
+  /** Names the exceeded limit in the errors of interrupted statements, unless the request set that limit itself. */
   explained(request: Target, results: readonly SqlResult[]): readonly SqlResult[] {
     if (!results.some(({ kind }) => kind === 'error')) return results
     const known = new Map<string, string>()
