@@ -21,14 +21,14 @@ export const FEED_LIMITS = Object.freeze({
   cursorIntervalMs: 30_000,
 })
 
-/** Limits for the remembered changes of a namespace's keys. All nodes use the leader's values. */
+/** Retention of a namespace's key history. All nodes use the leader's values. */
 export const KEY_HISTORY = Object.freeze({
   historyCount: 100_000,
   historyBytes: 64 * 1024 * 1024,
   historyAgeMs: 24 * 3_600_000,
-  /** How long the history is kept after a node with subscribers last asked for it. */
+  /** How long the history is kept after the last lease renewal. */
   leaseMs: 3_600_000,
-  /** How often a node with subscribers asks for it. */
+  /** How often a node with subscribers renews the lease. */
   renewMs: 1_200_000,
 })
 
@@ -40,18 +40,21 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   rereadingMax: 1_000,
   rowsMax: 10_000,
   resultBytesMax: 4 * 1024 * 1024,
-  /** The same for a restricted caller's rows if all their changes can be filtered. */
+  /** The row and byte limits for a restricted caller's rows if all their changes can be filtered. */
   ownRowsMax: 100_000,
   ownRowsBytesMax: 32 * 1024 * 1024,
   /** Values of a team rule's subquery for one caller. With more, the caller's rows are read again after changes. */
   setValuesMax: 10_000,
-  /** The same for a live query, which is cheaper to run again than a large set is to maintain. */
+  /** Like `setValuesMax`, for a live query, which is cheaper to run again than a large set is to maintain. */
   querySetValuesMax: 1_000,
-  /** The memory of one share for such values, for the results of live queries, and for the rows that filtered feeds keep to compare. */
+  /**
+   * The memory of one share for subquery values, for the results of live queries, and for the rows that filtered feeds
+   * keep to compare.
+   */
   feedMemoryBytesMax: 512 * 1024 * 1024,
   /** How long one run may take. */
   runMs: 5_000,
-  /** The same including its wait for a thread. After a migration, all live queries run at once. */
+  /** The time limit of a run, including its wait for a thread. After a migration, all live queries run concurrently. */
   queuedMs: 60_000,
   /** A query may run without pauses while one run takes no longer than this. */
   cheapMs: 10,
@@ -65,15 +68,15 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   pageRowsMax: 1_000,
 })
 
-/** For all feeds of this process. A share gets at most half. */
+/** The memory budget for all feeds of this process. One share gets at most half. */
 export const feedMemory = new FairSlots(2 * LIVE_QUERY_LIMITS.feedMemoryBytesMax)
 
-/** Limits for copies of tables on devices. */
+/** Limits for offline sync. */
 export const COPY_LIMITS = Object.freeze({
   copiedTablesMax: 100,
   /** Parts of each table whose digests are compared. */
   partsMax: PARTS_MAX,
-  /** Copies that are compared at a time. The others wait. */
+  /** Local replicas that are compared concurrently. The others wait. */
   comparingMax: 2,
   /** The read-ahead buffer for all slow sync clients together. */
   aheadBytesMax: 64 * 1024 * 1024,

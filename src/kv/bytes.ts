@@ -44,7 +44,7 @@ export function writeUint32(bytes: Uint8Array, value: number, at: number): void 
   bytes[at + 3] = value
 }
 
-/** There must be four bytes. */
+/** The caller must ensure that four bytes are available at `at`. */
 export function readUint32(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
 }

@@ -19,7 +19,7 @@ export class Damage extends Error {
   override name = 'Damage'
 }
 
-/** Writes that were not synced may be missing, also in the middle. */
+/** After an OS restart, any unsynced write may be missing, not only the last ones. */
 export class SystemRestarted extends Damage {
   constructor() {
     super('the system was restarted')
@@ -107,7 +107,7 @@ export function decodeStored(storedKey: Uint8Array, key: Uint8Array, record: Uin
   return entryOf(key, openStored(storedKey, record))
 }
 
-/** The same from the content of a record. */
+/** Like `decodeStored`, for content that is already verified. */
 export function entryOf(key: Uint8Array, content: Uint8Array): KvEntry {
   const valueAt = REVISION_BYTES + (expires(content) ? DEADLINE_BYTES : 0)
   const value = new Uint8Array(content.buffer, content.byteOffset + valueAt, content.byteLength - valueAt)

@@ -40,7 +40,7 @@ export type KvResult =
 /** The results that callers get. An invalid command is an error for them. */
 export type KvAnswer = Exclude<KvResult, { kind: 'invalid' }>
 
-/** Starts the history of a namespace's keys, or extends its life. See key-history.ts. */
+/** Starts the history of a namespace's keys, or renews its lease. See key-history.ts. */
 export interface KeysFollowed {
   readonly namespace: string
   /** How long the history is kept from then on, in log time. */
@@ -63,7 +63,7 @@ export interface KvApplyItem {
   readonly command: KvCommand | undefined
   /** A command for streams, in place of one for keys. Always has a stamp. */
   readonly streams?: StreamCommand
-  /** A third alternative. */
+  /** A lease on a key history, in place of `command` or `streams`. */
   readonly followed?: KeysFollowed
   /** Always with a stamp. A deletion starts a purge, see purge.ts. */
   readonly change?: NamespaceChange
@@ -122,8 +122,8 @@ export interface KvMachine {
   /** Whether any namespace of callers has keys. */
   hasKeys(): Promise<boolean>
   /**
-   * The sizes of the namespaces that are not empty. The map follows later writes, until a `restore`. The first call may
-   * have to read the whole database. `maySave`: no version from before feature level 5 will open it again.
+   * The sizes of the namespaces that are not empty. The map reflects later writes, until a `restore`. The first call
+   * may have to read the whole database. `maySave`: no version from before feature level 5 will open it again.
    */
   sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>>
   /** Log time. Undefined until the first key has had a TTL. */
@@ -150,10 +150,14 @@ export interface KvMachine {
    * Makes the present state durable, and resolves with its applied index when it is on disk. Call this between changes,
    * like `snapshot`; later calls can run immediately. After a crash of the whole system, or corruption, the machine
    * continues from the last such state. Only costs what has changed since then. Rejects with `KV_CHECKPOINT_FAILED` if
-   * that state remains, for example because the disk is full. In memory, nothing outlives the process.
+   * it fails, for example on a full disk; the previous checkpoint then remains. In memory, nothing outlives the
+   * process.
    */
   checkpoint(): Promise<number>
-  /** Rewrites the database's files without deleted keys and old values, while later calls run. Not its checkpoints. */
+  /**
+   * Rewrites the database's files without deleted keys and old values, while later calls run. Checkpoints are not
+   * rewritten.
+   */
   rewrite?(signal: AbortSignal): Promise<void>
   /** Reads the whole database slowly, while later calls run. */
   digest(): Promise<KvDigest>
@@ -169,7 +173,7 @@ export interface KvView {
   /** Includes every change of keys up to this index. Later entries may have been applied, but did not change any. */
   readonly appliedIndex: number
   readonly pages: AsyncIterable<readonly KvEntry[]>
-  /** Repeatable. */
+  /** Idempotent. */
   release(): void
 }
 
@@ -208,7 +212,7 @@ export type KvContent =
       StreamPage,
       'limits' | 'since' | 'first'
     >)
-  /** After its stream, oldest first. */
+  /** Records follow their stream, oldest first. */
   | {
       readonly kind: 'record'
       readonly stream: StreamName
@@ -243,7 +247,7 @@ export interface KvOrigin {
  */
 export interface StreamName {
   readonly namespace: string
-  /** Any text of up to 64 KiB, chosen by the user of the stream: the kind of its content, then what it belongs to. */
+  /** Any string of up to 64 KiB, chosen by the user of the stream: the kind of its content, then what it belongs to. */
   readonly name: string
 }
 
@@ -320,7 +324,7 @@ export interface KvStreams {
   has(stream: StreamName): boolean
   /** The names of a namespace's streams, in no order. */
   names(namespace: string): readonly string[]
-  /** The number of streams in all namespaces. With a prefix of their names, it has to look at each. */
+  /** The number of streams in all namespaces. Filtering by a name prefix scans all of them. */
   size(prefix?: string): number
   /** Undefined if the stream does not exist. */
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined>

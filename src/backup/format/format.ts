@@ -26,12 +26,12 @@ export interface BackupAbout {
   readonly version: number
   readonly cluster: {
     readonly id: string
-    /** The ids that it had before it was recovered. */
+    /** The cluster's ids before earlier recoveries. */
     readonly ancestors: readonly string[]
   }
-  /** The namespace that it is limited to. Undefined: it has the whole cluster. */
+  /** The only namespace in the backup. Undefined for a backup of the whole cluster. */
   readonly namespace?: string
-  /** Everything in it is as it was after this log entry. */
+  /** The backup holds the state as of this log index. */
   readonly index: number
   /** By the clock of the node that made it, milliseconds since the epoch. */
   readonly timeMs: number
@@ -88,7 +88,7 @@ export async function* asAsync<T>(items: AsyncIterable<T> | Iterable<T>): AsyncG
   yield* items
 }
 
-/** For libraries that take streams of the web. The types of browsers, which some packages bring along, lack `from`. */
+/** For libraries that take web streams. The DOM types, which some packages pull in, lack `ReadableStream.from`. */
 export function webStreamOf(chunks: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   return NodeStream.from(chunks) as unknown as ReadableStream<Uint8Array>
 }

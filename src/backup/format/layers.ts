@@ -15,10 +15,7 @@ const IDENTITY = /^AGE-SECRET-KEY-/
 /** Enough for every magic number that is checked. */
 const START_BYTES = 262
 
-/**
- * Slows down guessing. The secret of a cluster is 32 random bytes, which nobody guesses, so this only costs time at each
- * backup.
- */
+/** Kept low: a cluster secret is 32 random bytes and cannot be brute-forced, so more would only slow each backup. */
 export const SCRYPT_WORK_FACTOR = 12
 
 /** Who can open a backup: the owners of these public keys (`age1…`), or whoever knows the passphrase. */
@@ -57,7 +54,7 @@ export interface OpenedLayers {
 export async function openLayers(source: AsyncIterable<Uint8Array>, key?: string): Promise<OpenedLayers> {
   let begun = await peek(source)
   let isEncrypted = false
-  // Somebody may have compressed it again.
+  // Layers can be nested: the user may have compressed the encrypted file again.
   for (let layers = 0; layers < 4; layers++) {
     if (startsWith(begun.start, GZIP_START)) begun = await peek(unpacked(begun.chunks))
     else if (startsWith(begun.start, AGE_START)) {
@@ -139,7 +136,7 @@ async function peek(source: AsyncIterable<Uint8Array>) {
   return { start: Buffer.concat(first).subarray(0, START_BYTES), chunks }
 }
 
-/** Whether a file that begins like this, without its layers, is a full backup. */
+/** Whether these first bytes, after decryption and decompression, are those of a full backup. */
 export function isBackup(start: Uint8Array): boolean {
   const text = Buffer.from(start).toString('latin1')
   return text.startsWith('about.json\0') && text.startsWith('ustar', 257)

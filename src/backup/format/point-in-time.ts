@@ -11,8 +11,8 @@ const TIME =
   /^(?:(\d{4})-(\d\d?)-(\d\d?)(?:(?:T|\s+)(?=\d)|(?![\d:+-])))?(?:(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)?\s*(Z|UTC|GMT)?(?:([-+])([01]?\d)(?::?([0-5]\d))?)?(?: UTC)?$/i
 
 /**
- * Without a zone the time is local, and without a date it is of today in its zone. Undefined if the text is no time.
- * Throws `REQUEST_INVALID` for a local time that daylight saving time skips or repeats.
+ * Without a zone the time is local, and without a date it means today in its zone. Undefined if the string is not a
+ * time. Throws `REQUEST_INVALID` for a local time that daylight saving time skips or repeats.
  */
 export function parseTime(text: string, nowMs = Date.now()): number | undefined {
   if (new Date(text).toUTCString() === text) return Date.parse(text) || undefined

@@ -1,4 +1,4 @@
-/** Reads a full backup as a stream, and checks that it is whole. */
+/** Reads a full backup as a stream, and checks that it is complete. */
 import { createHash } from 'node:crypto'
 import { errorMessage } from '../../base/index.ts'
 import {
@@ -66,7 +66,7 @@ async function* checkedFiles(source: AsyncIterable<Uint8Array>): AsyncGenerator<
         isRead = true
       })()
       yield { name, bytes, chunks }
-      // The reader may not have wanted it.
+      // Drain a file that the caller skipped, so that it is still hashed.
       if (!isRead) for await (const _ of chunks);
       sums.push(`${hash.digest('hex')}  ${name}`)
     }

@@ -10,10 +10,10 @@ import {
   SUMS_NAME,
 } from './format.ts'
 
-/** A file of a list ends once it has this many bytes. */
+/** A list continues in a new file after this many bytes. */
 const LIST_FILE_BYTES = 1024 * 1024
 
-/** Fails if `files` does. What was read until then has no checksums, so it cannot be mistaken for a backup. */
+/** Fails if `files` does. The partial output has no checksums, so it cannot be mistaken for a backup. */
 export async function* writeBackup(
   about: BackupAbout,
   files: AsyncIterable<BackupFile>,

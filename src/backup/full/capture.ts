@@ -32,7 +32,7 @@ export async function capture(
   { stateMachine, sql, kv, access }: CaptureComponents,
   namespace: string | undefined,
 ): Promise<Captured> {
-  // The first read of a database starts a thread. Entries should not wait for that.
+  // The first read of a database starts a thread, so do it before applying is paused.
   await access.read(namespace)
   return await stateMachine.withApplyPaused(async (index) => {
     const databases: CapturedDatabase[] = []
@@ -74,7 +74,7 @@ async function* filesOf(
 ): AsyncGenerator<BackupFile> {
   yield* listFiles(rows.map(accessLine))
   for (const { namespace, bytes, snapshot } of databases) {
-    // It can be opened where the reader may not create files next to it.
+    // Without WAL mode, the file can be opened in a read-only directory.
     yield { name: `sql/${namespace}.sqlite`, bytes, chunks: withJournalMode(snapshot.chunks(), 'delete') }
   }
   yield* listFiles(linesOf(keys, isWanted))

@@ -32,10 +32,10 @@ import { type CaptureComponents, capture } from './capture.ts'
 import { planRestore, type RestorePlan } from './plan.ts'
 import { Restoration, type RestorationComponents } from './restoration.ts'
 
-/** The rest of the time is left for writes and the network. */
+/** Throttles the backup, to leave time for writes and the network. */
 const PACE = { parts: 4, usingIsWork: false }
 
-/** Each pins a state. There is room for two, so that a scheduled backup never makes an operator's fail. */
+/** Each backup pins a snapshot. Two are allowed, so that a scheduled backup never makes a manual one fail. */
 const BACKUPS_MAX = 2
 
 /** The most namespaces that an error message lists. */
@@ -62,7 +62,7 @@ export interface ClusterBackupsInit {
 export class ClusterBackups {
   readonly #components: ClusterBackupsComponents
   readonly #init: ClusterBackupsInit
-  #taking = 0
+  #activeBackups = 0
   #isRestoring = false
 
   constructor(components: ClusterBackupsComponents, init: ClusterBackupsInit) {
@@ -73,8 +73,8 @@ export class ClusterBackups {
   /** See {@link ClusterService.backup}. */
   async backup(options: CallOptions = {}): Promise<ClusterBackup> {
     const namespace = options.namespace === undefined ? undefined : checkNamespace(options.namespace)
-    if (this.#taking >= BACKUPS_MAX) throw busy('too many backups of the cluster are being taken')
-    this.#taking++
+    if (this.#activeBackups >= BACKUPS_MAX) throw busy('too many backups of the cluster are being taken')
+    this.#activeBackups++
     try {
       await this.#catchUp(options)
       if (namespace !== undefined) await checkKnown(this.#components, namespace)
@@ -94,7 +94,7 @@ export class ClusterBackups {
       }
       const chunks = new LentChunks(paced(writeBackup(about, files), PACE), {
         release: () => {
-          this.#taking--
+          this.#activeBackups--
           release()
         },
         idleMs: BACKUP_IDLE_MS,
@@ -102,7 +102,7 @@ export class ClusterBackups {
       })
       return { servedBy: this.#init.servedBy(), index, chunks }
     } catch (error) {
-      this.#taking--
+      this.#activeBackups--
       throw error
     }
   }
@@ -159,7 +159,10 @@ export class ClusterBackups {
     } catch (error) {
       if (!restoration.isBegun) throw error
       const done = [...new Set(restoration.done)]
-      logger.error({ ...from, done, error: errorMessage(error) }, 'a restore was interrupted')
+      logger.error(
+        { ...from, done, error: errorMessage(error) },
+        'restore interrupted, so the data may be incomplete; restore the same backup again with --replace',
+      )
       throw interrupted(done, error)
     }
     const { keys, messages, access } = restoration

@@ -11,14 +11,14 @@ import { asAsync, bytesFromJson, invalidBackup, linesIn, type OpenedBackup, part
 export interface RestorePlan {
   /** Whether the backup has a database for each of its namespaces. */
   readonly namespaces: ReadonlyMap<string, { hasSql: boolean; hasKeys: boolean }>
-  /** Only those of the wanted namespace, if there is one. */
+  /** If a single namespace is restored, only its rows. */
   readonly access: readonly AccessRow[]
   readonly hasDeployments: boolean
 }
 
 export type Put = Extract<KvOperation, { kind: 'put' }>
 
-/** `namespace`: the only one that is wanted. Throws `BACKUP_FILE_INVALID`, or as {@link DatabaseService.examine} does. */
+/** `namespace`: restore only this one. Throws `BACKUP_FILE_INVALID`, or as {@link DatabaseService.examine} does. */
 export async function planRestore(
   { files }: OpenedBackup,
   database: Pick<DatabaseService, 'examine'>,
@@ -62,7 +62,7 @@ export async function planRestore(
       for await (const line of linesIn(file)) {
         const put = putOf(line)
         checkKvCommand({ namespace, operations: [put] })
-        // They are compared with existing keys in this order.
+        // The restore merges these keys with the existing ones, which requires sorted input.
         if (last !== undefined && Buffer.compare(last, put.key) >= 0)
           throw invalidBackup(`${file.name} is not in order`)
         last = put.key
@@ -130,8 +130,8 @@ function sqlValueOf(value: unknown): SqlValue {
 }
 
 /**
- * Runs the check that a load runs, without a node. Rejects with `SQL_IMAGE_INVALID`. `directory`: for a copy of a large
- * file.
+ * Validates a database file as an import does, without a node. Rejects with `SQL_IMAGE_INVALID`. `directory`: for a
+ * copy of a large file.
  */
 export async function checkDatabaseFile(chunks: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
   await using copy = createSqlScratch({ directory })

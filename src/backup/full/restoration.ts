@@ -22,8 +22,8 @@ import {
 /** Long enough for an election. */
 const WRITE_TIMEOUT_MS = 60_000
 /** Limits of one batch of messages. */
-const MESSAGES_AT_ONCE = 500
-const MESSAGE_BYTES_AT_ONCE = 640 * 1024
+const BATCH_MESSAGES = 500
+const BATCH_MESSAGE_BYTES = 640 * 1024
 
 export interface RestorationComponents {
   readonly database: Pick<DatabaseService, 'load'>
@@ -57,7 +57,7 @@ export class Restoration {
     this.#limits = { timeoutMs: WRITE_TIMEOUT_MS, signal }
   }
 
-  /** `namespace`: the only one that is wanted. */
+  /** `namespace`: restore only this one. */
   async run({ about, files }: OpenedBackup, namespace: string | undefined): Promise<void> {
     // First, so that nobody can claim a namespace that already has its data.
     await this.#restoreAccess(about.cluster, namespace ?? about.namespace)
@@ -106,7 +106,7 @@ export class Restoration {
     this.done.push('API keys and rights')
   }
 
-  /** Removes what the backup does not have of these namespaces. */
+  /** In the restored namespaces, deletes the data that the backup will not overwrite. */
   async #clear(): Promise<void> {
     const { sql, storage, kept } = this.#components
     this.isBegun = true
@@ -165,7 +165,7 @@ export class Restoration {
       }
       const origin = origins.get(line.topic)
       if (origin !== undefined) origins.set(line.topic, { ...origin, messages: origin.messages + 1 })
-      if (count === MESSAGES_AT_ONCE || bytes + line.data.length > MESSAGE_BYTES_AT_ONCE) await write()
+      if (count === BATCH_MESSAGES || bytes + line.data.length > BATCH_MESSAGE_BYTES) await write()
       const last = groups.at(-1)
       if (last?.[0]?.publishedMs === line.publishedMs) last.push(line)
       else groups.push([line])
@@ -189,7 +189,7 @@ interface Group {
   readonly kind: 'sql' | 'keys' | 'topics'
   readonly namespace: string
   readonly file: BackupFile
-  /** All files of the same list that come together, with this one. */
+  /** The consecutive files of the same list, starting with `file`. */
   readonly rest: AsyncIterable<BackupFile>
 }
 
@@ -245,8 +245,8 @@ const BATCH_OPERATIONS = 1_000
 const BATCH_BYTES = 640 * 1024
 
 /**
- * Gives a namespace exactly the keys of a backup. Both are sorted, so at most a page of keys is in memory. A key that is
- * in both is never absent.
+ * Replaces a namespace's keys with those of a backup. Both are sorted, so at most a page of keys is in memory. A key
+ * that is in both is never absent.
  */
 async function replaceKeys(
   storage: Pick<StorageService, 'list' | 'batch'>,

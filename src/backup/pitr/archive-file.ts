@@ -20,7 +20,7 @@ const TOO_LARGE =
 /** For contents that nobody else may read. */
 export const SECRET_MODE = 0o600
 
-/** Consecutive entries. */
+/** A file of consecutive log entries. */
 export interface ArchiveLogFile {
   readonly kind: 'log'
   readonly name: string
@@ -141,7 +141,7 @@ function headerIn(line: Buffer): FrameHeader | undefined {
   }
 }
 
-/** Undefined if there is no end of the line. */
+/** Undefined if no line feed is found. */
 async function readLine(file: FileHandle, at: number): Promise<Buffer | undefined> {
   let read = Buffer.alloc(0)
   for (let reads = 0; reads < HEADER_READS_MAX; reads++) {

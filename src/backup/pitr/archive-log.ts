@@ -37,7 +37,7 @@ const SMALL_FRAME_BYTES = 64 * 1024
 export class ArchiveLog {
   readonly #directory: string
   readonly #about: ArchiveAbout
-  /** By index. */
+  /** Sorted by log index. */
   files: readonly ArchiveLogFile[] = []
   #open: { readonly file: ArchiveLogFile; readonly handle: FileHandle } | undefined
 
@@ -50,7 +50,7 @@ export class ArchiveLog {
     return this.files.at(-1)
   }
 
-  /** Entries in order. If some are missing before them, a new file begins. One call at a time. */
+  /** Appends entries, which must be in order. A gap starts a new file. One call at a time. */
   async append(entries: readonly Entry[]): Promise<void> {
     for (const group of groupsOf(entries)) {
       const { header, bytes } = await encodeEntries(group)
@@ -106,7 +106,7 @@ export class ArchiveLog {
     this.files = this.files.map((one) => (one === file ? packed : one))
   }
 
-  /** Everything appended survives a power failure. */
+  /** Makes all appended entries durable. */
   async sync(): Promise<void> {
     await this.#open?.handle.datasync()
   }
@@ -200,7 +200,7 @@ export async function* entriesIn(
   }
 }
 
-/** The first two fields of a command, in which most have their time. */
+/** Protobuf tags of a command's first two fields. Most commands have their timestamp in the second. */
 const REQUEST_ID = 0x0a
 const TIME_MS = 0x10
 

@@ -56,9 +56,9 @@ export class NodeArchiveService implements ArchiveService {
 
   async excerpt(index: number, options: CallOptions = {}): Promise<ArchiveExcerpt> {
     await this.#catchUp(options)
-    const lent = await this.#components.archive.openThrough(index)
-    if (lent === undefined) throw this.#missing(`log entry ${index}`)
-    const { bytes, chunks, close } = lent
+    const opened = await this.#components.archive.openThrough(index)
+    if (opened === undefined) throw this.#missing(`log entry ${index}`)
+    const { bytes, chunks, close } = opened
     const lentChunks = new LentChunks(chunks, {
       release: () => void close(),
       idleMs: BACKUP_IDLE_MS,
@@ -78,7 +78,7 @@ export class NodeArchiveService implements ArchiveService {
     }
   }
 
-  /** Starts when a restore reads it. A node runs one restore at a time, so the directory can be fixed. */
+  /** Lazy: starts when the restore reads from it. A node runs one restore at a time, so a fixed directory is safe. */
   async *#backupAt(index: number, namespace: string, options: CallOptions): AsyncGenerator<Buffer, void> {
     const directory = join(this.#init.stagingDirectory, 'replay')
     await rm(directory, { recursive: true, force: true })

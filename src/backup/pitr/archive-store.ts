@@ -38,7 +38,7 @@ import { findRestorePoint } from './restore-points.ts'
 /** The size of each frame of a base snapshot. */
 const STATE_FRAME_BYTES = 1024 * 1024
 const READ_BYTES = 256 * 1024
-/** The rest of the time is left for everything else. */
+/** Throttles the writing of a base snapshot, to leave time for other work. */
 const BASE_PACE = { parts: 8, usingIsWork: false }
 
 /** The complete state of a node after one log entry: the content of a base snapshot. */
@@ -52,7 +52,7 @@ export interface FullState {
 export interface ArchiveStoreInit {
   readonly directory: string
   readonly about: ArchiveAbout
-  /** Changes no file, and accepts those of any cluster. */
+  /** Never modify files, and accept files from any cluster. */
   readonly isReadOnly?: boolean
   /** Called after a corrupt file was dropped or shortened. */
   readonly onCorrupt?: (name: string, error: unknown) => void
@@ -65,7 +65,7 @@ export interface OpenFiles {
   readonly bytes: number
   /** To be read once. Closes the files at its end. It ends early at a corrupt frame, which is then dropped. */
   readonly chunks: AsyncIterable<Uint8Array>
-  /** For callers who do not read them. */
+  /** Closes the files if `chunks` is never read. */
   readonly close: () => Promise<void>
 }
 
@@ -75,7 +75,7 @@ export class ArchiveStore {
   #bases: readonly BaseFile[] = []
   /** Entries up to this index existed, even if the log here ends earlier. */
   lostThrough = 0
-  /** How often it turned out to hold another history, and began anew. */
+  /** How many times the archive was emptied because it conflicted with the node's log. */
   resets = 0
 
   private constructor(init: ArchiveStoreInit) {
@@ -116,7 +116,7 @@ export class ArchiveStore {
     return totalBytes(this.files)
   }
 
-  /** Skips entries that it already has, or that repeat, as after a restart. There may be gaps before the others. */
+  /** Skips duplicates and entries that are already archived, as after a restart. New entries may follow a gap. */
   async append(entries: readonly Entry[]): Promise<void> {
     assert(this.#init.isReadOnly !== true, 'a read-only archive gets no entries')
     const last = this.#log.last?.to ?? 0
@@ -135,7 +135,9 @@ export class ArchiveStore {
     await this.#log.append(added)
   }
 
-  /** Somebody has put another log into the data directory. Its terms may be the same. */
+  /**
+   * Whether the archive has a different entry at this index, because the Raft log was replaced. Terms alone may match.
+   */
   async #contradicts({ index, term, data }: Entry): Promise<boolean> {
     const [frame] = (await this.framesAfter(index - 1, 1)) ?? []
     const stored = frame && (await entriesOf(frame)).find((entry) => entry.index === index)
@@ -167,7 +169,7 @@ export class ArchiveStore {
     await this.#remove(outdated(this.files, limits))
   }
 
-  /** Deletes all that is from up to this index. If a base snapshot must be taken first, returns its lowest index. */
+  /** Deletes all data up to this index. If a base snapshot is needed first, returns the lowest index it may have. */
   async erase(index: number): Promise<number | undefined> {
     await this.#log.close()
     const { files, base, isReady } = erasable(this.files, index)
@@ -214,7 +216,7 @@ export class ArchiveStore {
     onCorrupt?.(file.name, error)
   }
 
-  /** For a node whose state was wrong: its bases may be, too. */
+  /** Call this if the node's state has diverged, because its base snapshots may be wrong, too. */
   async dropBases(): Promise<void> {
     await this.#remove(this.#bases)
   }
@@ -238,7 +240,7 @@ export class ArchiveStore {
     }
   }
 
-  /** Undefined if that index cannot be reached from here. */
+  /** Undefined if the archive cannot rebuild the state at this index. */
   async openThrough(index: number): Promise<OpenFiles | undefined> {
     const snapshot = baseSnapshotFor(this.files, index)
     if (snapshot === undefined) return undefined
@@ -333,7 +335,7 @@ export class ArchiveStore {
   }
 }
 
-/** A killed process may have left them unsynced, and a log's content is not checked again once a newer one exists. */
+/** Syncs what a killed process may have left unsynced: opening the archive only verifies the newest log file. */
 async function syncInherited(directory: string, lastLog: ArchiveLogFile | undefined): Promise<void> {
   await using file = lastLog && (await open(join(directory, lastLog.name), 'r+'))
   await file?.datasync()

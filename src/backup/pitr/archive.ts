@@ -14,18 +14,20 @@ import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts
 import { type ArchiveFiles, bytesSinceSnapshot, lastIndexIn, spansOf } from './base-snapshots.ts'
 import { type ArchiveAbout, archiveAbout } from './frames.ts'
 
-/** Entries are written after this time, or once they have so many bytes. */
+/** Entries are written after this time, or once they have this many bytes. */
 const WRITE_DELAY_MS = 2_000
 const WRITE_BYTES = 2 * 1024 * 1024
 /** If the disk falls this far behind, the waiting entries are dropped. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
-/** A base snapshot is due when the log after the last one is larger than that one, and than this. */
+/** A base snapshot is due when the log since the last one exceeds both that snapshot's size and this minimum. */
 const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
-/** After a failure, and twice as long after each further one: an attempt may write gigabytes before it finds no room. */
+/**
+ * Backoff after a failed base snapshot. It is long, because an attempt may write gigabytes before it runs out of space.
+ */
 const BASE_BACKOFF = { delayMs: 10 * 60_000, delayMaxMs: 24 * 3_600_000, jitter: false }
-/** How often to compare the archive with the disk. */
+/** How often to recompute the size limit from the free disk space. */
 const LIMIT_MS = 1_000
-/** How long a corrupt file counts as a problem. The gap that it leaves stays in the spans. */
+/** How long the status reports a corrupt file. The resulting gap stays visible in `spans`. */
 const CORRUPTION_SHOWN_MS = 24 * 3_600_000
 /** How often to look for expired files, at most. */
 const UPKEEP_MS = 60_000
@@ -63,10 +65,10 @@ export class Archive {
   #turn: Promise<unknown> = Promise.resolve()
   #store: ArchiveStore | undefined
   readonly #lifetime = new AbortController()
-  #basing: Promise<void> | undefined
+  #baseInProgress: Promise<void> | undefined
   #noBaseBeforeMs = 0
   /** Counts the calls of {@link distrustBases}. */
-  #distrusted = 0
+  #distrustCount = 0
   #awaitsRepair = false
   #isDiverged = () => false
   readonly #baseBackoff = new Backoff(BASE_BACKOFF)
@@ -107,10 +109,10 @@ export class Archive {
     void this.upkeep()
   }
 
-  /** Files expire, and base snapshots become due, also while nothing is written. Never rejects. */
+  /** Expires files and takes due base snapshots, even while there are no writes. Never rejects. */
   async upkeep(): Promise<void> {
     if (this.#lifetime.signal.aborted) return
-    await this.#caughtUp(async (store) => {
+    await this.#afterFlush(async (store) => {
       await this.#reclaimSpace(store)
       this.#considerBase(store)
     }).catch((error: unknown) => this.#failed(error))
@@ -118,18 +120,18 @@ export class Archive {
 
   /** Takes a base snapshot unless there is one at this index or later. `status` says why if that fails. */
   async renew(index: number): Promise<void> {
-    await this.#caughtUp(async (store) => this.#considerBase(store, index))
-    await this.#basing
+    await this.#afterFlush(async (store) => this.#considerBase(store, index))
+    await this.#baseInProgress
   }
 
   /** Drops all restore points before this index, which must be applied. */
   async erase(index: number): Promise<void> {
-    const base = await this.#caughtUp((store) => store.erase(index))
+    const base = await this.#afterFlush((store) => store.erase(index))
     if (base === undefined) return
-    await this.#basing
+    await this.#baseInProgress
     await this.renew(base)
     if ((await this.#inTurn((store) => store.erase(index))) === undefined) return
-    throw new Error(`there is no new base snapshot: ${this.#noBase ?? 'erase again later'}`)
+    throw new Error(`there is no new base snapshot: ${this.#noBaseReason ?? 'erase again later'}`)
   }
 
   #write(): void {
@@ -155,7 +157,7 @@ export class Archive {
     this.#considerBase(store)
   }
 
-  /** All entries applied so far survive a power failure, unless the disk fails. */
+  /** Makes all entries applied so far durable. A disk error is logged, not thrown. */
   async sync(): Promise<void> {
     this.#write()
     await this.#inTurn((store) => store.sync()).catch((error: unknown) => this.#failed(error))
@@ -180,14 +182,14 @@ export class Archive {
     if (this.#problem === undefined)
       this.#components.logger.warn(
         { error: problem },
-        'the archive has a gap: this node has no restore points in that period',
+        'updating the PITR archive failed, so this node may have a gap in its restore points; check the disk',
       )
     this.#problem = problem
   }
 
   #corrupted(name: string, error: unknown): void {
     const problem = `the file ${name} was corrupt, so some restore points may only be on other nodes`
-    this.#components.logger.error({ error: errorMessage(error) }, `in the archive, ${problem}`)
+    this.#components.logger.error({ error: errorMessage(error) }, `PITR archive: ${problem}`)
     this.#corruption = { problem, untilMs: this.#now() + CORRUPTION_SHOWN_MS }
     if (this.#store !== undefined) this.#considerBase(this.#store)
   }
@@ -196,17 +198,17 @@ export class Archive {
   async scrub(signal: AbortSignal): Promise<void> {
     const all = ({ files: { bases, logs } }: ArchiveStore) => [...bases, ...logs]
     for (const { name } of await this.#inTurn(async (store) => all(store))) {
-      const lent = await this.#inTurn((store) =>
+      const opened = await this.#inTurn((store) =>
         store.openFiles(all(store).filter((file) => file.name === name)),
       )
-      for await (const _ of paced(lent.chunks, SCRUB_PACE)) if (signal.aborted) return
+      for await (const _ of paced(opened.chunks, SCRUB_PACE)) if (signal.aborted) return
     }
   }
 
   /** Call this when the node's state turns out to be wrong. No base snapshot is taken until it is {@link restored}. */
   distrustBases(): void {
     this.#awaitsRepair = true
-    this.#distrusted++
+    this.#distrustCount++
     this.#inTurn((store) => store.dropBases()).catch((error: unknown) => this.#failed(error))
   }
 
@@ -215,7 +217,7 @@ export class Archive {
   }
 
   /** Why there is no new base snapshot. */
-  get #noBase(): string | undefined {
+  get #noBaseReason(): string | undefined {
     return this.#isStateWrong
       ? "it takes no base snapshots until this node's data is repaired"
       : this.#baseProblem
@@ -233,10 +235,10 @@ export class Archive {
     const limits = { sinceMs: this.#now() - keepMs, bytesMax: this.#limit.bytes }
     await store.prune(limits)
     // Usually, the next base snapshot makes room.
-    if (this.#noBase !== undefined && this.#basing === undefined) await store.enforce(limits)
+    if (this.#noBaseReason !== undefined && this.#baseInProgress === undefined) await store.enforce(limits)
   }
 
-  /** It leaves at least as much free as it takes, so that the log always has room. */
+  /** The archive leaves at least as much disk space free as it uses, so that the Raft log always has room. */
   async #bytesMax(store: ArchiveStore): Promise<number> {
     const { totalBytes, availableBytes } = await diskSpaceOf(this.#init.directory)
     const share = (totalBytes * this.#init.diskPercent) / 100
@@ -249,13 +251,13 @@ export class Archive {
     if (
       take === undefined ||
       this.#isStateWrong ||
-      this.#basing !== undefined ||
+      this.#baseInProgress !== undefined ||
       this.#lifetime.signal.aborted ||
       this.#now() < this.#noBaseBeforeMs
     )
       return
     const { bytes, snapshot } = bytesSinceSnapshot(store.files)
-    // An unchanged state keeps its time, so that what precedes it expires.
+    // Do not snapshot an unchanged state again: a newer timestamp would keep older files from expiring.
     if (
       snapshot !== undefined &&
       snapshot.index >= Math.max(lastIndexIn(store.files), wanted, store.lostThrough)
@@ -267,7 +269,7 @@ export class Archive {
     const isCut = (snapshot?.through ?? 0) < store.lostThrough
     const isLong = bytes > Math.max(BASE_AFTER_BYTES_MIN, snapshot?.base?.bytes ?? 0)
     if (!isWanted && !isOld && !isTooLarge && !isLong && !isCut) return
-    this.#basing = this.#makeBase(store, take)
+    this.#baseInProgress = this.#makeBase(store, take)
       .then(() => {
         this.#baseBackoff.reset()
         this.#baseProblem = undefined
@@ -276,26 +278,29 @@ export class Archive {
         if (this.#lifetime.signal.aborted) return
         this.#noBaseBeforeMs = this.#now() + this.#baseBackoff.next()
         this.#baseProblem = errorMessage(error)
-        this.#components.logger.warn({ error: this.#baseProblem }, 'the archive has no new state')
+        this.#components.logger.warn(
+          { error: this.#baseProblem },
+          'the base snapshot for the PITR archive failed; retrying with backoff',
+        )
       })
       .finally(() => {
-        this.#basing = undefined
+        this.#baseInProgress = undefined
       })
   }
 
   async #makeBase(store: ArchiveStore, take: () => Promise<FullState>): Promise<void> {
-    assert(this.#basing === undefined, 'the archive takes one base snapshot at a time')
-    const distrusted = this.#distrusted
+    assert(this.#baseInProgress === undefined, 'the archive takes one base snapshot at a time')
+    const distrusted = this.#distrustCount
     const state = await take()
     try {
       const { availableBytes } = await diskSpaceOf(this.#init.directory)
-      // The old one and the new one are there at the same time.
+      // The old and the new snapshot must fit at the same time.
       const bytesMax = Math.min(this.#limit?.bytes ?? Infinity, availableBytes) / 2
       const { signal } = this.#lifetime
       const base = await store.writeBase(state, { timeMs: this.#now(), bytesMax, signal })
       await this.#inTurn(async () => {
         await store.addBase(base)
-        if (distrusted !== this.#distrusted) await store.dropBases()
+        if (distrusted !== this.#distrustCount) await store.dropBases()
         await this.#reclaimSpace(store)
       })
     } finally {
@@ -304,31 +309,31 @@ export class Archive {
   }
 
   /** Runs after all applied entries have been written. */
-  async #caughtUp<T>(run: (store: ArchiveStore) => Promise<T>): Promise<T> {
+  async #afterFlush<T>(run: (store: ArchiveStore) => Promise<T>): Promise<T> {
     this.#write()
     return await this.#inTurn(run)
   }
 
   /** The last restore point at or before this time. Undefined if the archive begins later. */
   async restorePointAt(atMs: number): Promise<FoundMoment | undefined> {
-    return await this.#caughtUp((store) => store.findRestorePoint(atMs))
+    return await this.#afterFlush((store) => store.findRestorePoint(atMs))
   }
 
   /** The files that rebuild the state after this log entry. Undefined if they are not here. */
   async openThrough(index: number): Promise<OpenFiles | undefined> {
-    return await this.#caughtUp((store) => store.openThrough(index))
+    return await this.#afterFlush((store) => store.openThrough(index))
   }
 
   /** For the off-site archive, see {@link ArchiveStore}. */
   async framesAfter(index: number, bytesMax: number): ReturnType<ArchiveStore['framesAfter']> {
-    return await this.#caughtUp((store) => store.framesAfter(index, bytesMax))
+    return await this.#afterFlush((store) => store.framesAfter(index, bytesMax))
   }
 
-  /** Includes everything applied. `resets` changes when what it held turns out to be wrong. */
+  /** The files, including all applied entries. `resets` increases whenever earlier contents turn out to be wrong. */
   async contents(): Promise<ArchiveFiles & { readonly resets: number }> {
-    return await this.#caughtUp(async ({ files, resets }) => ({
+    return await this.#afterFlush(async ({ files, resets }) => ({
       ...files,
-      resets: resets + this.#distrusted,
+      resets: resets + this.#distrustCount,
     }))
   }
 
@@ -344,7 +349,7 @@ export class Archive {
       bytes: this.#store?.bytes ?? 0,
       bytesMax: this.#limit?.bytes,
       behindMs: sinceMs === undefined ? 0 : Math.max(0, this.#now() - sinceMs),
-      problem: this.#problem ?? this.#noBase ?? (this.#now() < untilMs ? corruption : undefined),
+      problem: this.#problem ?? this.#noBaseReason ?? (this.#now() < untilMs ? corruption : undefined),
     }
   }
 
@@ -355,7 +360,7 @@ export class Archive {
     this.#lifetime.abort()
     clearTimeout(this.#timer)
     clearInterval(this.#upkeep)
-    await this.#basing
+    await this.#baseInProgress
     await this.#turn
     await this.#store?.close()
   }

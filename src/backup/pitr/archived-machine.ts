@@ -40,8 +40,8 @@ export function archivedMachine(
 }
 
 /**
- * The last process may not have archived all that it had applied. Entries before the snapshot are not applied again, and
- * later ones are not either if the state turns out to be corrupt, which is when the archive is needed.
+ * Archives entries that the previous process applied but may not have archived. Replay does not cover them: it starts
+ * after the snapshot, and does not happen at all if the state is corrupt, which is when the archive is needed.
  */
 export function archiveStored(
   archive: Pick<Archive, 'applied'>,
@@ -64,7 +64,7 @@ interface FullStateComponents {
 export async function fullState({ stateMachine, sql, kv }: FullStateComponents): Promise<FullState> {
   return await stateMachine.withApplyPaused(async (index) => {
     const [databases, keys] = await Promise.all([sql.snapshot(), kv.snapshot()])
-    // Entries that are not for the store do not always reach it.
+    // The key-value store's applied index can lag, because unrelated entries may bypass it.
     const about = stateMachine.about(Math.max(index, keys.appliedIndex))
     const chunks = async function* () {
       yield* aboutFrame(about)

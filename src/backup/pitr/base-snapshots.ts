@@ -7,7 +7,7 @@ import type { ArchiveFile, ArchiveLogFile, BaseFile } from './archive-file.ts'
 
 export interface BaseSnapshot {
   readonly index: number
-  /** When it was the newest state. Undefined if no entry has a time yet. */
+  /** A time at which this was the current state. Undefined if no entry has a timestamp yet. */
   readonly timeMs: number | undefined
   /** Undefined for the empty state. */
   readonly base: BaseFile | undefined
@@ -16,7 +16,7 @@ export interface BaseSnapshot {
 }
 
 export interface ArchiveFiles {
-  /** Both by index. */
+  /** Both lists are sorted by log index. */
   readonly bases: readonly BaseFile[]
   readonly logs: readonly ArchiveLogFile[]
 }
@@ -52,7 +52,7 @@ function reachable(logs: readonly ArchiveLogFile[], index: number): number {
 }
 
 /**
- * The nearest one before the index, so that the log shows how its state came about; or, if there is none, the one at the
+ * The latest base snapshot before the index, so that the replay includes that entry; failing that, the one at the
  * index. Undefined if the index cannot be reached.
  */
 export function baseSnapshotFor(files: ArchiveFiles, index: number): BaseSnapshot | undefined {
@@ -118,8 +118,8 @@ export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): 
 }
 
 /**
- * The files with data from up to this index. `base`: deleting them keeps the newest restore points if there is a base
- * snapshot at this index or later, and then `isReady`.
+ * The files with data up to this index. Deleting them preserves the newest restore points only if there is a base
+ * snapshot at `base` or later; `isReady` says whether there is.
  */
 export function erasable({ bases, logs }: ArchiveFiles, index: number) {
   const oldLogs = logs.filter(({ from }) => from <= index)
@@ -128,7 +128,7 @@ export function erasable({ bases, logs }: ArchiveFiles, index: number) {
   return { files, base, isReady: (bases.at(-1)?.index ?? 0) >= base }
 }
 
-/** How many bytes of entries follow the last snapshot. Infinite if there is none, or if it does not lead to the end. */
+/** How many bytes of entries follow the last snapshot. Infinite if there is none, or if a gap follows it. */
 export function bytesSinceSnapshot(files: ArchiveFiles): {
   readonly bytes: number
   readonly snapshot?: BaseSnapshot

@@ -21,12 +21,12 @@ import { lastIndexIn } from './base-snapshots.ts'
 import { damaged } from './frames.ts'
 
 const CATALOG_NAME = 'catalog.json'
-const DELETES_AT_ONCE = 16
-const REFUSED_MAX = 10_000
-/** A list counts as lost once it was missing in so many reads in a row, because a 403 may be transient. */
+const DELETE_CONCURRENCY = 16
+const UNDELETABLE_MAX = 10_000
+/** The list counts as lost only after this many consecutive misses, because a 403 may be transient. */
 const LIST_MISSES = 5
 
-/** A file that grows does so by immutable `parts`, see {@link objectsOf}. */
+/** A file grows by adding immutable `parts`, see {@link objectsOf}. */
 export interface OffSiteFile {
   readonly name: string
   readonly parts?: number | undefined
@@ -47,19 +47,19 @@ export interface Timeline {
   readonly cluster: string
   /** The ids that the cluster had before it was recovered. */
   readonly ancestors: readonly string[]
-  /** When it began, and when another one took its place. */
+  /** When the timeline began, and when it was superseded. */
   readonly sinceMs: number
   readonly untilMs?: number | undefined
-  /** Identifies the key of its files. Versions without timelines did not record it. */
+  /** Identifies the encryption key of its files. Versions without timelines did not record it. */
   readonly keyId?: string | undefined
-  /** Both by index. `storedMs` and `node`: when it was uploaded, and by which member. */
+  /** Both lists are sorted by log index. `storedMs` and `node`: when a snapshot was uploaded, and by which member. */
   readonly bases: readonly (BaseFile & { readonly storedMs?: number; readonly node?: string | undefined })[]
   readonly logs: readonly OffSiteLog[]
   readonly mark?: Mark | undefined
 }
 
 interface Contents {
-  /** The one that was written last is last. */
+  /** The most recently written timeline comes last. */
   readonly timelines: readonly Timeline[]
   /** Files that nothing needs any more, and that may still exist. */
   readonly trash: readonly OffSiteFile[]
@@ -91,15 +91,15 @@ export function filesOf(timelines: readonly Timeline[]): OffSiteFile[] {
 
 export class Catalog {
   readonly #store: ObjectStore
-  /** Of `catalog.json`. Null: there is none. Undefined: it must be read again. */
+  /** The object version of `catalog.json`. Null if it does not exist; undefined if it must be read again. */
   #version: string | null | undefined
   #text: string | undefined
   #list: { readonly name: string; readonly timelines: string } | undefined
   #trash: readonly OffSiteFile[] = []
-  /** Objects whose deletion was denied. Not in the catalog, which would only grow with keys that may not delete. */
-  #refused: readonly string[] = []
+  /** Objects whose deletion was denied. Kept out of the catalog, which would grow forever without delete permission. */
+  #undeletable: readonly string[] = []
   #listMisses = 0
-  /** Uploaded for a write on condition of `version`, but not known to be in the catalog. */
+  /** Files uploaded for a conditional write against catalog `version`, and not yet known to be in the catalog. */
   #uncommitted: { readonly name: string; readonly version: string | null | undefined }[] = []
   timelines: readonly Timeline[] = []
 
@@ -113,7 +113,7 @@ export class Catalog {
   }
 
   get hasUndeletable(): boolean {
-    return this.#refused.length > 0
+    return this.#undeletable.length > 0
   }
 
   /** Makes the next `read` download everything. */
@@ -123,8 +123,9 @@ export class Catalog {
   }
 
   /**
-   * Returns whether it has changed since it was last read or written. A writer names the clusters whose catalog
-   * it `mayReplace` if the list is lost, and makes sure of what is missing.
+   * Returns whether the catalog has changed since the last read or write. Writers pass `mayReplace`: the clusters whose
+   * catalog may be replaced if its list is lost. It also turns on a check that missing objects are not merely
+   * forbidden.
    */
   async read(signal: AbortSignal, mayReplace?: readonly string[]): Promise<boolean> {
     const find = async (name: string): Promise<string | null> => {
@@ -133,7 +134,7 @@ export class Catalog {
       await this.#store.checkReadable(signal)
       return await this.#store.versionOf(name, signal)
     }
-    // The version comes first. If the content is newer, a write fails instead of replacing what was never seen.
+    // Read the version first: if the content is newer, the next write fails instead of overwriting unseen changes.
     const version = await find(CATALOG_NAME)
     if (version === this.#version && version) return false
     const text = version === null ? '' : (await this.#download(CATALOG_NAME, signal)).toString()
@@ -195,15 +196,15 @@ export class Catalog {
     await this.#store.write(name, chunks, signal)
   }
 
-  /** The same for a file whose upload has run beside other writes, and has ended. */
+  /** Like `upload`, for a file that was already uploaded in the background. */
   adopt(name: string): void {
     // Bounded, because every failed attempt adds one.
     this.#uncommitted = [...this.#uncommitted.slice(-255), { name, version: this.#version }]
   }
 
   /**
-   * Call this after `read`. Deletes the uploads for writes that another writer has overtaken, and that so can never succeed.
-   * Only this node knows them, and it may not write again, so they would escape expiry and erasure.
+   * Call this after `read`. Deletes the uploads for catalog writes that lost a race and can never succeed. Only this
+   * node knows them, and it may not write again, so they would escape expiry and erasure.
    */
   async deleteOvertaken(signal: AbortSignal): Promise<void> {
     const settled = this.#uncommitted.filter(
@@ -217,7 +218,7 @@ export class Catalog {
     }
   }
 
-  /** Replaces what was read, or rejects with `WriteConflict`. Files that it no longer names become trash. */
+  /** Replaces the catalog unless it has changed since it was read (`WriteConflict`). Unreferenced files become trash. */
   async write(
     timelines: readonly Timeline[],
     { mayUpgrade }: { readonly mayUpgrade: boolean },
@@ -261,20 +262,22 @@ export class Catalog {
     ]
   }
 
-  /** Deletes what was dropped from the catalog. Returns false if the keys may not do that; it is retried with the next trash. */
+  /**
+   * Deletes the files dropped from the catalog. Returns false if that is denied; they are retried with the next trash.
+   */
   async emptyTrash(signal: AbortSignal, { retryNow = false } = {}): Promise<boolean | undefined> {
     const names = this.#trash.flatMap(objectsOf)
-    if (names.length > 0 || retryNow) names.push(...this.#refused)
+    if (names.length > 0 || retryNow) names.push(...this.#undeletable)
     if (names.length === 0) return undefined
     const refused: string[] = []
     let mayDelete = true
     while (mayDelete && names.length > 0) {
-      const some = names.splice(0, DELETES_AT_ONCE)
+      const some = names.splice(0, DELETE_CONCURRENCY)
       const removed = await Promise.all(some.map((name) => this.#store.remove(name, signal)))
       refused.push(...some.filter((_, at) => !removed[at]))
       mayDelete = removed.includes(true)
     }
-    this.#refused = [...names, ...refused].slice(0, REFUSED_MAX)
+    this.#undeletable = [...names, ...refused].slice(0, UNDELETABLE_MAX)
     this.#trash = []
     return mayDelete
   }

@@ -19,9 +19,9 @@ import { DebrosError, errorMessage } from '../../base/index.ts'
 import { decodeEntry, type Entry, encodeEntry } from '../../raft/index.ts'
 
 export const ARCHIVE_VERSION = 1
-/** No header is longer. */
+/** Maximum size of a frame header. */
 const HEADER_BYTES_MAX = 64 * 1024
-/** No content of a frame is longer. */
+/** Maximum size of a frame's content. */
 const FRAME_BYTES_MAX = 256 * 1024 * 1024
 const LENGTH_BYTES = 4
 const LINE_FEED = 0x0a
@@ -33,13 +33,13 @@ export interface ArchiveAbout {
   /** {@link ARCHIVE_VERSION} */
   readonly version: number
   readonly cluster: { readonly id: string; readonly ancestors: readonly string[] }
-  /** The setting of the nodes, on which the effect of entries depends. */
+  /** Whether foreign keys were enforced, which affects how entries are applied. */
   readonly foreignKeys: boolean
 }
 
 export interface BaseFrame {
   readonly kind: 'base'
-  /** It is the state after this log entry. */
+  /** The snapshot holds the state as of this log index. */
   readonly index: number
   /** When it was taken, by the node's clock. */
   readonly timeMs: number
@@ -80,7 +80,7 @@ export function archiveAbout(cluster: ArchiveAbout['cluster'], foreignKeys = fal
   return { kind: 'about', version: ARCHIVE_VERSION, cluster, foreignKeys }
 }
 
-/** Compresses in a thread of its own. */
+/** Compresses in the thread pool. */
 export async function encodeFrame(
   about: ArchiveAbout | BaseFrame | LogFrame,
   content: Buffer,
@@ -94,7 +94,7 @@ function checkOf(header: FrameHeader): number {
   return zlib.crc32(JSON.stringify({ ...header, check: undefined }))
 }
 
-/** The frame as it was read. */
+/** Serializes a frame whose content is already compressed. */
 export function serializeFrame({ header, content }: ArchiveFrame): Buffer {
   return Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), content])
 }
@@ -111,7 +111,7 @@ export async function contentOf({ content }: ArchiveFrame): Promise<Buffer> {
   throw new DebrosError('ARCHIVE_DAMAGED', 'the archive is compressed with zstd, which Node has since 22.15')
 }
 
-/** Throws `ARCHIVE_DAMAGED` if the line is no header. */
+/** Throws `ARCHIVE_DAMAGED` if the line is not a header. */
 export function parseHeader(line: string): FrameHeader {
   try {
     const header = JSON.parse(line) as FrameHeader // its kind and size are checked here, its content by a checksum
@@ -192,7 +192,7 @@ export function packEntries(entries: readonly Entry[]): Buffer {
   return packed
 }
 
-/** Throws `RAFT_RECORD_DAMAGED` if an entry is not what was written. */
+/** Throws `RAFT_RECORD_DAMAGED` if an entry is corrupt. */
 export function* unpackEntries(content: Buffer): Generator<Entry, void> {
   for (let at = 0; at < content.length; ) {
     const from = at + LENGTH_BYTES

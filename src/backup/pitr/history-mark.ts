@@ -20,7 +20,7 @@ type Source = Pick<Archive, 'framesAfter'>
 export function markAfter(before: Mark | undefined, entries: readonly Entry[]): Mark | undefined {
   const start = entries.findLastIndex((entry) => entry.index === 1 || timeOfEntry(entry))
   let mark = start === -1 ? before : { from: (entries[start] as Entry).index, to: 0, hash: '' }
-  // Not the configuration in an entry, which a recovery rewrites.
+  // Leave out the entry's cluster configuration, because a recovery rewrites it.
   for (const { index, term, kind, data } of entries.slice(Math.max(start, 0))) {
     if (mark === undefined) break
     const hash = createHash('sha256').update(`${mark.hash} ${index} ${term} ${kind} `).update(data)

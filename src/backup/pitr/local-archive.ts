@@ -15,7 +15,7 @@ import { ArchiveStore, type OpenFiles } from './archive-store.ts'
 import { lastIndexIn, spansOf } from './base-snapshots.ts'
 import { archiveAbout } from './frames.ts'
 
-/** `doubt`: why the end of the writes is unknown, as part of an error message. */
+/** `doubt`: why the last writes may be missing, as a fragment of an error message. */
 type Tail = PeekedLog & { readonly doubt?: string }
 
 const NO_LOG: Tail = { entries: [], committed: 0 }
@@ -66,7 +66,7 @@ export class LocalArchive {
     if (tail.doubt !== undefined || hasGap) store.lostThrough = this.#archived + 1
   }
 
-  /** The last entry that it has, whether or not that can be reached: an earlier one must not pass for everything. */
+  /** The last known index, even if it cannot be restored: an earlier state must not be mistaken for the latest. */
   get newestIndex(): number {
     const { doubt, entries } = this.#tail
     if (doubt !== undefined) throw this.#missing(doubt)
@@ -87,13 +87,13 @@ export class LocalArchive {
   async openThrough(index: number): Promise<OpenFiles> {
     const end = Math.min(index, lastIndexIn(this.#store.files))
     const rest = this.#tail.entries.filter((entry) => entry.index > end && entry.index <= index)
-    const lent = rest.length === index - end ? await this.#store.openThrough(end) : undefined
-    if (lent === undefined) throw this.#missing(`an intact log entry ${index}`)
+    const opened = rest.length === index - end ? await this.#store.openThrough(end) : undefined
+    if (opened === undefined) throw this.#missing(`an intact log entry ${index}`)
     const chunks = async function* () {
-      yield* lent.chunks
+      yield* opened.chunks
       for (const group of groupsOf(rest)) yield (await encodeEntries(group)).bytes
     }
-    return { ...lent, chunks: chunks() }
+    return { ...opened, chunks: chunks() }
   }
 
   #checkCommitted(index: number): void {

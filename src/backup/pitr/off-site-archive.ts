@@ -28,7 +28,7 @@ interface OffSiteArchiveInit {
   readonly signal: AbortSignal
 }
 
-/** `source`: the directory of the copy, or the configuration file of automatic backups. */
+/** `source`: the directory of the off-site archive, or the configuration file of automatic backups. */
 export async function openOffSiteArchive(
   source: string,
   env: Environment,
@@ -82,7 +82,7 @@ export class OffSiteArchive {
     return this.#catalog.timelines.map((one) => ({ id: one.id, cluster: one.cluster, spans: spansOf(one) }))
   }
 
-  /** The id of the timeline that was named, or else of the one in which the last restore point was found. */
+  /** The id of the requested timeline, or else of the one that held the last restore point found. */
   get timeline(): number | undefined {
     return this.#candidates[0]?.id
   }
@@ -92,7 +92,7 @@ export class OffSiteArchive {
     return this.#catalog.timelines.filter(({ id }) => id === (this.#chosen ?? id)).toReversed()
   }
 
-  /** The last entry of that timeline. */
+  /** The last restorable index of the selected timeline. */
   get newestIndex(): number {
     const snapshots = this.#candidates.slice(0, 1).flatMap(baseSnapshotsOf)
     return Math.max(0, ...snapshots.map(({ through }) => through))
@@ -142,10 +142,10 @@ export class OffSiteArchive {
       if (timeline === undefined || snapshot === undefined) throw this.#missing(`log entry ${index}`)
       const logs = timeline.logs.filter(({ from, to }) => to > snapshot.index && from <= Math.max(index, 1))
       const local = await this.#fetch(timeline, [...(snapshot.base ? [snapshot.base] : []), ...logs])
-      const lent = await local.openThrough(index)
-      if (lent === undefined) throw this.#missing(`log entry ${index}`)
+      const openFiles = await local.openThrough(index)
+      if (openFiles === undefined) throw this.#missing(`log entry ${index}`)
       this.#chosen = timeline.id
-      return lent
+      return openFiles
     })
   }
 
@@ -192,7 +192,7 @@ export class OffSiteArchive {
     return damaged(`${what} is ${isCorrupt ? 'corrupt' : 'missing'} (${errorMessage(error)}). ${advice}`)
   }
 
-  /** A local archive with exactly these files. Those that are there are not downloaded again. */
+  /** A local archive with exactly these files. Files already present are not downloaded again. */
   async #fetch(timeline: Timeline, files: readonly (BaseFile | OffSiteLog)[]): Promise<ArchiveStore> {
     const { key, signal } = this.#init
     const directory = join(this.#init.directory, `timeline-${timeline.id}`)

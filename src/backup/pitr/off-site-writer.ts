@@ -38,7 +38,7 @@ import {
 } from './frames.ts'
 import { entriesBetween, markAfter, sharedMark, survey } from './history-mark.ts'
 
-const LOOK_MS = 3_000
+const POLL_MS = 3_000
 /** How long the last upload may delay a stop. */
 const STOP_MS = 10_000
 /** A new leader that has not caught up by then counts as behind. */
@@ -50,20 +50,20 @@ const PARTS_MAX = 256
 const SMALL_BYTES = 64 * 1024
 const FRAMES_JOINED = 16
 /**
- * An upload costs about a kilobyte besides its entries. After `burst` uploads with fewer `bytes` of log, a steady trickle
- * of writes waits until it has that many, but at most `waitMs`.
+ * Each upload has about a kilobyte of overhead. After `burst` uploads of less than `bytes` of log each, a trickle of
+ * writes is batched until it reaches `bytes`, or for at most `waitMs`.
  */
 const TRICKLE = { bytes: 512, burst: 256, waitMs: 15_000 }
 /** How long the status reports that two clusters write here. */
 const RIVAL_MS = 10 * 60_000
-/** How many looks apart a leader without an archive asks the other voters, while there is nothing to delete. */
-const ASK_LOOKS = 20
+/** A leader without an archive queries the other voters once per this many polls, while there is nothing to delete. */
+const POLLS_PER_CHECKUP = 20
 const ENCRYPTED = '.age'
 
 type Source = Pick<Archive, 'framesAfter' | 'newestBase' | 'about' | 'contents' | 'renew' | 'status'>
 
 export interface OffSiteWriterComponents {
-  /** Only its cluster if this node keeps no archive. If no voter does, the cluster's timelines are deleted. */
+  /** Just the cluster's identity if this node keeps no archive. If no voter does, the cluster's timelines are deleted. */
   readonly archive: Source | ArchiveAbout['cluster']
   readonly store: ObjectStore
   readonly isLeader: () => boolean
@@ -75,9 +75,12 @@ export interface OffSiteWriterComponents {
   readonly hasData?: () => boolean
   /** The members that the last consistency check found diverged. @default none */
   readonly diverged?: () => readonly string[]
-  /** Asks all members. @default there are no others */
+  /**
+   * Gets the health reports of all members.
+   * @default there are no others
+   */
   readonly checkups?: (signal: AbortSignal) => Promise<readonly Checkup[]>
-  /** Throws if there is none. */
+  /** Returns the encryption key. Throws if there is none. */
   readonly lock: () => Lock
   /** @default age */
   readonly encrypt?: typeof encrypted
@@ -96,7 +99,7 @@ interface OffSiteWriterInit {
 /** The timeline that this node extends. */
 interface Work {
   readonly archive: Source
-  /** The archive's count when the timeline was compared with it. */
+  /** The archive's reset count when the timeline was checked against it. */
   readonly resets: number
   timeline: Timeline
   /** The name of the file to which this node adds parts. Nobody else does. */
@@ -107,7 +110,7 @@ interface Work {
 
 interface BaseUpload {
   readonly base: BaseFile
-  /** It is void once one of these has changed. */
+  /** The upload is discarded if `resets` or `keyId` changes. */
   readonly resets: number
   readonly keyId: string
   readonly cancel: AbortController
@@ -129,7 +132,7 @@ export class OffSiteWriter {
   #work: Work | undefined
   #baseUpload: BaseUpload | undefined
   #baseProblem: string | undefined
-  /** Whether a restore lacks a file until the next base snapshot has arrived. */
+  /** Set while a file that a restore needs is missing, until the next base snapshot is uploaded. */
   #isIncomplete = false
   #audits = 0
   #allowance = TRICKLE.burst * TRICKLE.bytes
@@ -153,10 +156,13 @@ export class OffSiteWriter {
   }
 
   start(): void {
-    this.#running ??= repeat(LOOK_MS, this.#stopping.signal, () => this.look())
+    this.#running ??= repeat(POLL_MS, this.#stopping.signal, () => this.look())
   }
 
-  /** Uploads the last entries, on any node: a stopping leader has handed over, and its successor may be stopping, too. */
+  /**
+   * Uploads the last entries, even on a follower: a stopping leader has already transferred leadership, and its
+   * successor may be stopping, too.
+   */
   async stop(): Promise<void> {
     this.#stopped ??= (async () => {
       this.#stopping.abort()
@@ -194,7 +200,7 @@ export class OffSiteWriter {
   async erase(index: number, signal: AbortSignal): Promise<void> {
     this.#erasing = index
     while (this.#erasing !== undefined) {
-      if (this.#components.isLeader() && (await pause(LOOK_MS / 30, signal))) continue
+      if (this.#components.isLeader() && (await pause(POLL_MS / 30, signal))) continue
       this.#erasing = undefined
       throw new Error(this.#problem ?? 'the leader has not erased it; erase again')
     }
@@ -221,7 +227,7 @@ export class OffSiteWriter {
         if (await this.#copy()) this.#upToDateMs = sinceMs
         return this.#report(this.#baseProblem)
       } catch (error) {
-        // A write may have succeeded all the same. The catalog will tell.
+        // The write may have succeeded despite the error, so read the catalog again.
         this.#catalog.forget()
         if (error instanceof WriteConflict && count < CONFLICT_ATTEMPTS) {
           await sleep(Math.random() * 50 * count)
@@ -235,7 +241,10 @@ export class OffSiteWriter {
   #report(problem: string | undefined): void {
     const { logger, store } = this.#components
     if (problem !== undefined && problem !== this.#problem)
-      logger.error({ to: store.url, error: problem }, 'the archive cannot be copied to its destination')
+      logger.error(
+        { to: store.url, error: problem },
+        'updating the off-site archive failed; the leader will retry',
+      )
     this.#problem = problem
   }
 
@@ -244,7 +253,7 @@ export class OffSiteWriter {
     const { archive } = this.#components
     const { signal } = this.#lifetime
     signal.throwIfAborted()
-    // Nothing is created without an archive, so there is no need to be sure of what is missing.
+    // A node without an archive uploads nothing, so it need not tell missing objects from forbidden ones.
     const owners = [this.#cluster.id, ...this.#cluster.ancestors, this.#init.takeOver ?? '']
     const isChanged = await this.#catalog.read(signal, 'about' in archive ? owners : undefined)
     await this.#catalog.deleteOvertaken(signal)
@@ -288,7 +297,7 @@ export class OffSiteWriter {
   async #confirmArchiveOff(): Promise<void> {
     const { checkups, mayUpgrade, logger, store } = this.#components
     const hasFiles = this.#catalog.timelines.some((timeline) => this.#isOurs(timeline))
-    if (this.#audits++ % ASK_LOOKS > 0 && !hasFiles && this.#problem === undefined) return
+    if (this.#audits++ % POLLS_PER_CHECKUP > 0 && !hasFiles && this.#problem === undefined) return
     const members = (await checkups?.(this.#lifetime.signal)) ?? []
     const others = members.filter(({ voter, found }) => voter && (found ? found.archive : hasFiles))
     const off = 'the leader has archive_keep 0 and uploads nothing'
@@ -301,7 +310,7 @@ export class OffSiteWriter {
     logger.warn({ at: store.url }, 'deleting the off-site archive, because all voters have archive_keep 0')
   }
 
-  /** Testing a guess of the secret against this costs as much as against any encrypted file. */
+  /** Uses scrypt, so brute-forcing the secret from this id is no cheaper than from an encrypted file. */
   get #keyId(): string {
     const lock = this.#components.lock()
     const text = 'passphrase' in lock ? lock.passphrase : lock.recipients.toSorted().join()
@@ -335,7 +344,8 @@ export class OffSiteWriter {
       timeline.cluster === cluster && (timeline.keyId ?? keyId) === keyId
     const continued = async (timeline: Timeline): Promise<Work | undefined> => {
       const mark = fits(timeline) ? await sharedMark(archive, timeline) : undefined
-      // A version that recorded neither may have spliced two histories or keys. A base snapshot leaves that behind.
+      // Older versions recorded neither mark nor key id, and may have mixed two histories or keys. A new base snapshot
+      // makes restores independent of their files.
       const wantedBase =
         mark === timeline.mark && timeline.keyId === keyId ? undefined : lastIndexIn(timeline)
       return mark && { archive, resets, timeline: { ...timeline, mark, untilMs: undefined }, wantedBase }
@@ -356,27 +366,33 @@ export class OffSiteWriter {
     const id = Math.max(0, ...timelines.map(({ id }) => id)) + 1
     const timeline = { id, cluster, ancestors, keyId, sinceMs: this.#now(), bases: [], logs: [] }
     if (newest === undefined) return { archive, resets, timeline, wantedBase: undefined }
-    logger.warn({ timeline: id, previous: newest.id }, 'the off-site archive starts a new timeline')
+    logger.warn(
+      { timeline: id, previous: newest.id },
+      'starting a new timeline in the off-site archive, because this node cannot extend the previous one; earlier timelines stay restorable until they expire',
+    )
     const end = lastIndexIn(await archive.contents())
     await this.#renew(archive, end)
-    // With an older base snapshot, a restore would go back behind what this cluster has already uploaded.
+    // With an older base snapshot, a restore would lose writes that this cluster has already uploaded.
     const wantedBase = newest.cluster === cluster ? end : archive.newestBase?.base.index
     return { archive, resets, timeline, wantedBase }
   }
 
-  /** A large base snapshot takes minutes, in which uploads must go on. */
+  /** Waits only briefly: a large base snapshot takes minutes, and uploads must continue meanwhile. */
   async #renew(archive: Source, index: number): Promise<void> {
-    await Promise.race([archive.renew(index), sleep(LOOK_MS, undefined, { ref: false })])
+    await Promise.race([archive.renew(index), sleep(POLL_MS, undefined, { ref: false })])
   }
 
-  /** Whether the newest state rests on a file that is missing, suspect, or so old that a bucket's rule would soon delete it. */
+  /**
+   * Whether the newest state depends on a file that is missing, suspect, or so old that a bucket lifecycle rule would
+   * soon delete it.
+   */
   async #needsBase({ timeline }: Work): Promise<boolean> {
     const { store } = this.#components
     const { signal } = this.#lifetime
     const snapshot = baseSnapshotsOf(timeline).at(-1)
     const base = timeline.bases.at(-1)
     if (snapshot === undefined) return true
-    // A diverged leader hands over before it is repaired, so its successor has to replace its base snapshot.
+    // A diverged leader transfers leadership before it is repaired, so its successor has to replace its base snapshot.
     const diverged = this.#components.diverged?.() ?? []
     if (diverged.includes(base?.node ?? '') && !diverged.includes(this.#init.selfId ?? '')) return true
     const timeMs =
@@ -389,7 +405,10 @@ export class OffSiteWriter {
     // Twice, because a 403 may be transient.
     if (((await store.versionOf(name, signal)) ?? (await store.versionOf(name, signal))) !== null)
       return false
-    this.#components.logger.warn({ to: store.url, name }, 'a file of the off-site archive is missing')
+    this.#components.logger.warn(
+      { to: store.url, name },
+      'a file is missing from the off-site archive; uploading a new base snapshot',
+    )
     this.#isIncomplete = true
     return true
   }
@@ -404,7 +423,7 @@ export class OffSiteWriter {
       base.index > (work.timeline.bases.at(-1)?.index ?? 0) &&
       bytesSinceSnapshot(work.timeline).bytes >= 2 * base.bytes
     if (!(work.wantedBase === undefined ? isWorthIt : base.index >= work.wantedBase)) return undefined
-    // No file holds entries from both sides of it, so that those before it expire together.
+    // Split the log at the snapshot's index, so that all earlier files can expire together.
     if (lastIndexIn(work.timeline) > 0) await this.#addLog(work, base.index)
     if (this.#baseProblem === undefined) delete work.growing
     const name = uniqueName(base.name, ENCRYPTED)
@@ -425,11 +444,11 @@ export class OffSiteWriter {
           upload.outcome = outcome
         }),
     }
-    await Promise.race([upload.ended, sleep(LOOK_MS, undefined, { ref: false })])
+    await Promise.race([upload.ended, sleep(POLL_MS, undefined, { ref: false })])
     return upload
   }
 
-  /** A large upload spans many looks, or fails again and again. Meanwhile the log extends the previous base snapshot. */
+  /** A large upload can span many polls, or fail repeatedly. Meanwhile the log extends the previous base snapshot. */
   async #addBase(work: Work): Promise<void> {
     if (this.#baseUpload?.resets !== work.resets || this.#baseUpload.keyId !== this.#keyId)
       await this.#dropBaseUpload()
@@ -453,7 +472,7 @@ export class OffSiteWriter {
     if (isWanted) work.wantedBase = undefined
   }
 
-  /** No catalog names its object, so nobody else could ever expire or erase it. */
+  /** Cancels the upload and deletes its object, which is in no catalog, so no other node could expire or erase it. */
   async #dropBaseUpload(): Promise<void> {
     const upload = this.#baseUpload
     if (upload === undefined) return
@@ -471,7 +490,7 @@ export class OffSiteWriter {
       const from = logs.findLast((log) => log.from <= base.index && (log.times || log.from === 1))?.from
       mark = from === undefined ? undefined : (await survey(work.archive, from, base.index))?.mark
     }
-    // The same state keeps its time, so that what precedes it expires.
+    // A snapshot that is uploaded again keeps its timestamp, so that older files still expire.
     const timeMs = bases.find(({ index }) => index === base.index)?.timeMs ?? base.timeMs
     bases = [
       ...bases.filter(({ index }) => index < base.index),
@@ -521,7 +540,7 @@ export class OffSiteWriter {
   async #merge(work: Work): Promise<void> {
     const { archive, timeline } = work
     const { logs } = await archive.contents()
-    // This node has every entry after that one.
+    // The local archive has every entry after index `gap`.
     const gap = (logs.findLast((log, at) => log.from - 1 !== logs[at - 1]?.to)?.from ?? Infinity) - 1
     const after = Math.max(gap, timeline.bases.at(-1)?.index ?? 0, this.#baseUpload?.base.index ?? 0)
     const staysAsIs = ({ from, parts = 0, bytes }: OffSiteLog): boolean =>
@@ -548,7 +567,7 @@ export class OffSiteWriter {
     await this.#catalog.upload(name, encrypt(asAsync(chunks), lock()), this.#lifetime.signal)
   }
 
-  /** The timeline becomes the newest. */
+  /** Writes the changed timeline to the catalog, as the newest one. */
   async #commit(work: Work, change: Partial<Timeline>): Promise<void> {
     if ((await work.archive.contents()).resets !== work.resets) throw new WriteConflict()
     const timeline = { ...work.timeline, ...change }
@@ -565,7 +584,10 @@ export class OffSiteWriter {
     await this.#catalog.write(timelines, { mayUpgrade }, this.#lifetime.signal)
   }
 
-  /** Deletes files older than `keepMs`. Timelines of other clusters stay: they may be all that is left of these. */
+  /**
+   * Deletes files older than `keepMs`. Timelines of other clusters stay: they may be all that is left of those
+   * clusters.
+   */
   async #expire(): Promise<void> {
     const { keepMs } = this.#init
     const { signal } = this.#lifetime
@@ -598,7 +620,7 @@ export class OffSiteWriter {
     const known =
       (await this.#catalog.emptyTrash(signal, { retryNow })) ?? (retryNow ? undefined : this.#mayDelete)
     if (this.#erasing === erasing && (erased?.isReady || keepMs === 0)) this.#erasing = undefined
-    // The probe tells immediately, and not only when the first file expires.
+    // Probe the delete permission now, instead of finding out when the first file expires.
     this.#mayDelete = known ?? (await this.#components.store.remove(PROBE, signal))
   }
 }

@@ -18,9 +18,9 @@ import { timeOfEntry } from './archive-log.ts'
 import { type ArchiveAbout, type ArchiveFrame, contentOf, damaged, entriesOf, readFrames } from './frames.ts'
 import type { TableWatch } from './table-watch.ts'
 
-/** Applied together. In a node, Raft's thread does nothing else meanwhile. */
-const ENTRIES_AT_ONCE = 500
-const BYTES_AT_ONCE = 32 * 1024
+/** Limits of one apply batch, which blocks Raft's thread if the replay runs in a node. */
+const BATCH_ENTRIES = 500
+const BATCH_BYTES = 32 * 1024
 
 interface ReplayInit {
   readonly logger: Logger
@@ -39,9 +39,9 @@ interface ReplayRun {
 }
 
 interface BackupScope {
-  /** @default all of them */
+  /** @default all namespaces */
   readonly namespace?: string | undefined
-  /** Another name for it. Its rights are then left out. */
+  /** A new name for the namespace. Its access rights are then left out. */
   readonly as?: string | undefined
   readonly madeBy: string
 }
@@ -63,7 +63,7 @@ export class Replay {
     this.#init = init
   }
 
-  /** When the last entry was proposed, or if that has no time, one before it. */
+  /** The timestamp of the last applied entry that has one. */
   get timeMs(): number {
     return this.#timeMs
   }
@@ -142,7 +142,7 @@ export class Replay {
     const wanted = entries.filter(({ index }) => index > this.#index && index <= through)
     for (let at = 0; at < wanted.length; await setImmediate()) {
       const from = at
-      for (let bytes = 0; bytes < BYTES_AT_ONCE && at < from + ENTRIES_AT_ONCE; at++)
+      for (let bytes = 0; bytes < BATCH_BYTES && at < from + BATCH_ENTRIES; at++)
         bytes += wanted[at]?.data.length ?? 0
       const some = wanted.slice(from, at)
       const [first, last] = [some[0] as Entry, some.at(-1) as Entry] // there is at least one
@@ -235,7 +235,7 @@ class BaseFrames {
   }
 }
 
-/** A namespace that had nothing gets an empty database. Otherwise a restore would leave what it has now. */
+/** Adds an empty database for a namespace that had no data. Otherwise a restore would keep its current data. */
 async function* withDatabase(
   files: AsyncIterable<BackupFile>,
   namespace: string,

@@ -35,7 +35,7 @@ export async function findRestorePoint(
   return { index: base.index, timeMs: base.timeMs }
 }
 
-/** Whether the last entry before that time could be in the gap that follows this one. */
+/** Whether the last entry before `atMs` could be in a gap after `index`. */
 function mayBeMissing(files: readonly ArchiveLogFile[], index: number, atMs: number): boolean {
   let end = index
   for (const { from, to, times } of files) {

@@ -1,7 +1,7 @@
 /**
- * Records the changes of a table while the log is replayed. SQLite reports the changed rows, so triggers, foreign keys and
- * rollbacks count as they should. It reports nothing of the schema and of virtual tables, so those are compared before and
- * after an entry. The text of a statement only rules out that a comparison is needed.
+ * Records the changes of a table while the log is replayed. SQLite reports the changed rows, so triggers, foreign keys
+ * and rollbacks count as they should. It reports nothing of the schema and of virtual tables, so those are compared
+ * before and after an entry. The text of a statement is only used to skip needless comparisons.
  */
 import { createHash } from 'node:crypto'
 import { sqlRequestToWire } from '../../api/index.ts'
@@ -14,10 +14,10 @@ import { SqlRequest as WireContent } from '../../wire/index.ts'
 type LoadContent = Extract<SqlLoad, { step: 'commit' }>['content']
 
 export interface TableChange {
-  /** Of the log entry. */
+  /** The index of the log entry. */
   readonly index: number
   readonly timeMs: number
-  /** How many rows it has changed. Undefined for changes of the table itself, and some of virtual tables. */
+  /** The number of changed rows. Undefined for schema changes, and for some changes to virtual tables. */
   readonly rows: number | undefined
   /**
    * The statements that name the table, or all if only a trigger has changed it. Empty if a file was loaded, or the
@@ -41,11 +41,11 @@ interface WatchedTable {
 
 const LIMITS = { bytesMax: 64 * 1024 * 1024, messagesMax: 1_000 }
 const NOOP = { kind: 'noop', data: new Uint8Array(0), config: undefined } as const
-/** The cluster's own change capture would be in the way. */
+/** Commands that control the cluster's own change capture, which would interfere with this watch. */
 const SKIPPED: readonly Command['kind'][] = ['changes-configure', 'changes-delivered', 'rows-followed']
 /** No SQL changes the schema without one of these. */
 const SCHEMA_WORDS = /\b(?:create|drop|alter)\b/i
-/** The message in place of changes that were too large to be recorded, or of a whole database. */
+/** The start of the placeholder message for changes too large to record, or for a replaced database. */
 const MISSING = Buffer.from('[{"error":')
 /** The queries for a fingerprint, by the suffix of the table's name. A table that was dropped and created is empty. */
 const ORDINARY_SAMPLE = { '': 'SELECT 1 FROM ? LIMIT 1' }
@@ -61,12 +61,12 @@ type Apply = (entries: readonly Entry[]) => Promise<readonly unknown[]>
 
 interface Step {
   readonly entry: Entry
-  /** Undefined unless it is for the watched database. */
+  /** Undefined unless the entry is for the watched database. */
   readonly command?: Extract<Command, { kind: 'sql' | 'load' }>
 }
 
 interface TableState {
-  /** Its SQL, with that of its indexes and triggers. Empty if it does not exist. */
+  /** The table's DDL, including its indexes and triggers. Empty if it does not exist. */
   readonly definition: string
   /** Differs if it was replaced by a table with the same definition, or is virtual and was written to. */
   readonly fingerprint: string
@@ -92,7 +92,7 @@ export class TableWatch {
 
   /** Call this before the first entry. */
   async begin(sql: Watching, index: number): Promise<void> {
-    await sql.configureChanges(undefined, index) // those of the cluster's own change capture
+    await sql.configureChanges(undefined, index) // discards the cluster's own CDC events
     const name = this.#watched.table.replaceAll(/[\\^$.*+?()[\]{}|/]/g, String.raw`\$&`)
     await sql.configureChanges({ serviceId: '', rowIdsOnly: true, tableFilter: `(?i)^${name}$` }, index)
     this.#state = await this.#readState(sql)
@@ -175,7 +175,7 @@ export class TableWatch {
     return isVirtual ? { ...state, virtual: schema.some(writes) ? 'triggered' : 'direct' } : state
   }
 
-  /** By index. NaN if there were too many, or the database was replaced. */
+  /** Changed rows per log index. NaN if there were too many, or the database was replaced. */
   async #countRows(sql: Watching, entryCount: number): Promise<ReadonlyMap<number, number>> {
     const counts = new Map<number, number>()
     for (;;) {
@@ -210,7 +210,7 @@ export class TableWatch {
     const { timeMs, statements, caller } = command.sql
     const texts = statements.map(({ sql }) => sql)
     const naming = texts.filter((sql) => namesIn(sql).has(this.#name))
-    // SQLite's own count is that of a virtual table if nothing else can have been written.
+    // For a virtual table, use SQLite's count of affected rows if no other table can have been written.
     const isCounted =
       virtual === 'direct' && definition === before.definition && !/;\s*\S/.test(texts.join(';'))
     return {

@@ -35,7 +35,10 @@ export interface AutoBackupComponents {
   readonly isLeader: () => boolean
   /** Index of the last log entry that may have changed a database; 0: none has. */
   readonly dbAppliedIndex: () => number
-  /** The end of the log. A node that has just started has not applied all of it. @default the same */
+  /**
+   * The end of the log. A node that has just started has not applied all of it.
+   * @default dbAppliedIndex
+   */
   readonly logIndex?: () => number
   /** Makes a SQLite file of everything that was acknowledged before the call. */
   readonly backup: (options: {
@@ -61,16 +64,16 @@ export interface AutoBackupInit extends AutoBackupConfig {
 export interface Owners {
   /** The id of this cluster. */
   readonly self: string
-  /** The ids that it had before it was recovered. */
+  /** The cluster's ids before earlier recoveries. */
   readonly ancestors: readonly string[]
   /** The id of another cluster whose backups may be replaced. */
   readonly takeOver: string | undefined
 }
 
 /** How often to check whether a backup is due. */
-const LOOK_MS = 5_000
+const POLL_MS = 5_000
 
-/** How much later than expected a backup may be: another interval, within these limits. */
+/** A backup is overdue once it is late by one interval, clamped to these limits. */
 const LATE_MS_MIN = 10 * 60_000
 const LATE_MS_MAX = 60 * 60_000
 
@@ -83,8 +86,8 @@ export class AutoBackup {
   readonly #components: AutoBackupComponents
   readonly #init: AutoBackupInit
   readonly #name: string
-  /** With times in the names, a bucket has no object that is known to be the newest, and none is replaced. */
-  readonly #isBlind: boolean
+  /** Set for timestamped names in a bucket: the newest backup cannot be found, and none is ever overwritten. */
+  readonly #cannotFindNewest: boolean
   readonly #lifetime = new AbortController()
   #running: Promise<void> | undefined
   /** The index that the newest backup covers. Undefined: unknown, because another node may have made it. */
@@ -92,11 +95,11 @@ export class AutoBackup {
   #last: AutoBackupStatus['last']
   /** When the newest backup was made, whichever node did. Undefined: unknown, or there is none. */
   #newestMs: number | undefined
-  /** When the next one is due, on the monotonic clock. Undefined until this node has looked for the newest one. */
+  /** When the next backup is due, on the monotonic clock. Undefined until this node has looked for the newest one. */
   #dueMs: number | undefined
-  /** When the next good one should be there if something was written, on the monotonic clock. Failures do not postpone it. */
+  /** When the next successful backup is expected if data has changed (monotonic clock). Failures do not postpone it. */
   #expectedMs = 0
-  /** When to check again that the newest one is still there, on the monotonic clock. */
+  /** When to check again that the newest backup still exists, on the monotonic clock. */
   #recheckMs = 0
   #leftOut: readonly string[] = []
   #failure: string | undefined
@@ -105,12 +108,12 @@ export class AutoBackup {
     this.#components = components
     this.#init = init
     this.#name = init.storage === undefined ? init.name : objectNameOf(init.storage)
-    this.#isBlind = init.timestamp && components.store.list === undefined
+    this.#cannotFindNewest = init.timestamp && components.store.list === undefined
   }
 
   start(): void {
     const { intervalMs } = this.#init
-    this.#running ??= repeat(Math.min(intervalMs, LOOK_MS), this.#lifetime.signal, () => this.lookIfDue())
+    this.#running ??= repeat(Math.min(intervalMs, POLL_MS), this.#lifetime.signal, () => this.lookIfDue())
   }
 
   /** The interval counts from the last backup, even if another node or an earlier process made it. */
@@ -129,7 +132,7 @@ export class AutoBackup {
   }
 
   async #newest(): Promise<StoredBackup | undefined> {
-    if (this.#isBlind) return undefined
+    if (this.#cannotFindNewest) return undefined
     return await this.#components.store.newestBackup(this.#name, this.#lifetime.signal)
   }
 
@@ -184,23 +187,26 @@ export class AutoBackup {
       return
     }
     try {
-      await this.#look()
+      await this.#backUpIfChanged()
       this.#failure = undefined
     } catch (error) {
       if (this.#lifetime.signal.aborted) return
       this.#wait(this.#init.intervalMs)
       this.#failure = errorMessage(error)
       this.#count('num_uploads_fail')
-      logger.error({ to: store.url, error: this.#failure }, 'automatic backup failed')
+      logger.error(
+        { to: store.url, error: this.#failure },
+        'automatic backup failed; retrying at the next interval',
+      )
     }
   }
 
-  async #look(): Promise<void> {
+  async #backUpIfChanged(): Promise<void> {
     // Read before the backup is taken, so the backup covers at least this index.
     const { dbAppliedIndex, logIndex = dbAppliedIndex } = this.#components
     const index = dbAppliedIndex()
     const wasCurrent = this.#isCurrent
-    if (wasCurrent && (index === 0 || this.#isBlind || performance.now() < this.#recheckMs))
+    if (wasCurrent && (index === 0 || this.#cannotFindNewest || performance.now() < this.#recheckMs))
       return this.#count('num_uploads_skipped')
     this.#recheckMs = performance.now() + this.#init.intervalMs
     const newest = await this.#newest()
@@ -211,7 +217,7 @@ export class AutoBackup {
       return this.#count(wasCurrent ? 'num_uploads_skipped' : 'num_uploads_skipped_id')
     }
     if (wasCurrent) this.#lastIndex = undefined
-    if (ours === undefined && !this.#isBlind) this.#newestMs = undefined
+    if (ours === undefined && !this.#cannotFindNewest) this.#newestMs = undefined
     const foreign = newest && foreignOwner(newest, this.#init.owners, logIndex())
     if (foreign !== undefined) throw new Error(foreign)
     // If it is unknown what the newest backup covers, an additional one does no harm.
@@ -233,7 +239,10 @@ export class AutoBackup {
     this.#count('total_upload_bytes', bytes)
     this.#count('last_upload_bytes', bytes - counters.get(GROUP, 'last_upload_bytes'))
     const without = this.#leftOut.length > 0 ? { without: this.#leftOut.join(', ') } : {}
-    logger.info({ to: store.url, index, bytes, took: formatDuration(durationMs), ...without }, 'backed up')
+    logger.info(
+      { to: store.url, index, bytes, took: formatDuration(durationMs), ...without },
+      'automatic backup completed',
+    )
   }
 
   /** Prepares the backup in a file, and has SQLite check it before it replaces the previous one. Returns its size. */
@@ -247,7 +256,7 @@ export class AutoBackup {
       const chunks = compress ? gzipped(this.#chunks()) : this.#chunks()
       const bytes = await writeDurably(path, untilAborted(chunks, signal))
       if (!compress) await check(path, signal)
-      // Unpacked again, so that the very file that is kept is known to work.
+      // Decompress it again, to verify the exact file that is stored.
       else
         await withStagingFile(`${stem}.check`, async (unpacked) => {
           const file = await open(unpacked, 'w', 0o600)
@@ -290,7 +299,7 @@ export class AutoBackup {
 }
 
 /**
- * Why the newest backup must stay. Undefined if it may be replaced. `index`: that of this cluster's last change. Earlier
+ * Why the newest backup must stay. Undefined if it may be replaced. `index`: the end of this cluster's log. Earlier
  * versions recorded no owner, but a backup of this cluster cannot be ahead of its log.
  */
 function foreignOwner(newest: StoredBackup, owners: Owners | undefined, index: number): string | undefined {

@@ -29,7 +29,9 @@ const NAMES = ['num_downloads_ok', 'num_downloads_fail', 'num_downloads_skipped'
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 const SQLITE_MAGIC = Buffer.from('SQLite format 3\0')
 
-/** The size limit for loads guards against uploads. The operator's own backup may be as large as a database. */
+/**
+ * The size limit for imports guards against oversized uploads. The operator's own backup may be as large as a database.
+ */
 const ANY_SIZE = { bytesMax: Number.POSITIVE_INFINITY }
 
 type Source = AsyncIterable<Uint8Array>
@@ -63,7 +65,10 @@ export async function restoreOnce(
   const { hasData, isLeader, load, restoreAll, counters, logger } = components
   if (!isLeader() || (await hasData())) {
     counters.add(GROUP, 'num_downloads_skipped')
-    logger.info({}, 'nothing is restored: the cluster is in use')
+    logger.info(
+      {},
+      'skipping automatic restore: the cluster already has data, or this node is not the leader',
+    )
     return
   }
   const startedMs = performance.now()
@@ -79,7 +84,10 @@ export async function restoreOnce(
       if (isFull) await restoreAll(chunks, { signal })
       else await load(databaseIn(path, limit, count), { ...ANY_SIZE, timeoutMs: config.timeoutMs, signal })
       counters.add(GROUP, 'num_downloads_ok')
-      logger.info({ from, took: formatDuration(Math.round(performance.now() - startedMs)) }, 'restored')
+      logger.info(
+        { from, took: formatDuration(Math.round(performance.now() - startedMs)) },
+        'automatic restore completed',
+      )
     })
   } catch (error) {
     signal.throwIfAborted()
@@ -89,7 +97,10 @@ export async function restoreOnce(
       const message = `the backup to start with cannot be restored: ${reason}`
       throw new DebrosError('AUTO_RESTORE_FAILED', message, { cause: error })
     }
-    logger.error({ error: reason }, 'nothing could be restored; the database is empty')
+    logger.error(
+      { error: reason },
+      'automatic restore failed; starting anyway, because continue_on_failure is set',
+    )
   }
 }
 

@@ -1,33 +1,36 @@
 /**
- * Finds keys that the configuration does not contain, by the environment variables of Amazon's tools. Only addresses
- * named by a variable are ever asked: this program has no built-in address of a metadata service.
+ * Finds AWS credentials that are not in the configuration, through the standard AWS environment variables. Only
+ * addresses named by a variable are contacted: there is no built-in metadata service address.
  */
 import { existsSync } from 'node:fs'
 import { BlockList, isIP } from 'node:net'
 import { join } from 'node:path'
 import type { Environment } from '../../base/system/index.ts'
 
-/** The sources that Amazon's tools also use. */
+/** The standard sources of AWS credentials. */
 export type AwsKeysSource =
   | { readonly kind: 'file'; readonly path: string; readonly profile: string }
-  /** Keys of a role, in exchange for the token in a file; used in Kubernetes. */
+  /** Role credentials, in exchange for the token in a file; used in Kubernetes. */
   | {
       readonly kind: 'web-identity'
-      /** Of the service that exchanges it. @default Amazon's, for the region */
+      /**
+       * The STS endpoint.
+       * @default Amazon's, for the region
+       */
       readonly url?: string
       readonly region: string
       readonly roleArn: string
       readonly tokenPath: string
       readonly sessionName: string
     }
-  /** Keys of a role, from a service next to the container. */
+  /** Role credentials from the container credentials endpoint. */
   | {
       readonly kind: 'container'
       readonly url: string
       readonly token?: string | undefined
       readonly tokenPath?: string | undefined
     }
-  /** Keys of the role of a virtual machine, from its metadata service. */
+  /** Role credentials from the instance metadata service. */
   | { readonly kind: 'instance'; readonly url: string }
 
 export const KEYS_MISSING =
@@ -36,20 +39,23 @@ export const KEYS_MISSING =
 export const INSTANCE_VARIABLE = 'AWS_EC2_METADATA_SERVICE_ENDPOINT'
 
 /** Addresses on this machine or its host. */
-const NEAR = new BlockList()
-NEAR.addSubnet('127.0.0.0', 8, 'ipv4')
-NEAR.addSubnet('169.254.0.0', 16, 'ipv4')
-NEAR.addAddress('::1', 'ipv6')
-NEAR.addSubnet('fd00:ec2::', 32, 'ipv6')
+const LOCAL_ADDRESSES = new BlockList()
+LOCAL_ADDRESSES.addSubnet('127.0.0.0', 8, 'ipv4')
+LOCAL_ADDRESSES.addSubnet('169.254.0.0', 16, 'ipv4')
+LOCAL_ADDRESSES.addAddress('::1', 'ipv6')
+LOCAL_ADDRESSES.addSubnet('fd00:ec2::', 32, 'ipv6')
 
-/** Checks the variables in the same order as Amazon's tools. Returns a text if they are invalid or none is set. */
+/**
+ * Checks the variables in the same order as Amazon's tools. Returns an error message if they are invalid or none is
+ * set.
+ */
 export function awsKeysSource(env: Environment, region: string): AwsKeysSource | string {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: tokenPath, AWS_ROLE_ARN: roleArn } = env
   if (tokenPath && roleArn) {
     const url = env.AWS_ENDPOINT_URL_STS
     const sessionName = env.AWS_ROLE_SESSION_NAME || 'debros'
     const source = { kind: 'web-identity', region, roleArn, tokenPath, sessionName } as const
-    return url ? (near(url, 'AWS_ENDPOINT_URL_STS') ?? { ...source, url }) : source
+    return url ? (urlProblem(url, 'AWS_ENDPOINT_URL_STS') ?? { ...source, url }) : source
   }
   const file = credentialsFile(env)
   if (file !== undefined) return { kind: 'file', path: file, profile: env.AWS_PROFILE || 'default' }
@@ -58,11 +64,11 @@ export function awsKeysSource(env: Environment, region: string): AwsKeysSource |
     const token = env.AWS_CONTAINER_AUTHORIZATION_TOKEN || undefined
     const path = env.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE || undefined
     const source = { kind: 'container', url: container, token, tokenPath: path } as const
-    return near(container, 'AWS_CONTAINER_CREDENTIALS_FULL_URI') ?? source
+    return urlProblem(container, 'AWS_CONTAINER_CREDENTIALS_FULL_URI') ?? source
   }
   const instance = env[INSTANCE_VARIABLE]
   if (!instance || env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === 'true') return KEYS_MISSING
-  return near(instance, INSTANCE_VARIABLE) ?? { kind: 'instance', url: instance }
+  return urlProblem(instance, INSTANCE_VARIABLE) ?? { kind: 'instance', url: instance }
 }
 
 function credentialsFile(env: Environment): string | undefined {
@@ -72,12 +78,13 @@ function credentialsFile(env: Environment): string | undefined {
   return env.AWS_PROFILE || existsSync(usual) ? usual : undefined
 }
 
-/** Returns what is wrong with the URL, if anything. Keys travel to or from it, and nobody may read them on the way. */
-function near(url: string, variable: string): string | undefined {
+/** Returns an error message unless the URL is https or local, because credentials are sent over it. */
+function urlProblem(url: string, variable: string): string | undefined {
   const { protocol = '', hostname = '' } = URL.canParse(url) ? new URL(url) : {}
   const host = hostname.replace(/^\[|\]$/g, '')
   const kind = isIP(host)
-  const isNear = host === 'localhost' || (kind !== 0 && NEAR.check(host, kind === 6 ? 'ipv6' : 'ipv4'))
-  if (protocol === 'https:' || (protocol === 'http:' && isNear)) return undefined
+  const isLocal =
+    host === 'localhost' || (kind !== 0 && LOCAL_ADDRESSES.check(host, kind === 6 ? 'ipv6' : 'ipv4'))
+  if (protocol === 'https:' || (protocol === 'http:' && isLocal)) return undefined
   return `${variable} must be an https URL, or an http URL with an address of this machine`
 }

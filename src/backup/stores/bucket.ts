@@ -27,14 +27,14 @@ import { withStagingFile, writeDurably } from './staging.ts'
 /** The object with which a node tests its permissions. */
 export const PROBE = 'probe'
 
-/** Separates the id of a backup from that of its cluster. rqlite, which expects only the first, makes another backup. */
+/** Separates the backup id from the cluster id. rqlite expects only the former, so it just makes a new backup. */
 const OF_CLUSTER = ' of '
 
 export interface BucketInit extends BucketConnection {
   readonly stagingDirectory: string
   /** Names are relative to this. @default the root of the bucket */
   readonly folder?: string
-  /** The pause before the second attempt of a download. It doubles with each. */
+  /** The initial delay before retrying a download. It doubles with each retry. */
   readonly pauseMs?: number
 }
 
@@ -73,7 +73,7 @@ export class BucketStore implements ObjectStore {
           save(await library.download(key, signal)),
         )
       } catch (error) {
-        // The libraries retry what fails before the first byte, but not what breaks later.
+        // The SDKs retry failures before the first byte, but not those in mid-stream.
         if (signal.aborted || count === STORAGE_ATTEMPTS || error instanceof StorageRejection) throw error
         await sleep(backoff.next(), undefined, { signal })
       }
@@ -125,8 +125,8 @@ export class BucketStore implements ObjectStore {
       return id === undefined ? undefined : { id, cluster, timeMs }
     } catch (error) {
       if (!(error instanceof StorageRejection) || error.status >= 500) throw error
-      // Credentials that may not list the bucket get 403 even if there is no object. The upload will find out, and also
-      // the reason for other rejections, which the response to this request lacks.
+      // Credentials that may not list the bucket get 403 even if there is no object. The conditional upload settles
+      // that. It also reports the reason for other rejections, which a HEAD response lacks.
       this.#isHidden = error.status !== 404
       return undefined
     }

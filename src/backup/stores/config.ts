@@ -117,17 +117,17 @@ export function bucketIn(what: string, { type, sub }: BucketDocument, env: Envir
   return { directory: '', name, storage: { type, bucket, name, credentialsPath, endpoint } }
 }
 
-/** Keys that are not in the file are searched for as Amazon's tools do. */
+/** Credentials missing from the file are looked up as in the AWS tools. */
 function s3Config(what: string, sub: z.output<typeof S3_SUB>, env: Environment): S3Config {
   const { access_key_id, secret_access_key, bucket, path } = sub
   const isInFile = access_key_id !== undefined && secret_access_key !== undefined
   const accessKeyId = isInFile ? access_key_id : env.AWS_ACCESS_KEY_ID
   const secretAccessKey = isInFile ? secret_access_key : env.AWS_SECRET_ACCESS_KEY
   const sessionToken = isInFile ? undefined : env.AWS_SESSION_TOKEN || undefined
-  const near = env.AWS_REGION || env.AWS_DEFAULT_REGION
-  const region = sub.region ?? (near || DEFAULT_REGION)
+  const envRegion = env.AWS_REGION || env.AWS_DEFAULT_REGION
+  const region = sub.region ?? (envRegion || DEFAULT_REGION)
   const hasKeys = accessKeyId && secretAccessKey
-  const keysFrom = hasKeys ? undefined : awsKeysSource(env, near || region)
+  const keysFrom = hasKeys ? undefined : awsKeysSource(env, envRegion || region)
   if (typeof keysFrom === 'string') throw invalid(what, keysFrom)
   return {
     type: 's3',
@@ -157,7 +157,7 @@ export function withSuffix(
   return { directory, name, storage: renamed }
 }
 
-/** The URL of a storage, without a slash at the end. `https` is the default protocol. Undefined if it is invalid. */
+/** The URL of an object store, without a trailing slash. `https` is the default protocol. Undefined if it is invalid. */
 export function endpointOf(text: string): string | undefined {
   const url = text.includes('://') ? text : `https://${text}`
   if (!URL.canParse(url)) return undefined

@@ -60,7 +60,7 @@ export class GcsLibrary implements StorageLibrary {
     }
   }
 
-  /** Uploads in parts, and Google records the progress. The object is replaced at the end. */
+  /** A resumable upload. The object is replaced only when it completes. */
   async upload(name: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string> {
     const { id, expected } = options
     const object = await this.#file(name)
@@ -157,13 +157,13 @@ async function readAccount(path: string): Promise<{ email: string; key: string; 
   try {
     createPrivateKey(key)
   } catch {
-    // The reason could contain parts of the key.
+    // The original error could contain parts of the key.
     throw new Error(`the private_key of ${email} cannot be used: it must be an RSA key in PEM`)
   }
   return { email, key, tokenUrl: String(tokenUrl) }
 }
 
-/** Returns `{}` for anything that is not a JSON object. The parser's reasons could contain parts of the key. */
+/** Returns `{}` for anything that is not a JSON object. The parser's errors could contain parts of the key. */
 function objectOf(text: string): Record<string, unknown> {
   try {
     return Object(JSON.parse(text))

@@ -18,7 +18,7 @@ export const STORAGE_PART_BYTES = 8 * 1024 * 1024
 /** S3 takes no more parts than this. */
 export const STORAGE_PARTS_MAX = 10_000
 
-/** How often to try something that fails for a temporary reason. */
+/** Maximum attempts for a request that fails transiently. */
 export const STORAGE_ATTEMPTS = 3
 
 /** A request fails if nothing was sent or received for this long. */
@@ -49,14 +49,14 @@ export interface ObjectHead {
 
 export interface UploadOptions {
   readonly id?: string
-  /** The upload fails with the status 412 unless this holds. */
+  /** The upload fails with status 412 unless this precondition holds. */
   readonly expected?: Precondition | undefined
 }
 
 export interface BucketConnection {
-  /** @default that of the environment */
+  /** @default the proxy from the environment */
   readonly proxy?: SocksProxy | undefined
-  /** How long the connection may be silent. */
+  /** Idle timeout of a connection. */
   readonly silenceMs?: number | undefined
 }
 
@@ -65,21 +65,21 @@ export interface Agents {
   readonly https: HttpsAgent
 }
 
-/** They use the node's proxy or that of the environment, trust what the system trusts, and close silent connections. */
+/** The agents use the node's or the environment's proxy, trust the system's CAs, and close idle connections. */
 export async function createAgents(connection: BucketConnection): Promise<Agents> {
   const { proxy, silenceMs = STORAGE_SILENCE_MS } = connection
   const proxyEnv = proxy === undefined && { proxyEnv: proxiesOf(process.env) }
   const options = { ...CONNECTING, keepAlive: true, timeout: silenceMs, ...proxyEnv }
-  // A store of certificates that cannot be read must not prevent backups.
+  // An unreadable certificate store must not prevent backups.
   trusted ??= trustSystem().catch(() => tls.createSecureContext())
   const secure = { ...options, secureContext: await trusted }
   return {
-    http: endingSilence(throughProxy(new HttpAgent(options), proxy), silenceMs),
-    https: endingSilence(throughProxy(new HttpsAgent(secure), proxy), silenceMs),
+    http: withIdleTimeout(throughProxy(new HttpAgent(options), proxy), silenceMs),
+    https: withIdleTimeout(throughProxy(new HttpsAgent(secure), proxy), silenceMs),
   }
 }
 
-/** Go's programs, such as rqlite, do not use a proxy for this machine either. */
+/** Bypasses the proxy for loopback addresses, as rqlite and other Go programs do. */
 function proxiesOf(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const except = [env.no_proxy || env.NO_PROXY, 'localhost', '127.0.0.1-127.255.255.255', '[::1]']
   return { ...env, no_proxy: except.filter(Boolean).join(',') }
@@ -87,7 +87,7 @@ function proxiesOf(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 let trusted: Promise<tls.SecureContext> | undefined
 
-/** The authorities that Node trusts, and those that the system's administrator has added. */
+/** Trusts both Node's bundled CAs and the system's. */
 async function trustSystem(): Promise<tls.SecureContext> {
   if (tls.getCACertificates === undefined) return tls.createSecureContext() // before Node 22.15
   // In a thread of its own, because reading them takes 0.1 s.
@@ -96,7 +96,7 @@ async function trustSystem(): Promise<tls.SecureContext> {
   return tls.createSecureContext({ ca: [...new Set([...tls.getCACertificates(), ...system])] })
 }
 
-function endingSilence<Used extends Agent>(agent: Used, silenceMs: number): Used {
+function withIdleTimeout<Used extends Agent>(agent: Used, silenceMs: number): Used {
   const connect = agent.createConnection.bind(agent)
   const watched = <Given>(socket: Given, host: unknown): Given => {
     const end = (): void => {

@@ -53,7 +53,7 @@ export interface StoredBackup extends BackupLabel {
   readonly isLost?: boolean
 }
 
-/** The object is not the version that was read: another node wrote it, or a retry met its own first attempt. */
+/** A conditional write failed: another node changed the object, or a retry conflicted with its own first attempt. */
 export class WriteConflict extends Error {
   constructor() {
     super('another node keeps changing the catalog')

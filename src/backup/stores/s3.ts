@@ -93,7 +93,7 @@ export class S3Library implements StorageLibrary {
     const { endpoint, forcePathStyle } = this.#config
     if (!hasErrorCode(error, 'ENOTFOUND') || endpoint === undefined || forcePathStyle === true)
       return undefined
-    // The host's name begins with that of the bucket.
+    // With virtual-hosted URLs, the bucket name is part of the host name.
     return new Error(`${(error as Error).message}; does this storage need "force_path_style": true?`)
   }
 
@@ -130,8 +130,8 @@ export function createClient(config: S3Config, { http, https }: Agents): S3Clien
 }
 
 /**
- * Buckets with Object Lock reject uploads without a checksum. Amazon's newer ones are unknown to some storages with the
- * same interface, but all know this one.
+ * Buckets with Object Lock reject uploads without a checksum. Some S3-compatible stores lack Amazon's newer algorithms,
+ * but all support MD5.
  */
 function addMd5(client: S3Client): void {
   client.middlewareStack.add(
@@ -151,19 +151,19 @@ function abortable(client: S3Client, signal: AbortSignal): S3Client {
     if (!(command instanceof AbortMultipartUploadCommand))
       return await client.send(command, { abortSignal: signal })
     const abortSignal = AbortSignal.timeout(CLEANING_MS)
-    return await client.send(command, { abortSignal }).catch(() => {}) // the failure before it matters more
+    return await client.send(command, { abortSignal }).catch(() => {}) // the upload error matters more
   }
   return Object.create(client, { send: { value: send } }) as S3Client
 }
 
 type Provider = Extract<S3ClientConfig['credentials'], (...args: never) => unknown>
 
-/** How Amazon's services are reached. Those on this machine or its host are always reached directly. */
+/** The HTTP handler for AWS services. Local and link-local endpoints are always contacted directly. */
 type RequestHandler = S3ClientConfig['requestHandler']
 
 /**
- * Gets keys from the source that the environment names, and replaces temporary ones before they expire. The library's own
- * search is not used, because it ends at metadata services that nobody has named.
+ * Gets credentials from the source that the environment names, and refreshes temporary ones before they expire. The
+ * SDK's default provider chain is not used, because it falls back to metadata services that nobody configured.
  */
 function awsKeys(source: AwsKeysSource, requestHandler: RequestHandler): Provider {
   const provider = providerFor(source, requestHandler)
@@ -183,7 +183,7 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
       return async () => {
         const clientConfig = { requestHandler }
         const keys = await fromIni({ filepath, profile, ignoreCache: true, clientConfig, logger })()
-        // Those in the file itself are read each time, so that new ones need no restart.
+        // Static credentials expire immediately, so the file is read each time and rotation needs no restart.
         return { ...keys, expiration: keys.expiration ?? new Date() }
       }
     }
@@ -194,7 +194,7 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
     }
     case 'container':
       return fromHttp({
-        awsContainerCredentialsRelativeUri: '', // would come before the other
+        awsContainerCredentialsRelativeUri: '', // would take precedence over the full URI
         awsContainerCredentialsFullUri: source.url,
         awsContainerAuthorizationToken: source.token ?? '',
         awsContainerAuthorizationTokenFile: source.tokenPath ?? '',
@@ -203,7 +203,7 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
     case 'instance': {
       const provider = fromInstanceMetadata({ logger })
       return async () => {
-        // The library reads it again, and without it would ask an address of its own.
+        // The SDK reads this variable itself, and would otherwise fall back to its built-in address.
         if (process.env[INSTANCE_VARIABLE] !== source.url)
           throw new Error(`${INSTANCE_VARIABLE} must be in the environment of this process`)
         return await provider()

@@ -16,10 +16,10 @@ export interface ChangeEndpoint {
 }
 
 /** How much of an error response is read. */
-const ANSWER_BYTES_MAX = 64 * 1024
+const RESPONSE_BYTES_MAX = 64 * 1024
 
 const DELIVERED = new Set([200, 202])
-/** Redirects that ask for the same request. After others, it would be a GET without the batch. */
+/** Redirects that preserve the method and body. Others would turn the request into a GET. */
 const REDIRECTED = new Set([307, 308])
 const REDIRECTS_MAX = 10
 
@@ -49,8 +49,8 @@ export async function openChangeEndpoint(
       const isOwn = to.host === url.host // others must not learn the password
       const options = { method: 'POST', agent: agentFor(to), headers, signal, ...(isOwn && auth && { auth }) }
       const request = to.protocol === 'https:' ? requestHttps : requestHttp
-      const sent = request(withoutCredentials(to), options, (answer) => {
-        taken(answer, to).then(resolve, reject)
+      const sent = request(withoutCredentials(to), options, (response) => {
+        readResponse(response, to).then(resolve, reject)
       })
       sent.on('error', (error) => {
         // The endpoint had closed an idle connection. That is not an error.
@@ -77,21 +77,21 @@ export async function openChangeEndpoint(
 }
 
 /** Reads the response to its end, because the connection cannot be used again otherwise. */
-async function taken(answer: IncomingMessage, from: URL): Promise<URL | undefined> {
+async function readResponse(response: IncomingMessage, from: URL): Promise<URL | undefined> {
   let bytes = 0
-  answer.on('data', (chunk: Buffer) => {
+  response.on('data', (chunk: Buffer) => {
     bytes += chunk.length
-    if (bytes > ANSWER_BYTES_MAX) answer.destroy()
+    if (bytes > RESPONSE_BYTES_MAX) response.destroy()
   })
-  const status = answer.statusCode ?? 0
+  const status = response.statusCode ?? 0
   if (!DELIVERED.has(status)) {
-    answer.resume()
-    const { location } = answer.headers
+    response.resume()
+    const { location } = response.headers
     if (REDIRECTED.has(status) && location !== undefined) return redirected(location, from)
-    throw new Error(`the endpoint responded with ${status} ${answer.statusMessage ?? ''}`.trimEnd())
+    throw new Error(`the endpoint responded with ${status} ${response.statusMessage ?? ''}`.trimEnd())
   }
   // Only the status matters, so an error after it does not.
-  await finished(answer).catch(() => {})
+  await finished(response).catch(() => {})
   return undefined
 }
 

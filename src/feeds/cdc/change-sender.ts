@@ -118,7 +118,7 @@ export class ChangeSender extends BackgroundJob {
     await this.#cursor.flush(HANDOVER_GRACE_MS)
   }
 
-  /** This node stays the leader after all. */
+  /** Resumes sending, for example after a failed leadership transfer. */
   resume(): void {
     if (!this.#pause.signal.aborted) return
     this.#pause = new AbortController()
@@ -140,7 +140,10 @@ export class ChangeSender extends BackgroundJob {
         await this.#lead(leading)
       } catch (error) {
         if (leading.aborted) continue
-        this.#components.logger.warn({ error: errorMessage(error) }, 'sending changes starts over')
+        this.#components.logger.warn(
+          { error: errorMessage(error) },
+          'the CDC sender failed; restarting it from the last committed cursor',
+        )
         await pause(RESTART_DELAY_MS, leading)
       }
     }
@@ -150,7 +153,7 @@ export class ChangeSender extends BackgroundJob {
     const { caughtUp, endpoint, logger } = this.#components
     await caughtUp(signal)
     const { deliveredThrough } = await this.#configure(signal)
-    logger.info({ endpoint: endpoint.name, behind: deliveredThrough }, 'sending changes')
+    logger.info({ endpoint: endpoint.name, behind: deliveredThrough }, 'started sending CDC events')
     this.#cursor.begin(deliveredThrough, signal)
     let after = deliveredThrough
     while (!signal.aborted) {
@@ -160,7 +163,7 @@ export class ChangeSender extends BackgroundJob {
         await this.#waker.woken(seen, signal)
         continue
       }
-      const last = (messages.at(-1) as ChangeMessage).index // there is one
+      const last = (messages.at(-1) as ChangeMessage).index // not empty
       const sending = this.#deliver(messages, after, signal)
       this.#sending = sending
       if (!(await sending)) continue
@@ -179,12 +182,12 @@ export class ChangeSender extends BackgroundJob {
     const settings = settingsOf(this.#init.config)
     const page = await sql.changes(0, { bytesMax: 0, messagesMax: 0 })
     if (isSameSettings(page.settings, settings)) return page
-    logger.info({ ...settings }, 'capturing changes')
+    logger.info({ ...settings }, 'enabling CDC on all nodes with these settings')
     await propose({ kind: 'changes-configure', settings }, signal)
     return await sql.changes(0, { bytesMax: 0, messagesMax: 0 })
   }
 
-  /** Returns the messages that are waiting once one has waited long enough. Empty if there are none. */
+  /** Returns the pending messages once the batch is full or its delay has passed. Empty if there are none. */
   async #nextBatch(after: number, signal: AbortSignal): Promise<readonly ChangeMessage[]> {
     const { batchSizeMax, batchDelayMs } = this.#init.config
     const limits = { messagesMax: batchSizeMax, bytesMax: BATCH_BYTES_MAX }
@@ -221,7 +224,10 @@ export class ChangeSender extends BackgroundJob {
       if (attempt >= config.retriesMax) {
         this.#count('num_batches_dropped')
         const { length } = messages
-        logger.error({ from: messages[0]?.index, messages: length }, 'a batch of changes was given up')
+        logger.error(
+          { from: messages[0]?.index, messages: length },
+          'CDC events were dropped after the last retry; continuing with the next batch',
+        )
         return true
       }
       if (this.#isPaused) return false
@@ -241,7 +247,7 @@ export class ChangeSender extends BackgroundJob {
 
   #noteSent(messages: readonly ChangeMessage[]): void {
     const { logger, endpoint } = this.#components
-    if (this.#failure !== undefined) logger.info({ endpoint: endpoint.name }, 'changes are delivered again')
+    if (this.#failure !== undefined) logger.info({ endpoint: endpoint.name }, 'CDC delivery has recovered')
     this.#failure = undefined
     this.#count('num_batches_sent')
     this.#count('num_messages_sent', messages.length)
@@ -252,7 +258,10 @@ export class ChangeSender extends BackgroundJob {
     const losses = messages.filter(({ isLoss }) => isLoss)
     for (const { index, count } of losses) {
       this.#count('num_messages_lost', count)
-      logger.warn({ through: index, messages: count }, 'changes were lost: too many waited to be delivered')
+      logger.warn(
+        { through: index, messages: count },
+        'CDC events were dropped because the backlog was full; the endpoint was notified of the gap',
+      )
     }
   }
 
@@ -260,7 +269,10 @@ export class ChangeSender extends BackgroundJob {
     const { logger, endpoint } = this.#components
     this.#count('num_send_failures')
     const level = this.#failure === failure ? 'debug' : 'warn'
-    logger[level]({ endpoint: endpoint.name, error: failure }, 'changes were not delivered')
+    logger[level](
+      { endpoint: endpoint.name, error: failure },
+      'CDC delivery failed; retrying unless transmit_max_retries is reached',
+    )
     this.#failure = failure
   }
 
@@ -300,21 +312,21 @@ export function encodeEnvelope(
 
 const INTERVAL_MS = 100
 
-/** How long deliveries are collected for one entry. */
+/** Commits the delivery progress to the log, in at most one entry per `INTERVAL_MS`. */
 class DeliveryCursor {
   readonly #components: ChangeSenderComponents
   #delivered = 0
   #committed = 0
   #signal = AbortSignal.abort()
   #committing: Promise<void> | undefined
-  /** Aborted to end the collecting. */
-  #hurry = new AbortController()
+  /** Aborted to commit without waiting for the interval. */
+  #flushNow = new AbortController()
 
   constructor(components: ChangeSenderComponents) {
     this.#components = components
   }
 
-  /** Everything up to this index was delivered before. The signal ends what `advance` has started. */
+  /** Everything up to `through` is already delivered. The signal cancels the commits that `advance` starts. */
   begin(through: number, signal: AbortSignal): void {
     this.#delivered = through
     this.#committed = through
@@ -330,7 +342,7 @@ class DeliveryCursor {
     this.#committing ??= this.#commit().finally(() => {
       this.#committing = undefined
       // This node may have lost and regained leadership meanwhile.
-      if (this.#isBehind && !this.#hurry.signal.aborted) this.#begin()
+      if (this.#isBehind && !this.#flushNow.signal.aborted) this.#begin()
     })
   }
 
@@ -340,21 +352,18 @@ class DeliveryCursor {
 
   /** Resolves once the progress is committed, or when that has failed or takes too long. */
   async flush(timeoutMs: number): Promise<void> {
-    this.#hurry.abort()
+    this.#flushNow.abort()
     const enough = new AbortController()
-    await Promise.race([
-      this.#committing,
-      pause(timeoutMs, enough.signal), // it was in time
-    ])
+    await Promise.race([this.#committing, pause(timeoutMs, enough.signal)])
     enough.abort()
-    this.#hurry = new AbortController()
+    this.#flushNow = new AbortController()
   }
 
   async #commit(): Promise<void> {
     const { propose, counters, logger } = this.#components
     while (this.#isBehind) {
       const signal = this.#signal
-      const until = AbortSignal.any([signal, this.#hurry.signal])
+      const until = AbortSignal.any([signal, this.#flushNow.signal])
       await pause(INTERVAL_MS, until)
       if (signal.aborted) continue
       const through = this.#delivered
@@ -364,8 +373,8 @@ class DeliveryCursor {
         if (signal === this.#signal) this.#committed = through
       } catch (error) {
         // The next attempt, or the next leader, will record it.
-        logger.debug({ error: errorMessage(error) }, 'the progress of deliveries was not recorded')
-        if (this.#hurry.signal.aborted) return
+        logger.debug({ error: errorMessage(error) }, 'committing the CDC cursor failed')
+        if (this.#flushNow.signal.aborted) return
       }
     }
   }

@@ -33,7 +33,7 @@ export class ChangeSwitch extends BackgroundJob {
         try {
           await this.#switchOff(signal)
         } catch (error) {
-          logger.debug({ error: errorMessage(error) }, 'change capture was not ended yet')
+          logger.debug({ error: errorMessage(error) }, 'disabling CDC failed; retrying')
           await pause(RETRY_DELAY_MS, signal)
           continue
         }
@@ -48,6 +48,9 @@ export class ChangeSwitch extends BackgroundJob {
     const { settings, waiting } = await sql.changes(Number.MAX_SAFE_INTEGER, { bytesMax: 0, messagesMax: 0 })
     if (settings === undefined) return
     await propose({ kind: 'changes-configure', settings: undefined }, signal)
-    logger.info({ forgotten: waiting }, 'changes are no longer captured')
+    logger.info(
+      { forgotten: waiting },
+      'disabled CDC and discarded undelivered events, because the leader has no CDC configuration',
+    )
   }
 }

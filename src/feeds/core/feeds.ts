@@ -22,7 +22,7 @@ export interface FeedsComponents {
   readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'logins' | 'tenants' | 'watch' | 'watchRight'>
 }
 
-/** A node applies entries without delay only while it has readers, which expire after a second. */
+/** How often to renew the node's reader status, which lasts a second and makes it apply entries without delay. */
 const READING_MS = 500
 
 interface FeedAccess {
@@ -37,9 +37,9 @@ export interface RowFeedAccess extends FeedAccess {
 
 /** Describes the feed that a caller subscribes to. */
 export interface FeedSpec<Item, Change> extends FeedAccess {
-  /** Names the history. Subscribers of the same history share what is read of it. */
+  /** Identifies the history. Its subscribers share the pages read from it. */
   readonly history: string
-  /** Whose share it uses, if the node subscribes on somebody's behalf. */
+  /** Whose quota the subscription counts against, if the node subscribes on a caller's behalf. */
   readonly holder?: Holder
   readonly source: () => FeedSource<Change>
   readonly select: SubscribeInit<Item, Change>['select']

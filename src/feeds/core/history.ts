@@ -14,7 +14,7 @@ import { Subscriber } from './subscriber.ts'
 const { tailEntriesMax, tailBytesMax, cursorIntervalMs } = FEED_LIMITS
 const { pageEntriesMax, pageBytesMax, pagesMax } = FEED_LIMITS
 /** Cursors are refreshed in this many groups, because thousands at a time would block the main thread. */
-const REMINDED_GROUPS = 100
+const REFRESH_GROUPS = 100
 const TAIL_LIMITS = { entriesMax: tailEntriesMax, bytesMax: tailBytesMax }
 const PAGE_LIMITS = { entriesMax: pageEntriesMax, bytesMax: pageBytesMax }
 const NO_LIMITS = { entriesMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY }
@@ -57,9 +57,9 @@ export class FeedHistory<Change> {
   #tail: HistoryPart<Change>
   #applied = 0
   #isReading = false
-  #reminder: NodeJS.Timeout | undefined
+  #refreshTimer: NodeJS.Timeout | undefined
   #lastGroup = 0
-  #remindedGroup = 0
+  #refreshGroup = 0
 
   constructor(components: FeedHistoryComponents<Change>) {
     this.#components = components
@@ -93,9 +93,12 @@ export class FeedHistory<Change> {
     this.applyThrough(init.since)
     const subscriber = new Subscriber<Item, Change>(this, { ...init, from })
     subscriber.onEnd(() => this.#remove(subscriber as Subscriber<unknown, Change>))
-    this.#lastGroup = (this.#lastGroup + 1) % REMINDED_GROUPS
+    this.#lastGroup = (this.#lastGroup + 1) % REFRESH_GROUPS
     this.#subscribers.set(subscriber as Subscriber<unknown, Change>, this.#lastGroup)
-    this.#reminder ??= setInterval(() => this.#remind(), cursorIntervalMs / REMINDED_GROUPS).unref()
+    this.#refreshTimer ??= setInterval(
+      () => this.#refreshCursors(),
+      cursorIntervalMs / REFRESH_GROUPS,
+    ).unref()
     return subscriber
   }
 
@@ -111,8 +114,8 @@ export class FeedHistory<Change> {
     this.#interested.set(subscriber, undefined)
     if (this.#subscribers.size > 0) return
     assert(!this.#isAwaited, 'only subscribers wait')
-    clearInterval(this.#reminder)
-    this.#reminder = undefined
+    clearInterval(this.#refreshTimer)
+    this.#refreshTimer = undefined
     this.#pages.forget()
     if (!this.#isReading) this.#tail = new HistoryPart(this.#applied, TAIL_LIMITS)
   }
@@ -146,8 +149,8 @@ export class FeedHistory<Change> {
     return this.#waiting.size + this.#asleep.size > 0
   }
 
-  /** Moves sleeping subscribers back to the waiting ones. They must have seen everything up to `index`. */
-  #rouse(subscribers: readonly Subscriber<unknown, Change>[], index: number): void {
+  /** Wakes sleeping subscribers. Nothing up to `index` may be pending for them. */
+  #wake(subscribers: readonly Subscriber<unknown, Change>[], index: number): void {
     for (const subscriber of subscribers) {
       if (!this.#asleep.delete(subscriber)) continue
       this.#waiting.add(subscriber)
@@ -156,11 +159,11 @@ export class FeedHistory<Change> {
   }
 
   /** `entries` were just appended to the tail, which ended at `after`. */
-  #tell(tail: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
+  #notify(tail: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
     if (tail.since > after || entries.some(({ reset }) => reset !== undefined))
-      this.#rouse([...this.#asleep], after)
+      this.#wake([...this.#asleep], after)
     else if (this.#asleep.size > 0)
-      this.#rouse(this.#interested.of(entries.flatMap(({ changes }) => changes)), after)
+      this.#wake(this.#interested.of(entries.flatMap(({ changes }) => changes)), after)
     for (const subscriber of [...this.#waiting]) {
       subscriber.offer(tail, after, entries)
       const { interests } = subscriber
@@ -189,18 +192,18 @@ export class FeedHistory<Change> {
       assert(tail === this.#tail, 'the tail is not replaced during a read')
       tail.push({ entries, ...page })
       assert(tail.through > before, 'a source can tell what was applied')
-      this.#tell(tail, before, entries)
+      this.#notify(tail, before, entries)
     } catch (error) {
-      this.#rouse([...this.#asleep], before)
+      this.#wake([...this.#asleep], before)
       for (const subscriber of [...this.#waiting]) subscriber.fail(toError(error))
     }
   }
 
-  #remind(): void {
-    this.#remindedGroup = (this.#remindedGroup + 1) % REMINDED_GROUPS
+  #refreshCursors(): void {
+    this.#refreshGroup = (this.#refreshGroup + 1) % REFRESH_GROUPS
     for (const [subscriber, group] of this.#subscribers) {
-      if (group !== this.#remindedGroup) continue
-      if (this.#asleep.has(subscriber)) this.#rouse([subscriber], this.#tail.through)
+      if (group !== this.#refreshGroup) continue
+      if (this.#asleep.has(subscriber)) this.#wake([subscriber], this.#tail.through)
       if (this.#waiting.has(subscriber)) subscriber.remind()
     }
   }
@@ -227,7 +230,7 @@ class PageCache<Change> {
   /** A part that covers the index, or one that begins after it if the changes in between are gone. */
   async read(index: number): Promise<HistoryPart<Change>> {
     for (const { after, page } of this.#readings) {
-      // Another subscriber is reading almost the same.
+      // Wait for a read in flight that probably covers this index.
       if (after <= index && index - after < pageEntriesMax) await page
     }
     return this.#pages.find((page) => page.covers(index)) ?? (await this.#begin(index))

@@ -23,7 +23,7 @@ export interface LeaseComponents {
 interface LeaseKind {
   /** The feature that needs it, for messages. */
   readonly what: string
-  /** The call with which other nodes ask the leader. */
+  /** The RPC method with which other nodes request a lease from the leader. */
   readonly method: string
   readonly encode: (namespace: string) => Uint8Array
   readonly decode: (request: Uint8Array) => string
@@ -71,7 +71,7 @@ export class Leases {
     await featureLevel.require(FEEDS_LEVEL, limits, what)
     await router.route(
       {
-        kind: 'read', // it can be repeated like a read
+        kind: 'read', // safe to retry, like a read
         local: async (attempt) => void (await consensus.propose(entryOf(namespace), attempt)),
         remote: async (leader, { timeoutMs, signal }) => {
           await rpc.call(leader, method, encode(namespace), { timeoutMs, signal })
@@ -84,7 +84,7 @@ export class Leases {
 
   /** Call this when the cluster no longer has the history. */
   hasEnded(namespace: string): void {
-    if (this.#leases.get(namespace)?.renewedMs === NEVER) return // it is just being requested
+    if (this.#leases.get(namespace)?.renewedMs === NEVER) return // a lease request is in flight
     this.#leases.set(namespace, { renewedMs: NEVER, usedMs: performance.now() })
     this.#renew()
   }
@@ -96,14 +96,14 @@ export class Leases {
       if (hasSubscribers(namespace)) lease.usedMs = nowMs
       if (nowMs - lease.renewedMs < renewMs) continue
       if (lease.usedMs < nowMs) onUnused(namespace)
-      // It is renewed once more after the last subscriber has left, so that one who comes back finds its changes.
+      // Renew once more after the last subscriber has left, so that it can reconnect without missing changes.
       if (nowMs - lease.usedMs > 2 * renewMs) {
         this.#leases.delete(namespace)
         continue
       }
       this.ensure(namespace, limitsOf({}), lease.usedMs).catch((error: unknown) => {
         const fields = { namespace, what, error: errorMessage(error) }
-        this.#components.logger.debug(fields, 'the lease of a history is renewed later')
+        this.#components.logger.debug(fields, 'renewing a change feed lease failed; will retry')
       })
     }
   }

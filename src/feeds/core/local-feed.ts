@@ -1,4 +1,4 @@
-/** Streams that a node itself produces. They read when their reader does, and drop what was not read when they end. */
+/** Pull-based streams that a node produces itself. Unread events are dropped when the stream ends. */
 import type { Feed, FeedEvent } from '../../api/index.ts'
 import { DebrosError, EventStream, toError } from '../../base/index.ts'
 

@@ -23,7 +23,7 @@ export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'fr
   readonly from: Position | undefined
 }
 
-/** What a feed that derives its events from the history asks of it, and what it gets. */
+/** The options and the reader for a feed that derives its own events from a history. */
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
 export type HistoryReader<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
@@ -41,7 +41,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   readonly #init: SubscriberInit<Item, Change>
   /** Everything up to this index was delivered, or does not match the subscription. */
   #index: number
-  /** The index of the last cursor that the reader gets. */
+  /** The index of the last cursor sent to the consumer. */
   #sentIndex = 0
   /** The index at which the subscription becomes live. Undefined once that has been reported. */
   #liveAt: number | undefined
@@ -123,7 +123,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     }
   }
 
-  /** Sends a fresh cursor, so that an idle consumer's does not fall out of the history. */
+  /** Sends a fresh cursor, so that an idle consumer's position stays within the retained history. */
   remind(): void {
     if (this.#index > this.#sentIndex) this.#awake([this.#live()])
   }
@@ -155,7 +155,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     return liveEvent(this.#cursorAt(this.#index))
   }
 
-  /** `entries` are those of the part that it has not seen. */
+  /** `entries`: the entries of `part` that the subscriber has not seen. */
   #take(
     part: HistoryPart<Change>,
     entries: Iterable<FeedEntry<Change>> = part.after(this.#index),

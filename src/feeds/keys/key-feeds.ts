@@ -122,7 +122,7 @@ export class KeySource implements FeedSource<KeyChange> {
 
   async read(after: number, { entriesMax: limit, bytesMax }: FeedReadLimits): Promise<FeedPage<KeyChange>> {
     const { kv, appliedIndex } = this.#components
-    // Entries applied during the read may or may not be in it, so only those before it count.
+    // Entries applied during the read may be missing from its result, so take the applied index first.
     const applied = appliedIndex()
     if (this.#quiet !== undefined && after >= this.#quiet.after) {
       const { completeSince } = this.#quiet

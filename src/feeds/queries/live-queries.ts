@@ -20,7 +20,7 @@ export interface LiveQueriesComponents {
   readonly applied: () => number
 }
 
-/** The `holder` pays for the query if it is the first to subscribe. */
+/** The query counts against the quota of its first subscriber's `holder`. */
 export interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
   readonly statement: StatementInput
   readonly since: number
@@ -83,7 +83,7 @@ export class LiveQueries {
   ): Promise<LiveFeedInit['has']> {
     const isOther = log !== undefined && log !== this.#components.log
     if (isOther || index > query.result.index) return 'other data'
-    // Rules may have let the caller see other rows, with the claims of that time.
+    // A restricted caller may have had other claims at the cursor, and so have seen other rows.
     const isSame = caller === undefined && !isPartial && (await this.#isUnchanged(query, namespace, index))
     return isSame ? 'this' : 'another one'
   }

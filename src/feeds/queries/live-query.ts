@@ -206,7 +206,7 @@ export class LiveQuery {
 
   #fail(error: Error): void {
     if (this.#rerun.signal.aborted) return
-    // First, so that nobody joins it now.
+    // Stop first, so that no new subscriber joins the failed query.
     this.stop(error)
     for (const feed of [...this.#feeds]) feed.fail(error)
   }

@@ -1,7 +1,7 @@
 /**
  * Subscribes to the rows that the rules let a caller read. A row that the caller may no longer read is deleted, and one
  * that it may read from now on is inserted, whatever has changed: the row, a rule, or another table that a rule reads.
- * Rows are only read again if their changes do not tell.
+ * Rows are only read again if the change events cannot decide their visibility.
  */
 import {
   changesEvent,
@@ -58,7 +58,7 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     const { continues, named } = this.#init
     await this.#visible.subscribe()
     const rows = await this.#read({ mustBeOpen: named !== undefined })
-    // Nobody knows what the reader could see at its cursor.
+    // The rows that were visible to the caller at its cursor are unknown.
     const message = 'the rows that you may read can have changed since the cursor'
     this.#first = this.#begin(rows, continues ? { reason: 'history-gone', message } : undefined)
   }
@@ -72,7 +72,10 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     return found
   }
 
-  /** A feed that reads again after each change depends on its rows, and is limited as a query instead. */
+  /**
+   * Caches the rows if they fit. A rereading feed needs them, so it counts against the query limit, not the memory
+   * budget.
+   */
   #keep(rows: AllowedRows['rows'], bytes: number): void {
     const { isRereading } = this.#visible
     const fits = rows.size <= rowsMax && bytes <= resultBytesMax && !this.hasEnded
@@ -94,7 +97,7 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     return events
   }
 
-  /** Undefined if the changes do not tell. */
+  /** Undefined if the change events are not enough, and the rows must be read again. */
   #filtered({ changes, index, timeMs }: Extract<FeedStep, { type: 'changes' }>): Event[] | undefined {
     const changed = changedRows(changes, this.#tables.own)
     if (changed === undefined) return undefined

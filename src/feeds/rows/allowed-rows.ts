@@ -75,7 +75,7 @@ export async function allowedRows(
     const open = selected.filter(({ name }) => readable.has(name.toLowerCase()))
     const closed = mustBeOpen && selected.find((table) => !open.includes(table))
     if (closed) throw invalidFilter(`no rule allows callers to read rows of ${closed.name}`)
-    const keys = await ask(open.flatMap(keyQuestions))
+    const keys = await ask(open.flatMap(keyPragmas))
     const tables = open.map((table, i) => withKey(table, keys.slice(2 * i, 2 * i + 2)))
     const keyless = tables.flatMap(({ name, key }) => (key.length === 0 ? [name.toLowerCase()] : []))
     const names = tables.map(({ name }) => name)
@@ -103,12 +103,12 @@ export async function allowedRows(
   throw changingTooQuickly()
 }
 
-/** Before the first rule, there is no such table, and nothing can be read. */
+/** The rules table is created with the first rule. Until then, nothing is readable. */
 function rulesIn(result: SqlResult | undefined): ReturnType<typeof valuesOf> {
   return result?.kind === 'error' && detailsOf(result).reason === 'no-such-table' ? [] : valuesOf(result)
 }
 
-function keyQuestions({ name }: DescribedTable): string[] {
+function keyPragmas({ name }: DescribedTable): string[] {
   return [
     `PRAGMA main.table_xinfo(${quoteIdentifier(name)})`,
     `PRAGMA main.index_list(${quoteIdentifier(name)})`,
@@ -129,7 +129,7 @@ function selectAll({ name, columns }: DescribedTable): string {
   return `SELECT ${columns.map((column) => `${quoteIdentifier(name)}.${quoteIdentifier(column)}`).join()} FROM ${quoteIdentifier(name)}`
 }
 
-/** `isOwn`: all tables are `own`. */
+/** `isOwn`: the changes of all tables can be filtered (see `AllowedRows.own`), so higher limits apply. */
 function rowsOf(
   tables: readonly OpenTable[],
   results: readonly SqlResult[],
@@ -153,7 +153,9 @@ function rowsOf(
   return { rows, bytes }
 }
 
-/** Returns the row's identity, too. Without a complete key, only equal rows are the same, and there may be several. */
+/**
+ * Returns the row's identity and the row. Without a complete key, its values are the identity, which may not be unique.
+ */
 function allowedRow(
   { name, columns, key, isRowId }: OpenTable,
   cells: readonly SqlValue[],
@@ -165,7 +167,7 @@ function allowedRow(
   return [JSON.stringify([name, identity]), { table: name, rowId, values: byColumn(columns, cells), text }]
 }
 
-/** Deleted rows come first, because new ones may have their unique values. */
+/** Deletes come first, because inserted rows may reuse their unique values. */
 export function changesBetween(
   before: ReadonlyMap<string, AllowedRow>,
   after: ReadonlyMap<string, AllowedRow>,
@@ -201,7 +203,7 @@ export function changedRows(
   for (const event of events) {
     if (event.kind === 'schema') return undefined
     const { key = [] } = own.get(event.table.toLowerCase()) ?? {}
-    // Such rows are only known by their values.
+    // A row with NULL in its key can only be identified by its values.
     if (key.some((place) => event.before?.[place] === null || event.after?.[place] === null)) return undefined
   }
   const before = new Map<string, AllowedRow>()

@@ -19,7 +19,7 @@ const NUMBER = /^\s*[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?\s*$/i
 const INTEGER = /^\s*[+-]?\d+\s*$/
 const INTEGER_MAX = 2n ** 63n - 1n
 
-/** Returns the value in the form in which a column stores it, if there is one. */
+/** Applies the column's type affinity to the value. */
 export function convert(value: SqlValue, { affinity }: ColumnComparison): SqlValue {
   if (affinity === 'text' && (typeof value === 'number' || typeof value === 'bigint')) return textOf(value)
   if (affinity !== 'number' || typeof value !== 'string' || !NUMBER.test(value)) return value
@@ -42,7 +42,7 @@ function textOf(value: number | bigint): string {
   return `${trimmed(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
 }
 
-/** `value` has been converted. */
+/** `value` must come from `convert`. */
 export function comparisonHolds(
   found: SqlValue,
   is: ColumnCondition['is'],
@@ -71,7 +71,7 @@ function rankOf(value: NonNullable<SqlValue>): number {
   return value instanceof Uint8Array ? 2 : 0
 }
 
-/** A text that is compared byte by byte. */
+/** Normalizes a string for the collation, so that it can be compared bytewise. */
 export function collated(text: string, collation: string): string {
   if (collation === 'NOCASE') return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())
   if (collation !== 'RTRIM') return text

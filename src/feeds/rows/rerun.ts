@@ -68,14 +68,14 @@ export class Rerun<Change> {
     return this.#isExpired || (this.reads.isSilent && this.#applied() > this.index)
   }
 
-  /** Waits for events of the history. There is one at the latest when a run {@link isDue}. */
+  /** Waits for history events. One arrives at the latest when a run {@link isDue}. */
   async read(): Promise<readonly FeedEvent<never, Change>[]> {
     const events = (await this.changes?.read()) ?? []
     if (events.length > 0) return events
     throw new DebrosError('NODE_STOPPED', 'the feed has ended', { retryable: true })
   }
 
-  /** Call this before running again. */
+  /** Waits out the throttling interval. Call this before each rerun. */
   async rest(): Promise<void> {
     const leftMs = this.#ranMs + this.intervalMs - monotonicMs()
     if (leftMs > 0) await sleep(leftMs, undefined, { signal: this.signal })

@@ -76,7 +76,7 @@ export function selectionOf(
   let checked: SchemaDescription | undefined
   const select = (events: readonly RowChange[]): readonly RowChange[] => {
     const selected = concerning(events)
-    // After a change of the schema, and also after another database has replaced this one.
+    // Validate the filter again after a schema change, or after the database was replaced.
     if (schema() !== checked) checkSchema()
     checked = schema()
     const isAll = selected.length === events.length && selected.every((event, i) => event === events[i])

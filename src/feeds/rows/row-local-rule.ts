@@ -14,7 +14,7 @@ type Row = readonly RowValue[]
 type Table = Pick<DescribedTable, 'name' | 'columns' | 'comparisons'>
 /** Undefined is NULL. */
 type Truth = boolean | undefined
-/** It is only true for rows that one of its `lookups` finds. */
+/** A row predicate. It can only be true for rows that one of its `lookups` finds. */
 type Condition = ((row: Row) => Truth) & { readonly lookups?: readonly Lookup[] }
 
 /** Finds the rows whose column has one of these keys, see {@link keyOf}. Without a column, each row has the value 1. */
@@ -26,15 +26,15 @@ export interface Lookup {
   readonly rank: number
 }
 
-/** Some rows of a table, whose name is in lower case. Their values are in the order of its columns. */
+/** A subset of a table's rows. `table` is in lower case, and row values are in column order. */
 export interface RowMatch {
   readonly table: string
   readonly has: (row: Row) => boolean
-  /** Together, they find at least these rows. */
+  /** Together, the lookups find a superset of the matching rows. */
   readonly lookups: readonly Lookup[]
 }
 
-/** Add the keys of the statement's values before using the rule. */
+/** The result of a subquery for one caller. Fill `keys` from `statement` before using the rule. */
 export interface CallerSet {
   readonly statement: SqlStatement
   readonly collation: string
@@ -70,7 +70,7 @@ export function readRule(
   }
 }
 
-/** Equal exactly for values that SQLite takes as equal without converting them, and for two NULLs. */
+/** A lookup key. Two keys are equal exactly if SQLite finds the values equal without conversion, or both are NULL. */
 export function keyOf(value: SqlValue, collation: string): string {
   if (typeof value === 'string') return `'${collated(value, collation)}`
   if (value instanceof Uint8Array) return `x${Buffer.from(value).toString('hex')}`
@@ -166,7 +166,7 @@ class RuleReader {
     return operator && compare(left, operator, this.#operand(), false)
   }
 
-  /** `IS TRUE` and `IS FALSE` do not compare. */
+  /** `IS TRUE` and `IS FALSE` test truthiness, not equality. */
   #isTruth(left: Operand): Condition | undefined {
     const { word = '' } = this.#words[this.#at] ?? {}
     if ((word !== 'true' && word !== 'false') || this.#column(word) !== undefined) return undefined
@@ -193,7 +193,7 @@ class RuleReader {
     if (!this.#takes('(')) throw UNKNOWN
     const [words = []] = split(this.#words.slice(this.#at), ')')
     this.#at += words.length
-    // In the subquery, such a column would be taken for a constant.
+    // In the subquery, a column named `true` or `false` would be mistaken for the constant.
     const hasTruthColumn = this.#table.comparisons.has('true') || this.#table.comparisons.has('false')
     if (!this.#takes(')') || hasTruthColumn) throw UNKNOWN
     const subquery = new Subquery(this.#text, words, this.#schema)
@@ -216,7 +216,7 @@ class RuleReader {
     })
   }
 
-  /** The WHERE of a single table is like a rule, which tells the rows that matter. In a join, any row can. */
+  /** Records the rows that the subquery depends on: for one table, those that match its WHERE; for a join, all rows. */
   #watch({ source, where, tables }: Subquery): void {
     const inner =
       source && readRule(where, { ...source.table, name: source.alias }, this.#caller, this.#schema)
@@ -271,7 +271,7 @@ class RuleReader {
     return claimOf(this.#caller, value)
   }
 
-  /** Its name can have the table's in front. */
+  /** Parses a column name, which may be qualified with the table's. */
   #column(first: string): Operand | undefined {
     if (!this.#takes('.')) return this.#named(first)
     const column = this.#named(this.#words[this.#at++]?.name ?? '')
@@ -295,7 +295,7 @@ class RuleReader {
 
 function numberOf(text: string): number {
   const number = /^(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN
-  // A whole real, or an integer beyond these, would become another value.
+  // A JavaScript number cannot represent a REAL such as `1.0`, or an unsafe integer, faithfully.
   if (Number.isNaN(number) || Number.isInteger(number) !== /^\d+$/.test(text)) throw UNKNOWN
   if (Number.isInteger(number) && !Number.isSafeInteger(number)) throw UNKNOWN
   return number
@@ -341,7 +341,7 @@ function inverse(condition: Condition): Condition {
   }
 }
 
-/** `isNullEqual`: as IS does. */
+/** `isNullEqual`: NULL equals NULL, as with IS. */
 function compare(left: Operand, operator: Operator, right: Operand, isNullEqual: boolean): Condition {
   if (left.column === undefined) {
     if (right.column !== undefined) return compare(right, MIRRORED[operator], left, isNullEqual)
@@ -372,7 +372,7 @@ function truthOfTwo(
   return comparisonHolds(found, operator, wanted, comparison)
 }
 
-/** A value as a condition. Only numbers are certain: SQLite looks for one at the beginning of a string. */
+/** The truthiness of an operand. Constants must be numbers or NULL; strings in columns count by their numeric prefix. */
 function truthOf(operand: Operand): Condition {
   if (operand.column === undefined) {
     const { value } = operand

@@ -27,13 +27,13 @@ export interface RowSourceComponents {
   readonly sql: Pick<SqlMachine, 'rowHistory'>
   /** Everything up to this index has been applied. */
   readonly applied: () => number
-  /** Called when the cluster no longer remembers changes. */
+  /** Called when the cluster no longer records changes. */
   readonly onEnded: () => void
-  /** Called before anybody gets entries that changed tables, or replaced them all. */
+  /** Called before subscribers get entries that changed the schema or replaced the database. */
   readonly onSchema?: () => Promise<unknown> | undefined
 }
 
-/** Converts what an entry has changed. */
+/** Decodes an entry's changes into events. */
 export type Decode<Change> = (
   changes: RowHistoryPage['entries'][number]['changes'],
 ) => Pick<RowEvents, 'reset'> & { readonly events: readonly Change[] }

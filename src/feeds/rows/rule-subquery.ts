@@ -102,7 +102,7 @@ export class Subquery {
     return bound(`SELECT DISTINCT ${value} COLLATE BINARY ${rows} LIMIT ${limit}`, caller)
   }
 
-  /** For each source with a column of this name. Undefined stands for generated columns and row ids. */
+  /** One comparison for each source with a column of this name. Undefined stands for generated columns and row ids. */
   #comparisonsOf(column: Words): (ColumnComparison | undefined)[] {
     const name = column.at(-1)?.name ?? ''
     return this.tables
@@ -155,7 +155,7 @@ function bound(text: string, caller: RowCaller): SqlStatement {
       sql += `${text.slice(copied, start)} ? `
       copied = close.end
     } else if (text[start] === '"') {
-      // SQLite would take a column of the outer row in double quotes for a string.
+      // Use backticks: SQLite would silently read a double-quoted column of the outer row as a string.
       const quoted = text.slice(start + 1, end - 1).replaceAll('""', '"')
       sql += `${text.slice(copied, start)} \`${quoted.replaceAll('`', '``')}\` `
       copied = end

@@ -20,11 +20,11 @@ export interface DescribedTable {
   readonly name: string
   /** Changes of rows are only reported for a `table`. */
   readonly type: 'table' | 'view' | 'virtual' | 'internal'
-  /** Without generated ones, whose values are not reported. */
+  /** Excludes generated columns, whose values are not reported. */
   readonly columns: readonly string[]
-  /** In lower case. */
+  /** The generated columns, in lower case. */
   readonly generated: ReadonlySet<string>
-  /** A name for its row ids. Undefined if it has none, or no free name. */
+  /** A usable rowid alias. Undefined for WITHOUT ROWID tables, or if columns shadow all aliases. */
   readonly rowId: string | undefined
   /** By the names of the columns in lower case. */
   readonly comparisons: ReadonlyMap<string, ColumnComparison>
@@ -49,7 +49,7 @@ export interface SchemaCacheComponents {
 export const ROW_IDS = ['rowid', '_rowid_', 'oid']
 /** How often a read is retried because tables or rules changed during it. */
 export const ATTEMPTS_MAX = 10
-/** With the definitions, because a restore can bring other tables with the same number. */
+/** Includes the DDL, because a restored database can have other tables with the same `schema_version`. */
 export const SCHEMA_VERSION =
   'SELECT schema_version || group_concat(sql) FROM pragma_schema_version, main.sqlite_schema'
 export const NO_SCHEMA: SchemaDescription = { version: undefined, tables: [] }
@@ -99,7 +99,7 @@ export class SchemaCache {
       SCHEMA_VERSION,
       ...tables.map(({ name }, i) => comparing(name, columns[i]?.stored ?? [])),
     ])
-    // If it has changed meanwhile, `refresh` starts again.
+    // If the schema has changed meanwhile, `refresh` starts again.
     if (firstOf(programs.results[0]) !== firstOf(results[0])) return
     const described = tables.map(({ name, type, hasRowId }, i): DescribedTable => {
       const { stored = [], generated = [] } = columns[i] ?? {}
@@ -163,7 +163,7 @@ function comparisonsIn(
       const [, , , , , collation, flags] = comparisons[i] ?? []
       const code = Number(flags) & AFFINITY_MASK
       const affinity = code === TEXT_AFFINITY ? 'text' : code > TEXT_AFFINITY ? 'number' : 'none'
-      // With the encoding behind it, such as `NOCASE-8`.
+      // Strip the encoding suffix, as in `NOCASE-8`.
       return [
         column.toLowerCase(),
         { affinity, collation: String(collation ?? 'BINARY').replace(/-.*/s, '') },

@@ -63,7 +63,7 @@ export class TableHistories {
     return this.#spec<RowChange>(historyNames(namespace)[0], namespace, rowEvents)
   }
 
-  /** What local replicas and restricted callers' feeds need. They get the same changes with exact value types. */
+  /** The options for local replicas and restricted callers' feeds. They get the same changes with exact value types. */
   visibleTo(access: RowFeedAccess, options: CallOptions): VisibleChangesInit {
     const { feeds, sql } = this.#components
     const { namespace } = access.resource
@@ -115,7 +115,7 @@ export class TableHistories {
   }
 }
 
-/** There are two forms of the same changes. */
+/** Each namespace has two histories of the same changes: with plain values, and with exact value types. */
 function historyNames(namespace: string): readonly [string, string] {
   return [`rows:${namespace}`, `exact-rows:${namespace}`]
 }

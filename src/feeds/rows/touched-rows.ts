@@ -22,7 +22,7 @@ export interface TouchedRow {
   after: Row | undefined
 }
 
-/** For each table, in the order in which they were first changed. */
+/** The changed rows of each table, in the order of their first change. */
 export function touchedRows<Table extends KeyedTable>(
   events: readonly CopiedEvent[],
   tableOf: (name: string) => Table | undefined,
@@ -58,7 +58,7 @@ export function touchedRows<Table extends KeyedTable>(
   )
 }
 
-/** In comparisons and results, a whole real is like an integer. */
+/** Converts a row value for comparisons and results, where a REAL such as 1.0 equals the integer. */
 export function plain(value: RowValue): SqlValue {
   if (typeof value === 'string') return shownText(value)
   return value !== null && typeof value === 'object' && 'real' in value ? value.real : value
@@ -66,7 +66,7 @@ export function plain(value: RowValue): SqlValue {
 
 const encoder = new RowEncoder()
 
-/** Equal exactly for identical values. */
+/** A map key that is equal exactly for identical values. */
 function textOf(values: Row): string {
   encoder.clear()
   encoder.addRow(values)

@@ -1,10 +1,10 @@
 /**
  * Filters the history down to the rows that one caller may read, and says when its rows must be read again instead.
  *
- * A team rule needs the caller's sets as they were at each entry, but SQLite only knows the present. So sets count for a
- * range of the log only if no entry in it touches the rows that they are made of. After such an entry they are computed
- * again. If they are the same, they may still have differed in between, so the entries up to there are merged into one
- * step: both of its ends are filtered by the right sets.
+ * A team rule needs the caller's sets as they were at each entry, but SQLite can only query the current state. So sets
+ * are valid for a range of the log only if no entry in it touches the rows that they derive from. After such an entry
+ * they are computed again. If they are the same, they may still have differed in between, so the entries up to there
+ * are merged into one step: both of its ends are filtered by the right sets.
  */
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
@@ -80,12 +80,12 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   /** The row of `debros_devices` to report, if any. */
   readonly #device: readonly RowMatch[]
   #sets: readonly CallerSet[] = []
-  /** The rows that the sets are made of. */
+  /** The rows that the sets derive from. */
   #members: readonly RowMatch[] = []
   /** Everything that is selected, by lower-case table name. */
   #matches = new Map<string, RowMatch[]>()
   #interests: readonly Interest<CopiedEvent>[] = []
-  /** Rules and sets are those of an index from this one on. Undefined once they are known to hold at `index`. */
+  /** The rules and sets were read at this index or later. Undefined once they are known to be valid at `index`. */
   #preparedAt: number | undefined
   #releases: ((() => void) | undefined)[] = []
 
@@ -108,8 +108,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Call this before each read of these tables. `unfiltered` is given those whose rules only SQLite can evaluate, and
-   * returns all that are to be read again after changes.
+   * Call this before each read of these tables. `unfiltered` gets the tables whose rules only SQLite can evaluate, and
+   * returns all tables that must be read again after changes.
    */
   async prepare(
     tables: readonly string[],
@@ -155,7 +155,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     this.#watch(new Map(filtered.map((rule) => [rule.table, rule])))
   }
 
-  /** Like `prepare`, for a live query. That takes its events from `read`, and asks {@link outdatesFilter}. */
+  /** Like `prepare`, for a live query, which gets its events from `read` and checks {@link outdatesFilter} itself. */
   async prepareQuery(text: string): Promise<void> {
     const { caller, namespace, sql } = this.#init
     const questions = caller === undefined ? TABLES_QUESTIONS : RULED_QUESTIONS
@@ -200,9 +200,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Continues after `from`, which was applied before `prepare`, instead of after a run that has read no rows. Returns
-   * false unless the history shows that the same rules and sets held all the time: a cursor proves nothing, because the
-   * subscriber can make it up.
+   * Resumes from the cursor index `from`, which must have been applied before `prepare`, without reading any rows.
+   * Returns false unless the history shows that rules and sets are unchanged since: a subscriber can forge a cursor.
    */
   async resume(from: number): Promise<boolean> {
     const through = this.index
@@ -274,7 +273,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
 
   #selects(change: CopiedEvent): boolean {
     if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
-    // Any view may be behind a rule that is left to SQLite.
+    // A rule that only SQLite evaluates may depend on any view.
     const concerns = (name: string): boolean =>
       this.#hasTable(name) || (name !== DEVICES_TABLE && this.#matches.has(name.toLowerCase()))
     return this.isRereading || change.tables.some(concerns)

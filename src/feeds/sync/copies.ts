@@ -26,7 +26,7 @@ export class Copies implements CopyService {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkRequest(request)
     const access = feeds.rowAccess(namespace, options)
-    // The tables are described as of now, or later.
+    // Catch up first, so that the schema is at least as new as the request.
     await feeds.catchUp(options)
     const visible = tables.visibleTo(access, options)
     if (request.tables.some(({ where = [] }) => where.length > 0)) await visible.schema.refresh()

@@ -43,16 +43,16 @@ type Messages = AsyncGenerator<readonly CopyMessage[], void>
 type Changes = Extract<FeedStep, { readonly type: 'changes' }>
 
 const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
-/** 128 bits, because it must not stand for anybody else. */
+/** 128 bits, so that the scopes of different callers do not collide. */
 const SCOPE_LENGTH = 32
-/** By the first selected change of an entry, and then by scope. */
+/** Shared messages, keyed by the first selected change of an entry, and then by scope. */
 const SHARED = new WeakMap<CopiedEvent, Map<string, CopyMessage | undefined>>()
 
 export class CopyFeed extends LocalStream<CopyMessage> {
   readonly #init: CopyFeedInit
   readonly #visible: VisibleChanges
   readonly #messages = this.#run()
-  /** The open tables, by lower-case name. */
+  /** The tables that the caller may read, by lower-case name. */
   readonly #tables = new Map<string, KeyedTable>()
   /** The digest of each definition that the client has, by lower-case name. */
   #schemas: Map<string, Uint8Array | undefined>
@@ -69,7 +69,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   #device = UNKNOWN
   #closed: readonly ClosedTable[] = []
   /** The client needs no `live` up to this index. */
-  #toldIndex = -1
+  #reportedIndex = -1
 
   constructor(init: CopyFeedInit) {
     super()
@@ -110,7 +110,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     yield [{ type: 'reset', reason: stale }]
   }
 
-  /** Subscribes to the history. If changes alone are enough, returns the changes of indexes that come before them. */
+  /** Subscribes to the history. If the client can resume from its cursor, returns the SQL index changes to send first. */
   async #resume(): Promise<readonly CopyMessage[] | undefined> {
     const { applied, log, request } = this.#init
     const cursors = (request.cursors ?? [request.from ?? '0']).map((cursor) => {
@@ -126,7 +126,8 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const keepsRows = news.every(
       (one) => one.type === 'schema' && one.tables.every((table) => table.keepsRows),
     )
-    // With a cursor for each table, the client vouches for the conditions. The history shows any change of a rule.
+    // With a cursor for each table, the client asserts that its conditions are unchanged. The history shows any change
+    // of a rule.
     const isSame =
       keepsRows &&
       this.#scope !== '' &&
@@ -146,14 +147,14 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   async *#compare(): Messages {
     const stateOf = (): string => JSON.stringify([this.#device, this.#closed, this.#scope])
     const before = stateOf()
-    let isNews = this.#toldIndex < 0
+    let hasChanges = this.#reportedIndex < 0
     await this.#visible.rest()
     for await (const messages of this.#read({ onlyDescribes: false })) {
-      isNews = true
+      hasChanges = true
       yield messages
     }
-    this.#toldIndex = this.#visible.index
-    if (isNews || stateOf() !== before) yield [this.#live()]
+    this.#reportedIndex = this.#visible.index
+    if (hasChanges || stateOf() !== before) yield [this.#live()]
   }
 
   /** Sends the definitions and the rows that differ from the client's. */
@@ -229,9 +230,10 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   #messageOf(step: Exclude<FeedStep, { readonly type: 'stale' }>): CopyMessage | undefined {
     if (!this.#visible.isRereading) this.#digests = undefined
     if (step.type === 'live') {
-      if (step.index <= this.#toldIndex || step.index < Math.max(...this.#ahead.values())) return undefined
+      if (step.index <= this.#reportedIndex || step.index < Math.max(...this.#ahead.values()))
+        return undefined
       this.#ahead.clear()
-      this.#toldIndex = step.index
+      this.#reportedIndex = step.index
       return this.#live()
     }
     const device = this.#deviceIn(step.changes)
@@ -244,7 +246,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
       this.#ahead.size > 0
     )
       return this.#changed(step, device)
-    // Copies of the same rows get the same message, which is made and encoded once for all of them.
+    // Local replicas of the same rows get the same message, which is made and encoded once for all of them.
     const messages = SHARED.get(first) ?? new Map<string, CopyMessage | undefined>()
     SHARED.set(first, messages)
     if (!messages.has(this.#scope)) messages.set(this.#scope, this.#changed(step, undefined))
@@ -264,7 +266,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   }
 
   #live(): CopyMessage {
-    const cursor = this.#cursorAt(this.#toldIndex)
+    const cursor = this.#cursorAt(this.#reportedIndex)
     return { type: 'live', cursor, device: this.#device, caller: this.#init.caller, closed: this.#closed }
   }
 
@@ -272,7 +274,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     return [cursorOf(index, { log: this.#init.log }), this.#scope, this.#callerScope].join(SCOPE_MARK)
   }
 
-  /** Undefined if the events do not concern the device's writes. */
+  /** Undefined if the events do not concern the sync client's writes. */
   #deviceIn(events: readonly CopiedEvent[]): DeviceState | undefined {
     const rows = events.filter((event) => event.kind === 'row').filter(({ table }) => table === DEVICES_TABLE)
     const { device } = this.#init.request
@@ -301,7 +303,7 @@ function changeOf(table: string, rows: readonly TouchedRow[]): CopyChange | unde
   return { table, removed: removed.map(({ key }) => key), rows: written }
 }
 
-/** Removes what only this feed understands. */
+/** Strips this feed's scope suffixes from a cursor. */
 export function plainCursor(cursor: Cursor): Cursor {
   return cursor.split(SCOPE_MARK)[0] ?? ''
 }

@@ -6,7 +6,7 @@ import { COPY_LIMITS } from '../limits.ts'
 const WAITING_MAX = 10_000
 const WAIT_MS = 600_000
 
-/** For all copies of this process. */
+/** Shared by all sync feeds of this process. */
 const turns = turnsFor(COPY_LIMITS.comparingMax)
 
 export function turnsFor(count: number): FairScheduler {
@@ -51,7 +51,7 @@ export async function* inTurn(
   }
 }
 
-/** For all copies of this process. */
+/** The read-ahead bytes buffered by all sync feeds of this process. */
 export const ahead = { bytes: 0 }
 
 /** Buffers pieces for a slow client, because the reader thread is occupied until all are read. */
@@ -69,7 +69,7 @@ export async function* readAhead(
       waiting.push(piece)
       ahead.bytes += sizeOf(piece)
       hasData.wake()
-      // One piece always waits, so that each copy goes on.
+      // Each feed may always buffer one piece, so that none starves.
       while (end === undefined && waiting.length > 0 && ahead.bytes > aheadBytesMax) {
         await hasRoom.next()
       }

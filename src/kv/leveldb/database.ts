@@ -54,7 +54,7 @@ export interface KvDatabase {
   compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */
   destroy?(): Promise<void>
-  /** @default nothing of the database is certain to outlive the system */
+  /** @default no checkpoints, so nothing is sure to survive an OS crash */
   readonly checkpoints?: KvCheckpoints | undefined
 }
 
@@ -82,7 +82,10 @@ export interface KvCheckpoint {
 
 export const KV_ENCODINGS = { keyEncoding: 'view', valueEncoding: 'view' } as const
 
-/** Empties a closed database, and leaves it closed. Also deletes its checkpoint, from which it would continue. */
+/**
+ * Empties a closed database, and leaves it closed. Also deletes its checkpoint, which the next start would otherwise
+ * restore.
+ */
 export async function eraseDatabase(db: KvDatabase): Promise<void> {
   await db.checkpoints?.drop()
   if (db.destroy !== undefined) return await db.destroy()

@@ -32,7 +32,7 @@ const STAGING = 'new'
 const CURRENT = 'CURRENT'
 /** Each attempt only copies what is new since the last one. */
 const ATTEMPTS_MAX = 1_000
-/** As many as Node has threads for files. */
+/** The size of Node's thread pool for file I/O. */
 const PARALLEL_COPIES = 4
 
 const isTable = (name: string): boolean => /\.(ldb|sst)$/.test(name)
@@ -69,7 +69,7 @@ export class LevelCheckpoints {
     const durable = copying
       .then((unsynced) => this.#keep(staging, unsynced, index))
       .catch(async (error: unknown) => {
-        // The space may be needed. What remains is deleted next time.
+        // Free the space now. Any leftovers are deleted by the next checkpoint.
         await rm(staging, { recursive: true, force: true }).catch(() => {})
         throw error
       })
@@ -80,7 +80,7 @@ export class LevelCheckpoints {
   /** Returns the names of the files that are not synced. */
   async #copyInto(staging: string): Promise<readonly string[]> {
     const links = new Set<string>()
-    /** With their sizes, because LevelDB may still be writing a table that it will use later. */
+    /** The copied files with their sizes, because LevelDB may still be writing a table that it will use later. */
     const copies = new Map<string, number>()
     const copy = async (name: string): Promise<void> => {
       const [from, to] = [join(this.#path, name), join(staging, name)]
@@ -123,10 +123,10 @@ export class LevelCheckpoints {
     const number = (earlier.at(-1)?.number ?? 0) + 1
     await rename(staging, join(this.#dir, `${number}-${index}`))
     await syncDirectory(this.#dir)
-    await syncDirectory(dirname(this.#dir)) // it may be the first
-    // The snapshot that goes with this copy may not be stored yet.
+    await syncDirectory(dirname(this.#dir)) // the checkpoint directory may be new
+    // Keep the previous checkpoint, because the Raft snapshot for the new one may not be stored yet.
     for (const { path } of earlier.slice(0, -1)) {
-      await rm(path, { recursive: true, force: true }).catch(() => {}) // repeated next time
+      await rm(path, { recursive: true, force: true }).catch(() => {}) // retried next time
     }
   }
 
@@ -134,7 +134,7 @@ export class LevelCheckpoints {
     return (await checkpointsIn(this.#dir)).length > 0
   }
 
-  /** Throws `Damage` unless the tables of the newest copy are what was written. */
+  /** Throws `Damage` if a table of the newest checkpoint is corrupt. */
   async check(): Promise<void> {
     const newest = await this.#newest()
     for (const name of await readdir(newest)) {
@@ -142,7 +142,7 @@ export class LevelCheckpoints {
     }
   }
 
-  /** Copies the newest copy to the database's directory, which is empty. */
+  /** Copies the newest checkpoint to the database's directory, which must be empty. */
   async copyBack(): Promise<void> {
     const newest = await this.#newest()
     for (const name of await readdir(newest)) {
@@ -161,7 +161,7 @@ export class LevelCheckpoints {
   async drop(): Promise<void> {
     const staging = join(this.#dir, STAGING)
     for (const { path } of await checkpointsIn(this.#dir)) {
-      // So that a part of it is never taken for a copy.
+      // Rename first, so that a partly deleted checkpoint is never mistaken for a complete one.
       await rm(staging, { recursive: true, force: true })
       await rename(path, staging)
       await syncDirectory(this.#dir)
@@ -212,14 +212,14 @@ function settled(promise: Promise<unknown>): Promise<void> {
   )
 }
 
-/** Returns false if that is not possible, as on file systems without hard links. */
+/** Creates a hard link. Returns false if that fails, as on file systems without them. */
 async function linkFile(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to)
     return true
   } catch (error) {
     if (hasErrorCode(error, 'ENOENT')) throw error
-    return false // copying it shows whether more is wrong
+    return false // the fallback copy reports any other problem
   }
 }
 

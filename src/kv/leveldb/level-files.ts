@@ -74,8 +74,8 @@ class LevelFiles implements KvDatabase {
       names = []
     }
     await this.#copies.clean()
-    // If LevelDB opened a list of tables that lacks the last ones, it would write others under their names, into files
-    // that the checkpoint shares.
+    // After a reboot, the manifest may lack the newest tables. LevelDB would reuse their names, and so overwrite files
+    // that are hard-linked into the checkpoint.
     if (names.length > 0 && (await this.#copies.exists()) && !(await this.#isOfThisBoot())) {
       throw new SystemRestarted()
     }
@@ -126,7 +126,7 @@ class LevelFiles implements KvDatabase {
     else await writeFile(join(this.#path, OPEN_MARK), '')
   }
 
-  /** Replaces the manifest and LevelDB's own log, which both quote keys. */
+  /** Replaces the manifest and LevelDB's own log, which both contain keys. */
   async reopen(): Promise<void> {
     const level = this.#trusted
     await this.#copied
@@ -157,7 +157,7 @@ class LevelFiles implements KvDatabase {
 
   readonly checkpoints: KvCheckpoints = {
     take: (index) => {
-      if (this.#damage !== undefined) throw this.#damage // the last checkpoint may be whole
+      if (this.#damage !== undefined) throw this.#damage // the last checkpoint may still be intact
       const taken = this.#copies.take(index)
       const copied = taken.copied.finally(() => {
         if (this.#copied === copied) this.#copied = undefined
@@ -172,7 +172,7 @@ class LevelFiles implements KvDatabase {
   }
 
   async checkFiles(): Promise<void> {
-    // One line for each, ` 17:123['a' .. 'd']`: number, size and keys. Line feeds in keys are escaped.
+    // One line per table, ` 17:123['a' .. 'd']`: number, size and keys. Line feeds in keys are escaped.
     const tables = this.#opened.getProperty('leveldb.sstables').matchAll(/^ (\d+):/gm)
     for (const [, number = ''] of tables) {
       await this.#check(`${number.padStart(6, '0')}.ldb`, { mayBePart: false })
@@ -230,7 +230,7 @@ class LevelFiles implements KvDatabase {
   }
 }
 
-/** Identifies this run of the operating system. Undefined if the system does not provide that. */
+/** The operating system's boot id, or undefined if it has none. */
 export async function readBootId(): Promise<string | undefined> {
   try {
     return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()

@@ -17,7 +17,7 @@ import { Damage } from '../record.ts'
 
 const FOOTER_BYTES = 48
 const MAGIC = Buffer.from('57fb808b247547db', 'hex')
-/** Blocks are as they are, or compressed with snappy. */
+/** Blocks are uncompressed (0), or compressed with snappy (1). */
 const COMPRESSION_MAX = 1
 const CHECKSUM_BYTES = 4
 const CHECKSUM_MASK = 0xa282ead8

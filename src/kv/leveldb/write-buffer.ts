@@ -22,14 +22,14 @@ import {
 
 const BUFFERED_KEYS_MAX = 256
 const BUFFERED_BYTES_MAX = 256 * 1024
-/** While the database is being copied, writers go on until there is this much. */
+/** During a checkpoint, up to this many bytes are buffered before writers block. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
 
 const CACHED_KEYS_MAX = 4_096
-/** For a key and its value together. */
+/** The size limit for a cached key and its value together. */
 const CACHED_ENTRY_BYTES_MAX = 2_048
 
-/** Before and after all keys. */
+/** Sentinel keys that sort before and after all others. */
 const BOUNDS = [Uint8Array.of(0), Uint8Array.of(0xff)] as const
 const IDLE_POLL_MS = 5
 
@@ -68,9 +68,9 @@ class BufferedDatabase implements KvDatabase {
   #bufferBytes = 0
   /** The buffers that are being written, oldest first. */
   readonly #flushing: WriteBuffer[] = []
-  /** Resolves when they are written, and all snapshots are taken. */
+  /** Resolves when those buffers are written, and all snapshots are taken. */
   #settled: Promise<unknown> = Promise.resolve()
-  /** The number of copies being made. */
+  /** The number of checkpoints in progress. */
   #copying = 0
   /** The error of a failed write, after which no write is attempted. */
   #failure: unknown
@@ -251,7 +251,7 @@ class BufferedDatabase implements KvDatabase {
     if (range === ALL_NAMESPACES) this.#knowsKeys = true
   }
 
-  /** Later writes wait until it is taken. */
+  /** Later writes wait until the snapshot is taken. */
   snapshot(): KvDatabaseSnapshot {
     const taken = this.#flush().then(() => this.#db.snapshot())
     this.#settled = taken
@@ -260,8 +260,8 @@ class BufferedDatabase implements KvDatabase {
 
   iterator(options: KvDatabaseIteratorOptions): ReturnType<KvDatabase['iterator']> {
     const { gt, gte, lt, limit } = options
-    const isOfAll = gt === undefined && gte === ALL_NAMESPACES.gte && lt === ALL_NAMESPACES.lt
-    const learns = isOfAll && limit === undefined && !this.#knowsKeys
+    const isFullScan = gt === undefined && gte === ALL_NAMESPACES.gte && lt === ALL_NAMESPACES.lt
+    const learns = isFullScan && limit === undefined && !this.#knowsKeys
     let opened: Promise<ReturnType<KvDatabase['iterator']>> | undefined
     const user = {}
     this.#users.add(user)
@@ -317,7 +317,7 @@ async function takenOf(snapshot: KvDatabaseSnapshot): Promise<KvDatabaseSnapshot
 }
 
 const BITS_MIN = 2 ** 17
-/** For all filters together: enough for 50 million keys. Later keys are not remembered. */
+/** The limit for all filters together: enough for 50 million keys. Later keys are not remembered. */
 const BITS_MAX = 2 ** 29
 const BITS_PER_KEY = 20
 const HASHES = 5

@@ -18,7 +18,7 @@ import { CLOCK_BYTES, decodeClock, encodeClock, type KvClock } from './log-clock
 const FORMAT = 3
 const APPLIED_BYTES = 17
 const TIMED_FORMAT = 4
-/** The last format without checksums. This record then only contained the format's number and the index. */
+/** The last format without checksums. In it, this record only contained the format's number and the index. */
 const UNCHECKED_FORMAT = 2
 const UNCHECKED_BYTES = 9
 

@@ -34,14 +34,14 @@ interface PlannedOperation {
 interface BatchWrites {
   readonly operations: KvDatabaseOperation[]
   readonly sum: number
-  /** The first deadline that was set. */
+  /** The earliest expiry deadline that the batch has set. */
   readonly expiryMs: number | undefined
   readonly streams: readonly StreamChange[]
 }
 
 export class CommandBatch {
   readonly #touched = new Map<string, TouchedKey>()
-  /** At the same positions as the items. Undefined if there is nothing to do. */
+  /** One plan per item, or undefined for an item with nothing to do. */
   readonly #plans: (readonly PlannedOperation[] | undefined)[]
   readonly #streams = new StreamBatch((storedKey) => this.#touch(storedKey, storedKey))
   readonly #streamPlans: (ReturnType<typeof planStreams> | undefined)[]
@@ -88,7 +88,7 @@ export class CommandBatch {
     })
   }
 
-  /** Prepares the deletion of expired keys and old records of streams, in place of commands. Continue as for these. */
+  /** Plans the deletion of expired keys and old stream records. As with commands, read the touched keys before `run`. */
   expire(due: readonly Expiring[]): { run(moment: StreamMoment, timeMs: number): void } {
     const expiring = due.map(({ deadlineMs, storedKey }) => {
       const touched = this.#touch(storedKey, storedKey)
@@ -174,8 +174,8 @@ export class CommandBatch {
   }
 
   /**
-   * Only checks what decides where data goes. Limits are not checked here: they differ between versions, and
-   * all replicas must give the same result.
+   * Validates only the namespace. Limits are not checked here: they differ between versions, and all replicas must give
+   * the same result.
    */
   #plan({ namespace, operations }: KvCommand): PlannedOperation[] | undefined {
     if (!isStorableNamespace(namespace)) return undefined
@@ -245,7 +245,7 @@ function deadlineOf(operation: KvOperation, nowMs: number | undefined): number |
 
 const NOTHING: readonly Computed[] = []
 
-/** All values that depend on earlier ones, before anything is written. */
+/** Computes all read-modify-write values, before anything is written. */
 function computeAll(plan: readonly PlannedOperation[]): readonly Computed[] | Refusal {
   if (!plan.some(({ operation }) => definitionOf(operation).effect.kind === 'compute')) return NOTHING
   const computed: Computed[] = []

@@ -80,7 +80,7 @@ export class KeyHistories {
     }
   }
 
-  /** For keys that are about to expire. Call the returned function after that. */
+  /** Plans the history records for keys that are about to expire. Call the returned function after deleting them. */
   planExpiry(keys: readonly TouchedKey[]): (moment: StreamMoment, timeMs: number) => void {
     const expired = new Map<string, KvKeyChange[]>()
     const ended: OpenStream[] = []

@@ -55,11 +55,11 @@ export interface KvMachineComponents {
    */
   readonly origin?: () => Promise<KvOrigin>
   /**
-   * Called when corruption was found that no `origin` can repair, perhaps repeatedly. Then `restore` with the state of
-   * another member helps.
+   * Called when corruption was found that no `origin` can repair, perhaps repeatedly. The remedy is to `restore`
+   * another member's state.
    */
   readonly onLost?: (error: DebrosError) => void
-  /** Such a namespace reads as empty, however far its purge has come. */
+  /** A deleted namespace reads as empty, even while it is still being purged. */
   readonly isDeleted?: (namespace: string) => boolean
 }
 

@@ -1,8 +1,9 @@
 /**
- * The time by which keys expire. No wall clock is involved, because a wrong one would end all leases at once. Instead,
- * the node that proposes an entry reads its own monotonic clock, and log time advances by the time that has passed on
- * it since an earlier entry. These intervals never overlap, so log time is never faster than real time, and a key lives
- * at least as long as promised. While nobody can measure (no leader, or all nodes restarted), log time stands still.
+ * The time by which keys expire. No wall clock is involved, because a wrong one would end all leases simultaneously.
+ * Instead, the node that proposes an entry reads its own monotonic clock, and log time advances by the time that has
+ * passed on it since an earlier entry. These intervals never overlap, so log time is never faster than real time, and a
+ * key lives at least as long as promised. While nobody can measure (no leader, or all nodes restarted), log time stands
+ * still.
  */
 import { readUint64, writeUint64 } from '../bytes.ts'
 

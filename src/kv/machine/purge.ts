@@ -1,7 +1,7 @@
 /**
  * Removes the keys and streams of a deleted namespace, a bounded part in each log entry. The deletion only writes a
  * marker, which is a key that expires immediately. Its expiry removes the next part and writes the marker again, so the
- * leader's expiry job finishes the purge, also after a crash or a leader change.
+ * leader's expiry job finishes the purge, even after a crash or a leader change.
  */
 import { concat, isInRange, namespacePrefix, prefixRange, splitStoredKey } from '../keys.ts'
 import { type KvDatabase, readRange } from '../leveldb/database.ts'
@@ -12,7 +12,7 @@ import type { Expiring } from './expiry.ts'
 /** Has a key for each namespace that is being purged. Its value is the last stored key that was removed. */
 export const PURGING = '_purging'
 
-/** The limits of one part. The same on all replicas. */
+/** The limits of one purge step. Must be the same on all replicas. */
 export const PURGED_KEYS_MAX = 512
 const PURGED_BYTES_MAX = 4 * 1024 * 1024
 

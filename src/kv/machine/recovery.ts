@@ -18,7 +18,7 @@ import { firstToExpire } from './expiry.ts'
 import { addChecksums } from './legacy/add-checksums.ts'
 import { type OutcomeRecords, StoredHistory } from './stored-history.ts'
 
-/** There is no state to continue from, and there was none. */
+/** The reason that `recover` returns for a store that never had any state. */
 export const EMPTY = 'it is empty'
 
 /** How much is read in one step. */
@@ -39,16 +39,16 @@ export interface RecoveredParts {
 }
 
 export interface RecoverInit {
-  /** Identifies this run of the operating system. Undefined if the system does not provide that. */
+  /** The operating system's boot id, or undefined if it has none. */
   readonly bootId: string | undefined
   readonly location: string
-  /** Whether this is what the checkpoint contains, which can be trusted. */
+  /** Whether the database was just reverted to its checkpoint, and so can be trusted. */
   readonly isCheckpoint: boolean
 }
 
 /**
- * Also reads the history. Returns why the state is not to be trusted, if it is not; {@link EMPTY} if there is none. Throws
- * {@link Damage}, and `DATA_DIR_UNREADABLE` if another version wrote the database.
+ * Loads the state and the request outcomes. If the state cannot be trusted, returns the reason, or {@link EMPTY}.
+ * Throws {@link Damage}, and `DATA_DIR_UNREADABLE` if another version wrote the database.
  */
 export async function recover(
   db: KvDatabase,
@@ -77,7 +77,7 @@ export async function begin(
   { history, records }: RecoveredParts,
   bootId: string | undefined,
 ): Promise<Recovered> {
-  // The marks that the state is not trusted are deleted last, so that an interrupted deletion is repeated.
+  // Clear the markers of an untrusted state last, so that an interrupted deletion is retried.
   await clearState(db)
   new StoredHistory().moveInto(history, records)
   await db.batch([putBoot(bootId), ...endReplacing(NOTHING_APPLIED)], { sync: true })

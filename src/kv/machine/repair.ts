@@ -1,12 +1,12 @@
 /**
- * A key-value machine that repairs itself. Its database contains nothing that the Raft log and a snapshot, or the log
- * and the database's checkpoint, do not. So if corruption is found, the whole database is replaced and rebuilt from
- * them, up to the index it had reached. Nothing less would undo all consequences of the corruption, or find corruption
- * elsewhere. A checkpoint shares files with the database, so it is checked first.
+ * A key-value machine that repairs itself. Its database can be derived from the Raft log plus a snapshot or checkpoint.
+ * So if corruption is found, the whole database is replaced and rebuilt from them, up to the index it had reached.
+ * Nothing less would undo all consequences of the corruption, or find corruption elsewhere. A checkpoint shares files
+ * with the database, so it is checked first.
  *
  * Meanwhile, changes wait, and reads fail with a retryable error. If no source can be read, the database stays as it
- * is: reads of corrupt records fail, and so does a change that depends on one. Then only `restore` with the state of
- * another member helps, which belongs to another index and replaces everything else, too.
+ * is: reads of corrupt records fail, and so does a change that depends on one. The only remedy then is to `restore`
+ * another member's state, which is at another index and so replaces the node's other state, too.
  */
 import { assert, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { eraseDatabase, type KvDatabase } from '../leveldb/database.ts'
@@ -189,7 +189,7 @@ export class RepairingKvMachine implements KvMachine {
     if (this.#broken !== undefined || this.#failedRepair !== undefined) {
       return await this.#replacing(() => this.#replace({ chunks, appliedIndex }))
     }
-    // It may have been rebuilt from the same snapshot that is being restored now.
+    // A repair may have rebuilt the store from the same snapshot that is being restored now.
     if (this.appliedIndex > before && this.appliedIndex >= appliedIndex) return
     try {
       await this.#machine.restore(chunks, appliedIndex)
@@ -207,7 +207,7 @@ export class RepairingKvMachine implements KvMachine {
     try {
       return await read()
     } catch (error) {
-      throw this.#noticed(error, repairs)
+      throw this.#handleReadError(error, repairs)
     }
   }
 
@@ -216,12 +216,12 @@ export class RepairingKvMachine implements KvMachine {
     try {
       yield* chunks
     } catch (error) {
-      throw this.#noticed(error, repairs)
+      throw this.#handleReadError(error, repairs)
     }
   }
 
   /** Handles corruption that a read has found. Returns the error for its caller. */
-  #noticed(error: unknown, repairs: number): unknown {
+  #handleReadError(error: unknown, repairs: number): unknown {
     if (!this.#isStarted) return error
     const isOvertaken = this.#repairing !== undefined || this.#repairs !== repairs
     if (isOvertaken && FAILURES.some((code) => hasErrorCode(error, code))) return underRepair(error)
@@ -280,7 +280,10 @@ export class RepairingKvMachine implements KvMachine {
   async #rebuild(found: DebrosError): Promise<void> {
     const { database, logger } = this.#components
     const begunMs = performance.now()
-    logger.error({ error: found.message }, 'the key-value store is to be rebuilt')
+    logger.error(
+      { error: found.message },
+      'the key-value store is corrupt; rebuilding it from local data and the Raft log',
+    )
     const origin = await this.#findOrigin(found)
     let index: number
     try {
@@ -298,7 +301,10 @@ export class RepairingKvMachine implements KvMachine {
     } catch (error) {
       this.#broken = notRepaired(found, error)
       if (this.#isStarted) {
-        logger.error({ error: errorMessage(error) }, 'the key-value store could not be rebuilt')
+        logger.error(
+          { error: errorMessage(error) },
+          'rebuilding the key-value store failed; this node needs a snapshot from another member',
+        )
         this.#components.onLost?.(this.#broken)
       }
       throw this.#broken
@@ -307,10 +313,10 @@ export class RepairingKvMachine implements KvMachine {
     }
     this.#markIntact()
     const tookMs = Math.round(performance.now() - begunMs)
-    logger.info({ index, tookMs }, 'the key-value store is repaired')
+    logger.info({ index, tookMs }, 'rebuilt the key-value store')
   }
 
-  /** Without a newer index, the machine continues from its current state. */
+  /** Finds a source to rebuild from. If none reaches the applied index, the machine keeps its current state. */
   async #findOrigin(found: DebrosError): Promise<KvOrigin> {
     const { database, logger, onLost } = this.#components
     let origin: KvOrigin | undefined
@@ -324,7 +330,10 @@ export class RepairingKvMachine implements KvMachine {
     } catch (reason) {
       await origin?.release()
       this.#failedRepair = { reason, atMs: performance.now() }
-      logger.error({ error: errorMessage(reason) }, 'the key-value store stays damaged')
+      logger.error(
+        { error: errorMessage(reason) },
+        'cannot rebuild the corrupt key-value store from local data; reads of corrupt keys fail until a retry succeeds or another member sends a snapshot',
+      )
       const error = notRepaired(found, reason)
       if (isLost) onLost?.(error)
       throw error

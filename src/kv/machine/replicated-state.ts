@@ -26,7 +26,7 @@ type Outcome = RequestOutcome<KvResult> | undefined
 export class KvState {
   readonly watchers = new KeyWatchers()
   readonly streams: StoredStreams
-  /** As stored in the database. Only ahead of it during `apply`. */
+  /** The request outcomes. They match the database, except during `apply`, when they are ahead. */
   readonly history: DedupTable
   readonly records = new OutcomeRecords()
   sizes = new NamespaceSizes()
@@ -104,7 +104,7 @@ export class KvState {
     })
   }
 
-  /** The outcome of a failed comparison contains the key and its value. */
+  /** Redacts the outcomes of failed comparisons, which contain the key and its value. */
   #redact(): KvDatabaseOperation[] {
     this.history.redact((outcome) => decodeResult(outcome)?.kind === 'conflict')
     return this.records.rewrite([...this.history.entries()])
@@ -150,7 +150,7 @@ export class KvState {
     }
   }
 
-  /** The database now has other content. `heads`: see `readHeads`. */
+  /** Call this after the database's content was replaced. `heads`: see `readHeads`. */
   replaced(applied: AppliedMark, nextExpiryMs: number | undefined, heads: Set<string>): void {
     this.#applied = applied.index
     this.#entriesSum = applied.entriesSum

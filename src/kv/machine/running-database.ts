@@ -14,7 +14,7 @@ import {
 import { SystemRestarted } from '../record.ts'
 import { EMPTY } from './recovery.ts'
 
-const DAMAGED = 'it was damaged'
+const DAMAGED = 'it was corrupt'
 
 export interface RunningDatabaseComponents {
   /** Creates the database without opening it. */
@@ -95,7 +95,7 @@ export class RunningDatabase {
     this.#db = db
   }
 
-  /** Opens the database. Returns why it cannot continue from what it contains, if it cannot. */
+  /** Opens and loads the database. If its contents cannot be used, returns the reason. */
   async #recover(db: KvDatabase, from: { readonly isCheckpoint: boolean }): Promise<string | undefined> {
     const { logger, recover } = this.#components
     return await this.#opening(db, async () => {
@@ -107,7 +107,7 @@ export class RunningDatabase {
         if (!isDamage(error)) throw error
         logger.error(
           { location: this.#location, error: errorMessage(error) },
-          'the key-value store is damaged',
+          'the key-value store is corrupt; reverting to its checkpoint, if there is one',
         )
         return DAMAGED
       }
@@ -126,10 +126,13 @@ export class RunningDatabase {
         return await revert(checkpoints, { isSuspect: distrust === DAMAGED })
       })
       if (isReverted && (await this.#recover(db, { isCheckpoint: true })) === undefined) {
-        logger.info({ location, reason: distrust }, 'the key-value store continues from its checkpoint')
+        logger.info({ location, reason: distrust }, 'reverted the key-value store to its last checkpoint')
         return
       }
-      logger.error({ location }, 'the checkpoint of the key-value store is damaged, too')
+      logger.error(
+        { location },
+        'the key-value checkpoint is corrupt; discarding it and rebuilding the store',
+      )
     }
     const isNew = distrust === EMPTY && !hasCheckpoint
     await this.#opening(db, async () => {
@@ -141,10 +144,13 @@ export class RunningDatabase {
       await begin(db)
     })
     if (isNew) return
-    logger.info({ location, reason: distrust }, 'the key-value store begins empty and is to be rebuilt')
+    logger.info(
+      { location, reason: distrust },
+      'reset the key-value store; it will be rebuilt from a snapshot and the Raft log',
+    )
   }
 
-  /** Closes the database if it fails. */
+  /** Runs a step of opening the database, and closes it if the step fails. */
   async #opening<T>(db: KvDatabase, step: () => Promise<T>): Promise<T> {
     try {
       return await step()
@@ -158,7 +164,7 @@ export class RunningDatabase {
     const db = this.#db
     this.#db = undefined
     this.#components.onClosing()
-    // Their callers get the errors. Changes and readers release what they used.
+    // Wait for changes and readers to release their resources. Their errors go to their own callers.
     await Promise.allSettled([this.#change, ...this.#readers])
     await Promise.allSettled(this.#releases)
     await db?.close()
@@ -171,7 +177,7 @@ export class RunningDatabase {
     throw kvNotRunning()
   }
 
-  /** The database between two changes, whose whole state can be read. */
+  /** Returns the database for a read of the whole state. No change may be in progress. */
   settled(): KvDatabase {
     const db = this.running()
     assert(this.#change === undefined, 'the whole state is read between changes')
@@ -216,7 +222,7 @@ export class RunningDatabase {
     }
   }
 
-  /** From now on, reads see the present state, even if the restore fails and is repeated. */
+  /** Pins the current state for reads until a restore succeeds, across failed attempts. */
   beginRestore(db: KvDatabase): void {
     this.#view ??= db.snapshot()
   }
@@ -253,15 +259,15 @@ export class RunningDatabase {
     return read
   }
 
-  /** Takes effect when its last reader has finished. */
+  /** Closes the snapshot once its last reader has finished. */
   release(snapshot: KvDatabaseSnapshot): void {
     const release = snapshot
       .close()
       .catch((error: unknown) => {
-        // It only takes disk space until the database is closed.
+        // A leaked snapshot only wastes disk space until the database is closed.
         this.#components.logger.warn(
           { error: errorMessage(error) },
-          'a view of the key-value store stays open',
+          'releasing a LevelDB snapshot failed; it may hold disk space until the node restarts',
         )
       })
       .finally(() => this.#releases.delete(release))
@@ -278,7 +284,10 @@ export class RunningDatabase {
   }
 }
 
-/** `isSuspect`: the database was corrupt, and the checkpoint shares files with it. Returns false if it is unusable. */
+/**
+ * `isSuspect`: the database was corrupt, and the checkpoint shares files with it. Returns false if the checkpoint is
+ * corrupt, too.
+ */
 async function revert(
   checkpoints: KvCheckpoints,
   { isSuspect }: { readonly isSuspect: boolean },

@@ -46,7 +46,7 @@ function bytesOf(operation: KvOperation | StreamOperation): number {
     : 0
 }
 
-/** Like {@link writtenBy}, less what is replaced. Space that a command frees is no credit: another may free it, too. */
+/** Like {@link writtenBy}, minus the replaced values. Freed space is not credited: another command may free it, too. */
 export async function growthOf(command: KvCommand | StreamCommand, kv: KvMachine): Promise<number> {
   const puts = command.operations.flatMap((one) => ('key' in one && bytesOf(one) > 0 ? one : []))
   let growth = puts.length === 0 ? writtenBy(command) : 0

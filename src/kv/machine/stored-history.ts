@@ -140,7 +140,7 @@ export class StoredHistory {
     return true
   }
 
-  /** The same for a record of a snapshot. */
+  /** Like `addStored`, for a record of a snapshot. */
   addRecord(key: Uint8Array, value: Uint8Array): boolean {
     if (isForgottenKey(key)) return this.#addForgotten(value)
     const encoded = firstOutcome(value)
@@ -179,7 +179,7 @@ export class StoredHistory {
     }
   }
 
-  /** Replaces the contents of the history, and what is known about the database. */
+  /** Replaces the contents of `history` and `records` with what was collected here. */
   moveInto(history: DedupTable, records: OutcomeRecords): void {
     history.takeOver(this.#outcomes, this.#forgottenThrough)
     records.replace(this.#records, this.#forgotten)
@@ -232,14 +232,14 @@ export class RequestBatch {
   readonly #forgottenBefore: number
   readonly #remembered: RecordedOutcome[] = []
 
-  /** Both must match the database before the batch. */
+  /** `history` and `records` must match the database before the batch. */
   constructor(history: DedupTable, records: OutcomeRecords) {
     this.#history = history
     this.#records = records
     this.#forgottenBefore = history.forgottenThrough
   }
 
-  /** Calls `execute`, unless the request was applied before or that is no longer known. */
+  /** Calls `execute`, unless the request is a duplicate, or so old that its outcome may have been evicted. */
   once(request: RequestTag, index: number, execute: () => KvResult): RequestOutcome<KvResult> {
     const found = this.#history.lookup(request)
     switch (found.kind) {

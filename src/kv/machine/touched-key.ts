@@ -14,7 +14,7 @@ export class TouchedKey {
   readonly key: Uint8Array
   /** Its key in the database. */
   readonly storedKey: Uint8Array
-  /** The same as text. */
+  /** `storedKey` as a string. */
   readonly name: string
   /** Whether a comparison needs its value. Otherwise only the record that a write replaces matters. */
   compared = false
@@ -49,7 +49,7 @@ export class TouchedKey {
     return checksum === 'absent' ? checksum : { checksum, deadlineMs, bytes }
   }
 
-  /** Throws {@link Damage}, also for a valid record that is not the one known to be there. */
+  /** Takes the stored record. Throws {@link Damage} if it is corrupt, or valid but different from the cached one. */
   find(stored: Uint8Array | undefined): void {
     const content = stored && openStored(this.storedKey, stored)
     const entry = content && entryOf(this.key, content)
@@ -102,10 +102,7 @@ export async function readTouched(
   await checkMissing(db, missing)
 }
 
-/**
- * LevelDB reads single keys through filters, which may be corrupt, too. Whether a key exists can be checked
- * without them.
- */
+/** Confirms that keys are missing. `get` relies on LevelDB's Bloom filters, which may be corrupt; `hasMany` does not. */
 async function checkMissing(db: KvDatabase, missing: readonly TouchedKey[]): Promise<void> {
   if (missing.length === 0) return
   const present = await db.hasMany(missing.map(({ storedKey }) => storedKey))

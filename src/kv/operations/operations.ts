@@ -1,10 +1,10 @@
-/** The key-value operations. Each is described once, in `OPERATIONS`, and all others look it up there. */
+/** The key-value operations. Each is described once, in `OPERATIONS`, and all other code looks it up there. */
 import { assertNever, DebrosError, FIRST_LEVEL, LOG_TIME_LEVEL } from '../../base/index.ts'
 import type { KvOperation as WireOperation, KvCompareAndSwap as WireSwap } from '../../wire/index.ts'
 
 interface Definition<Operation> {
   /**
-   * Throws `REQUEST_INVALID`. Callers may not use TypeScript, and an invalid value must not get into the log, which
+   * Throws `REQUEST_INVALID`. Callers might not use TypeScript, and an invalid value must not get into the log, which
    * cannot represent a string in place of bytes, or a negative revision.
    */
   readonly check: (operation: Operation) => void
@@ -14,10 +14,13 @@ interface Definition<Operation> {
   readonly readsKey: boolean
   /** @default the first feature level, unless it has a TTL */
   readonly needs?: Requirement
-  /** If not, nothing of the command is applied, and the result is a conflict. @default always */
+  /**
+   * The precondition. If it fails, nothing of the command is applied, and the result is a conflict.
+   * @default always
+   */
   readonly mayRun?: (operation: Operation, entry: Held | undefined) => boolean
   readonly effect: Effect<Operation>
-  /** @default only part of batches, or with a command and a route written for it */
+  /** @default only available in batches, or through a hand-written CLI command and route */
   readonly offer?: Offer
   readonly toWire: (operation: Operation) => WireOperation
   /** Undefined if the message contains another operation. */
@@ -25,8 +28,8 @@ interface Definition<Operation> {
 }
 
 /**
- * Makes an operation a command and a route: `debros storage increment KEY --by 2`, `/v1/storage/increment?key=KEY&by=2`.
- * Its parameters have the names of the operation's fields.
+ * Exposes an operation as a CLI command and an HTTP route: `debros storage increment KEY --by 2`,
+ * `/v1/storage/increment?key=KEY&by=2`. Its parameters have the names of the operation's fields.
  */
 export interface Offer {
   /** A one-sentence description. */
@@ -44,7 +47,7 @@ export interface Offer {
 /** The feature level that added an operation, which all members must support. Not below {@link LOG_TIME}. */
 interface Requirement {
   readonly featureLevel: number
-  /** Named as the reason if a member does not support it. */
+  /** The feature's name, for the error if a member does not support it. */
   readonly what: string
 }
 
@@ -56,7 +59,7 @@ interface Held {
   readonly revision: number
 }
 
-/** All replicas must come to the same result, for ever. */
+/** An operation's effect. It must be the same on all replicas and in all future versions. */
 type Effect<Operation> =
   /** Writes this value, or deletes the key. */
   | { readonly kind: 'write'; readonly value: (operation: Operation) => Uint8Array | undefined }
@@ -74,7 +77,7 @@ export interface Computed {
   readonly count?: number
 }
 
-/** Nothing of the command is applied. Replicas store the message, so its text can never change. */
+/** Rejects the whole command. Replicas store the message, so its text can never change. */
 export interface Refusal {
   readonly code: string
   readonly message: string

@@ -102,7 +102,7 @@ async function readBack(
   return found.reverse()
 }
 
-/** The offset of the first record after a position. Less than the first one if records before that are missing. */
+/** The offset of the first record after a position. Below the stream's first offset if that record was trimmed. */
 async function offsetAfter(records: Records, head: StreamHead, after: StreamPosition): Promise<number> {
   const { groups, next } = head
   if (after.index < head.since) return firstOffset(head)

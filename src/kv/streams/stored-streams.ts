@@ -45,7 +45,7 @@ export class StoredStreams implements KvStreams {
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined> {
     return this.#database.read(async (db, restoring) => {
       if (this.isDeleted?.(stream.namespace)) return undefined
-      // The index of the previous state is no longer known.
+      // During a restore, reads see the previous state, whose index is no longer known.
       const appliedIndex = restoring === undefined ? this.#appliedIndex() : 0
       const recent =
         restoring === undefined && this.#recent.read(keyText(headKey(stream)), query, appliedIndex)
@@ -77,7 +77,7 @@ export class StoredStreams implements KvStreams {
     else this.#heads.delete(name)
   }
 
-  /** The database now has other content, with these heads (see `readHeads`). */
+  /** Call this after the database's content was replaced. `heads`: see `readHeads`. */
   replaced(heads: Set<string>): void {
     this.#heads = heads
     this.knownHeads.clear()
@@ -119,14 +119,14 @@ const STREAMS_MAX = 64
 export interface StreamChange {
   /** The key of its head, as text. */
   readonly name: string
-  /** Undefined if it has ended. */
+  /** Undefined if the stream was deleted. */
   readonly head: StreamHead | undefined
   readonly added: readonly StreamRecord[]
 }
 
 interface Recent {
   head: StreamHead | undefined
-  /** All records added since. */
+  /** All records added after index `after`. */
   records: StreamRecord[]
   bytes: number
   /** The cache has all records of later log entries. */
@@ -142,8 +142,8 @@ class RecentRecords {
   readonly #streams = new Map<string, Recent>()
 
   /**
-   * Returns undefined if the database has to be asked. `appliedIndex` says up to where everything has been applied.
-   * From now on, new records of the stream are remembered.
+   * Returns undefined on a cache miss, and starts caching the stream's new records. Everything up to `appliedIndex`
+   * must be applied.
    */
   read(name: string, { after, limit, bytesMax }: StreamQuery, appliedIndex: number): StreamPage | undefined {
     if (after === undefined) return undefined

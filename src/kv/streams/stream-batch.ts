@@ -57,7 +57,7 @@ export class StreamBatch {
         this.#sum = takeChecksum(this.#sum, checksum)
       },
     })
-    // Every batch of writes opens the history of its keys, which rarely exists.
+    // Computed lazily: every write batch opens its namespace's key history, which rarely exists.
     let keys: ReturnType<typeof recordKeys> | undefined
     const keyOf = (offset: number): Uint8Array => {
       keys ??= recordKeys(name)

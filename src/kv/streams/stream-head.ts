@@ -5,7 +5,7 @@
 import { addChecksum } from '../record.ts'
 import type { StreamLimits } from '../types.ts'
 
-/** A limit may be exceeded by the size of a group, which is this fraction of it. */
+/** A group holds 1/GROUPS of a limit, and a stream may exceed the limit by one group. */
 const GROUPS = 16
 
 export interface StreamHead {

@@ -48,7 +48,7 @@ export function streamOfRecord(storedKey: Uint8Array): StreamName | undefined {
 /** Returns a function that creates the keys of a stream's records. */
 export function recordKeys({ namespace, name }: StreamName): (offset: number) => Uint8Array {
   const named = encoder.encode(name)
-  // With its length in front, no name is the beginning of another.
+  // The length prefix keeps one stream's keys from being a prefix of another's.
   const start = concat(PREFIX, encoder.encode(`record:${namespace}:${named.byteLength}:`))
   const prefix = concat(start, named)
   return (offset) => concat(prefix, encodeUint64(offset))

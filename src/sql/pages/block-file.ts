@@ -1,8 +1,7 @@
 /**
  * A file whose pages are in a store. Snapshots, and the versions that readers in other threads see, share its pages and
- * cost almost nothing: a part that belongs to a closed version is written to another place (see page-store.ts,
- * versions.ts). Growing never moves existing data. A block's hash is computed on request, and only again
- * after the block was written.
+ * cost almost nothing: pages of a closed version are copied on write (see page-store.ts, versions.ts). Growing never
+ * moves existing data. A block's hash is computed on request, and only again after the block was written.
  */
 import { createHash } from 'node:crypto'
 import { assert } from '../../base/index.ts'
@@ -22,7 +21,7 @@ import {
 import { grown, noteUnusedTable } from './shared-memory.ts'
 import type { Versions } from './versions.ts'
 
-/** In a database's header (sqlite.org/fileformat2.html, section 1.3). */
+/** The offset in a database's header (sqlite.org/fileformat2.html, section 1.3). */
 const SCHEMA_COOKIE_AT = 40
 const cookie = new Uint8Array(4)
 
@@ -44,7 +43,7 @@ export interface VfsFile {
   truncate(size: number): void
 }
 
-/** A file whose changes can be undone. SQLite's own journal is not enough: it ends with every statement that stands alone. */
+/** A file whose changes can be undone. SQLite's own journal is not enough: it ends with every autocommit statement. */
 export interface UndoableFile extends VfsFile {
   /** Starts an undo scope. Earlier changes become permanent. */
   begin(): void
@@ -69,7 +68,7 @@ export interface FileSnapshot {
 
 /** A snapshot of a file whose pages are in a `PageStore`. */
 export interface StoredSnapshot extends FileSnapshot {
-  /** The slot of a part of the file. */
+  /** The slot of the file's page at this index. */
   slotAt(at: number): number
   /** The checksum of a slot. Call this when the pages are durable, see `PageStore.checkpoint`. */
   sumOf(slot: number): number
@@ -269,7 +268,7 @@ export class BlockFile implements UndoableFile {
   clear(at: number, slot: number): void {
     if (this.#isDiscarded || slot === NO_SLOT || at >= this.#count || this.#table[at] !== slot) return
     this.#versions.touch()
-    this.#leave(at, NO_SLOT)
+    this.#replaceSlot(at, NO_SLOT)
     this.#isChanged = true
   }
 
@@ -288,7 +287,7 @@ export class BlockFile implements UndoableFile {
       this.#versions.touch()
       const block = Math.floor(at / BLOCK_PAGES)
       const hash = this.#hashes.get(block)
-      this.#leave(at, this.#store.move(slot))
+      this.#replaceSlot(at, this.#store.move(slot))
       this.#hashes.set(block, hash)
       this.#isChanged = true
       budget.left--
@@ -324,7 +323,7 @@ export class BlockFile implements UndoableFile {
     this.#isDiscarded = true
   }
 
-  /** The changes since the last call, if any. For shared files, when their version is closed. */
+  /** The changes since the last call, if any. For shared files, call this when their version is closed. */
   takeChange(): FileChange | undefined {
     if (!this.#isChanged) return undefined
     const isWhole = this.#moved === undefined
@@ -368,7 +367,7 @@ export class BlockFile implements UndoableFile {
     return hash
   }
 
-  /** Data in a snapshot is not overwritten: the same slots keep the same bytes. */
+  /** Whether the block is unchanged since the snapshot. Its slots are never overwritten, so comparing them is enough. */
   #isCurrent(table: Int32Array, block: number): boolean {
     const from = block * BLOCK_PAGES
     const to = Math.min(from + BLOCK_PAGES, table.length)
@@ -378,12 +377,12 @@ export class BlockFile implements UndoableFile {
 
   #shorten(count: number): void {
     if (count >= this.#count) return
-    for (let at = count; at < this.#count; at++) this.#leave(at, NO_SLOT)
+    for (let at = count; at < this.#count; at++) this.#replaceSlot(at, NO_SLOT)
     this.#count = count
   }
 
   /** Assigns another slot to a page, and retires the old one unless `revert` may need it. */
-  #leave(at: number, to: number): void {
+  #replaceSlot(at: number, to: number): void {
     const slot = this.#table[at] as number
     const before = this.#before
     if (before !== undefined && at < before.count && !this.#store.isNew(slot)) before.changed.push(at, slot)
@@ -422,7 +421,7 @@ export class BlockFile implements UndoableFile {
       if (slot === NO_SLOT) bytes.fill(0)
       else bytes.set(this.#pages.slot(slot))
     }
-    this.#leave(at, moved)
+    this.#replaceSlot(at, moved)
     return bytes
   }
 }

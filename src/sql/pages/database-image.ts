@@ -48,7 +48,7 @@ export function normalizeHeader(file: VfsFile): void {
   }
   if (file.size % pageBytes !== 0) throw imageInvalid('it ends in the middle of a page')
   const pages = file.size / pageBytes
-  // Old versions of SQLite do not maintain the number of pages, and do not record when others did.
+  // The header's page count is valid only if these two counters match: old SQLite versions do not update it.
   const counted = view.getUint32(24) === view.getUint32(92) ? view.getUint32(28) : 0
   if (counted > pages) throw imageInvalid(`it should have ${counted} pages, and has ${pages}`)
   if (counted > 0 && counted < pages) file.truncate(counted * pageBytes)

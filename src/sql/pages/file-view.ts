@@ -130,7 +130,7 @@ export class SlotTable {
     section[place] = slot
   }
 
-  /** Like {@link Pages.read}, for a file of `size` bytes whose parts are all in the table. */
+  /** Like {@link Pages.read}, for a file of `size` bytes whose pages are all in the table. */
   read(pages: Pages, size: number, target: Uint8Array, offset: number): number {
     const count = Math.max(0, Math.min(target.length, size - offset))
     for (let done = 0; done < count; ) {

@@ -47,7 +47,7 @@ export function withoutFreePages(file: FileSnapshot): FileSnapshot {
       const firstPage = Math.floor(from / pageSize)
       const areFree = isFree.subarray(firstPage, Math.ceil((from + FILE_BLOCK_BYTES) / pageSize))
       if (!areFree.includes(1)) return file.blockHash(position)
-      // Otherwise, every comparison of the replicas would hash all that was deleted.
+      // Otherwise, every consistency check would hash all free blocks.
       if (!areFree.includes(0)) return HASH_OF_ZEROS
       const block = new Uint8Array(FILE_BLOCK_BYTES)
       read(block, from)
@@ -91,7 +91,7 @@ class FreePagesSweep {
     this.#trunksLeft = header.getUint32(FREE_COUNT_AT) // a corrupt list may have a cycle
   }
 
-  /** The number of free pages. 0 if they share slots with others. */
+  /** The number of free pages. 0 if pages are smaller than a slot. */
   static count(file: BlockFile): number {
     if (file.size < HEADER_BYTES) return 0
     const header = viewOf(file, 0, HEADER_BYTES)
@@ -125,7 +125,7 @@ export function pageSizeIn(header: DataView): number {
   return size === 1 ? 65_536 : size
 }
 
-/** A page that lists free ones, and the number of the next such page. */
+/** Reads a freelist trunk page: the free pages that it lists, and the next trunk's number. */
 function trunkOf(
   file: Readable,
   trunk: number,
@@ -151,7 +151,7 @@ function viewOf(file: Readable, offset: number, length: number): DataView {
 const MOVES_MAX = 64
 /** Fewer newly freed pages are not worth a sweep of the whole freelist. */
 const FREE_PAGES_MIN = 256
-/** Nor are fewer than this fraction of those already swept. */
+/** A sweep also needs the newly freed pages to be at least this fraction of those already swept. */
 const FREE_PART = 1 / 8
 
 type Files = ReadonlyMap<string, { readonly file: BlockFile }>

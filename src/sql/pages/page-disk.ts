@@ -30,10 +30,10 @@ const PAGE_BYTES = 4096
 /** The first slot's position. */
 const HEADER_BYTES = 4096
 const USES_MAX = 255
-/** The most by which one call shortens the file. */
+/** The most bytes that one call truncates. */
 const TRUNCATED_BYTES_MAX = 4 * 1024 * 1024
 
-/** Twice the largest disk reserve. */
+/** Free disk space below this counts as scarce. Twice the largest disk reserve. */
 const SCARCE_BYTES = 1024 ** 3
 
 /** The descriptor and shared counters through which several threads use the same file. */
@@ -90,7 +90,7 @@ export interface OpenPageFile {
   close(): void
 }
 
-/** Creates the directory and the file if necessary, and changes nothing. */
+/** Creates the directory and the file if necessary, but leaves existing content alone. */
 export function openPageFile(directory: string): OpenPageFile {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const path = join(directory, 'pages')
@@ -245,7 +245,10 @@ export class TemporaryFile implements PageDisk {
   readonly #uses = new Map<number, number>()
   #fd: number | undefined
 
-  /** `failsWhenFull`: otherwise pages stay in memory on a full disk, because a log entry must not fail on one node. */
+  /**
+   * `failsWhenFull`: fail on a full disk. By default pages stay in memory, because a log entry must not fail on one
+   * node only.
+   */
   constructor(directory: string, { failsWhenFull = false } = {}) {
     this.#directory = directory
     this.#failsWhenFull = failsWhenFull
@@ -299,7 +302,7 @@ export class TemporaryFile implements PageDisk {
   }
 }
 
-/** SQLite's instances are dropped without closing their files. */
+/** Closes temporary files on garbage collection, because SQLite instances are dropped without closing them. */
 const unused = new FinalizationRegistry((fd: number) => closeSync(fd))
 
 /** Fills the target, with zeros where the file has ended. */

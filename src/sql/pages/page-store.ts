@@ -31,7 +31,7 @@ import { Versions } from './versions.ts'
 const SLAB_SLOTS_MIN = 16
 /** The number of disk reads after which a slab is loaded, if the cache has room. */
 const READS_TO_LOAD = 4
-/** The disk reads per call of `warmCache`, twice in a row, after which a slab may evict another. */
+/** A slab may evict another after this many disk reads in each of two consecutive `warmCache` intervals. */
 const READS_TO_REPLACE = 64
 /** The most slabs loaded per call, because writes wait meanwhile. */
 const LOADS_MAX = 4
@@ -70,7 +70,7 @@ export class PageStore {
   readonly #used: number[] = []
   /** The version in which each slab came into memory. */
   readonly #since: number[] = []
-  /** The version in which each slot was taken. 0: it is free. */
+  /** The version in which each slot was allocated, or 0 if it is free. */
   #born = new Float64Array(SLAB_SLOTS_MIN)
   /** Free slots in memory. */
   #free: number[] = []
@@ -91,9 +91,11 @@ export class PageStore {
   #durable: number[] = []
   /** The target size of compaction, in slabs. Infinite while there is none. */
   #end = Number.POSITIVE_INFINITY
-  /** The new slots of shared pages that compaction has moved, by old slot, until all their files have followed. */
+  /**
+   * The new slots of shared pages that compaction has moved, by old slot, until all files that share them are updated.
+   */
   readonly #moves = new Map<number, number>()
-  /** How many slots were taken since the last checkpoint. */
+  /** How many slots were allocated since the last checkpoint. */
   #written = 0
   /** The file on disk may be longer than necessary. */
   #mayTruncate = false
@@ -119,12 +121,12 @@ export class PageStore {
     return true
   }
 
-  /** Whether the slot was taken since the last version. */
+  /** Whether the slot was allocated in the current version. */
   isNew(slot: number): boolean {
     return slot !== NO_SLOT && this.#born[slot] === this.versions.now
   }
 
-  /** A new slot, with any content. */
+  /** Returns a new, uninitialized slot. */
   allocate(): number {
     if (this.#free.length === 0) this.reclaim()
     if (this.#free.length === 0) this.#extend()
@@ -180,7 +182,7 @@ export class PageStore {
     return change
   }
 
-  /** Makes the newest closed version durable. `disk`: the one that the store has. */
+  /** Makes the newest closed version durable. `disk` must be the store's own. */
   checkpoint(disk: DurableDisk): Checkpoint {
     // The log is compacted up to the newest checkpoint by now, so no process can start from earlier ones.
     for (const version of this.#durable.splice(0, this.#durable.length - 1)) this.versions.unpin(version)
@@ -388,7 +390,7 @@ export class PageStore {
     else if (this.#used[slab] === 0) this.#drop(slab)
   }
 
-  /** Provides free slots. */
+  /** Refills the free list, by loading a sparse slab or adding a new one. */
   #extend(): void {
     const disk = this.#disk
     const isShrinking = this.#end !== Number.POSITIVE_INFINITY
@@ -419,7 +421,7 @@ export class PageStore {
   }
 
   #addSlab(slots: number): void {
-    const slab = this.#emptySlab() // also when others have left the memory meanwhile
+    const slab = this.#emptySlab() // looked up again, because slabs may have been evicted
     if (slab >= this.#end) this.shrinkTo(Number.POSITIVE_INFINITY)
     this.#used[slab] = 0
     this.#reserve(slab * SLAB_SLOTS + slots)
@@ -432,7 +434,7 @@ export class PageStore {
     this.#born = grown(this.#born, slots)
   }
 
-  /** Adds memory, whose free slots can be taken from now on. */
+  /** Puts a slab into the cache, and makes its free slots available. */
   #enter(slab: number, memory: Slab): void {
     assert(this.pages.memory[slab] === undefined, 'a slab is in memory once')
     this.pages.memory[slab] = memory
@@ -514,7 +516,7 @@ export class PageStore {
     this.#enter(slab, memory)
   }
 
-  /** Frees memory, because databases that were large may not become so again. */
+  /** Frees the memory of empty slabs, because databases that have shrunk may never grow again. */
   #dropSlabs(): void {
     const { memory } = this.pages
     for (const [slab, used] of this.#used.entries()) {

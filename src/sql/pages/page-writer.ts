@@ -6,7 +6,7 @@ import type { DurableDisk, PageDisk } from './page-disk.ts'
 import { type Pages, pageChecksum, SLAB_SLOTS, SLOT_BYTES, type Slab } from './pages.ts'
 import { grown } from './shared-memory.ts'
 
-/** How much a step of a checkpoint writes before it syncs, so that no sync delays the log's for long. */
+/** How much a step of a checkpoint writes before it syncs, so that the Raft log's fsyncs are not delayed for long. */
 const STEP_SLOTS = 256
 
 /** The slot is free, or the file has its content. */
@@ -66,15 +66,15 @@ export class PageWriter {
   }
 
   /**
-   * Makes the content of all slots durable that `isIncluded`, in steps between which other work can run. Yields the number
-   * of bytes that each step wrote.
+   * Makes all slots that pass `isIncluded` durable, in steps between which other work can run. Yields the number of
+   * bytes that each step wrote.
    */
   async *persist(disk: DurableDisk, isIncluded: (slot: number) => boolean): AsyncGenerator<number> {
     let count = 0
     for (let slab = 0; slab < this.#pages.memory.length; slab++) {
-      while (this.#busy !== undefined) await this.#busy.settled // those of an abandoned checkpoint
+      while (this.#busy !== undefined) await this.#busy.settled // writes of an abandoned checkpoint
       const memory = this.#pages.memory[slab]
-      if (memory === undefined) continue // it was written when it left the memory
+      if (memory === undefined) continue // it was written on eviction
       const runs = this.#runs(slab, isIncluded)
       if (runs.length === 0) continue
       const writes = runs.map((run) => this.#writeLater(disk, run, memory))
@@ -120,7 +120,7 @@ export class PageWriter {
     return runs
   }
 
-  /** Also computes the checksums. */
+  /** Returns the run's bytes, and stores their checksums. */
   #bytesOf({ first, count }: Run, memory: Slab): Uint8Array {
     const from = (first % SLAB_SLOTS) * SLOT_BYTES
     for (let i = 0; i < count; i++) {

@@ -18,16 +18,16 @@ export const SLAB_BYTES = SLAB_SLOTS * SLOT_BYTES
 export const NO_SLOT = -1
 /** The read-ahead for sequential reads. */
 const AHEAD_SLOTS = 32
-/** Checksums are in blocks of memory for this many slots. */
+/** Checksums are allocated in blocks of this many slots. */
 const SUMS_SLOTS = 64 * SLAB_SLOTS
 
 export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>
 
 /** The slabs that have changed. */
 export interface PagesChange {
-  /** Everything is included. */
+  /** Set for a complete description rather than a delta. */
   readonly isWhole: boolean
-  /** Without memory, a slab is on disk or not in use. */
+  /** `memory` is undefined if the slab is on disk or unused. */
   readonly slabs: readonly { readonly number: number; readonly memory: SharedArrayBuffer | undefined }[]
   /** All checksums. */
   readonly sums: readonly SharedArrayBuffer[]
@@ -47,7 +47,10 @@ export class Pages {
   #aheadFirst = 0
   #lastLoaded = NO_SLOT
 
-  /** `disk`: where slabs are that are not in memory. @default such pages cannot be read */
+  /**
+   * `disk`: holds the evicted slabs.
+   * @default such pages cannot be read
+   */
   constructor(disk?: PageDisk) {
     this.disk = disk
   }
@@ -68,7 +71,7 @@ export class Pages {
   }
 
   /**
-   * Copies up to `target.length` bytes from `offset` of a file of `size` bytes, whose parts are in the slots of the
+   * Copies up to `target.length` bytes from `offset` of a file of `size` bytes, whose pages are in the slots of the
    * table. Returns the number of bytes.
    */
   read(table: Int32Array, size: number, target: Uint8Array, offset: number): number {

@@ -6,7 +6,7 @@ import type { Versions } from './versions.ts'
 /** How many slots are looked at in one step, which takes about a millisecond. */
 const STEP_SLOTS = 8192
 
-/** Each slot is followed by the first version without it. */
+/** Flattened pairs of a slot and the first version that no longer contains it. */
 type Pairs = number[]
 
 interface Discarded {
@@ -16,9 +16,9 @@ interface Discarded {
 
 interface RetiredSlotsInit {
   readonly versions: Versions
-  /** The first version with a slot. */
+  /** The version in which a slot was allocated. */
   readonly bornIn: (slot: number) => number
-  /** Nobody reads the slot any more. */
+  /** Called once no reader can reach the slot. */
   readonly release: (slot: number) => void
 }
 
@@ -30,7 +30,7 @@ export class RetiredSlots {
   readonly #init: RetiredSlotsInit
   /** Slots of versions that readers may still start with, by the first version without them. */
   readonly #reachable = new Map<number, Pairs>()
-  /** Slots of pinned versions, by one such version. */
+  /** Slots that pinned versions contain, keyed by one of those versions. */
   readonly #held = new Map<number, Pairs>()
   /** The slots of discarded files. */
   #discarded: Discarded[] = []
@@ -49,7 +49,7 @@ export class RetiredSlots {
     this.#init = init
   }
 
-  /** Whether there is work for {@link review} that does not depend on others. */
+  /** Whether {@link review} has work that is not waiting for a version to be released. */
   get hasBacklog(): boolean {
     return this.#unchecked.length > 0 || this.#free.length > 0
   }
@@ -70,7 +70,7 @@ export class RetiredSlots {
   add(slot: number, died: number): void {
     this.#count++
     this.#total++
-    this.#sort(slot, died)
+    this.#classify(slot, died)
   }
 
   /** Retires a whole slot table, which may include {@link NO_SLOT}. */
@@ -81,7 +81,7 @@ export class RetiredSlots {
     this.#seenReleases = -1
   }
 
-  /** Releases those that are no longer read, or some of them if there are many. */
+  /** Frees slots that no reader can reach, at most `STEP_SLOTS` per call. */
   review(): void {
     const { release } = this.#init
     this.#collect()
@@ -90,7 +90,7 @@ export class RetiredSlots {
       const pairs = this.#unchecked.at(-1) as Pairs
       for (; left > 0 && pairs.length > 0; left--) {
         const died = pairs.pop() as number
-        this.#sort(pairs.pop() as number, died)
+        this.#classify(pairs.pop() as number, died)
       }
       if (pairs.length === 0) this.#unchecked.pop()
     }
@@ -125,7 +125,7 @@ export class RetiredSlots {
     this.#discarded = this.#discarded.filter(isHeld)
   }
 
-  #sort(slot: number, died: number): void {
+  #classify(slot: number, died: number): void {
     const { versions, bornIn, release } = this.#init
     const born = bornIn(slot)
     const isHeldByLast = born <= this.#lastHolder && this.#lastHolder < died
@@ -165,7 +165,7 @@ export class SlotSharers {
     return (this.#counts[slot] ?? 0) > 0
   }
 
-  /** Another file has the slot, too. */
+  /** Adds a reference to the slot. */
   add(slot: number): void {
     if (slot >= this.#counts.length) this.#counts = grown(this.#counts, slot + 1)
     const count = (this.#counts[slot] as number) + 1
@@ -173,7 +173,7 @@ export class SlotSharers {
     this.#counts[slot] = count
   }
 
-  /** A file no longer has the slot. Returns false if no other has it either. */
+  /** Drops a reference to the slot. Returns false if it was the last one. */
   leave(slot: number): boolean {
     const count = this.#counts[slot] ?? 0
     if (count > 0) this.#counts[slot] = count - 1

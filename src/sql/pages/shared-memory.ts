@@ -22,7 +22,7 @@ export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
   collectIfDue()
 }
 
-/** The same for a table. Small ones are collected soon anyway. */
+/** Like `noteUnused`, for a table. Small ones are collected soon anyway. */
 export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
   if (byteLength < TABLE_BYTES_MIN) return
   unusedBytes += byteLength
@@ -32,7 +32,7 @@ export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
 function collectIfDue(): void {
   if (unusedBytes < COLLECT_BYTES) return
   unusedBytes = 0
-  // The caller still refers to the memory.
+  // Deferred, because the caller still refers to the memory.
   setImmediate(collect)
 }
 

@@ -1,10 +1,9 @@
 /**
- * Tracks which states of the databases are still being read. States are numbered. The data of a closed
- * version never changes, and its place is reused once no version in use contains it.
+ * Tracks which states of the databases are still being read. States are numbered. The data of a closed version never
+ * changes, and its slots are reused once no version in use contains them.
  *
- * A version is in use if it was pinned here (snapshots), if readers in other threads are reading it, or if it
- * is the newest one, with which they may start. The pool that gives the readers their work reports which
- * versions they use.
+ * A version is in use if it was pinned here (snapshots), if readers in other threads are reading it, or if it is the
+ * newest one, with which they may start. The pool that gives the readers their work reports which versions they use.
  */
 
 /** The versions that readers in other threads may be reading. */
@@ -48,7 +47,7 @@ export class Versions {
     return this.#now - 1
   }
 
-  /** Closes the current version for readers in other threads. They see none of those in between. */
+  /** Closes the current version and publishes it to readers in other threads, which never see unpublished ones. */
   publish(): number {
     this.#published = this.close()
     return this.#published
@@ -74,18 +73,18 @@ export class Versions {
     return this.#pins.has(version) || this.#readers.inUse.includes(version)
   }
 
-  /** Whether readers may still start with a version from `born` on and before `died`. */
+  /** Whether readers may still start with a version in `[born, died)`. */
   isReachable(born: number, died: number): boolean {
     return died > this.#readers.newest && born <= this.#published
   }
 
-  /** Whether readers in other threads may use a version from `born` on and before `died`. */
+  /** Whether readers in other threads may use a version in `[born, died)`. */
   isRead(born: number, died: number): boolean {
     const { newest, inUse } = this.#readers
     return Math.max(newest, born) < died || inUse.some((version) => born <= version && version < died)
   }
 
-  /** Finds a pinned version from `born` on and before `died`. */
+  /** Finds a pinned version in `[born, died)`. */
   holder(born: number, died: number): number | undefined {
     for (const version of this.#pins.keys()) if (born <= version && version < died) return version
     return this.#readers.inUse.find((version) => born <= version && version < died)

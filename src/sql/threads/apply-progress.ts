@@ -1,6 +1,6 @@
 /**
- * Tells the main thread which log entry the SQL thread is applying. A busy thread answers no messages, so it writes the
- * index to shared memory.
+ * Tells the main thread which log entry the SQL thread is applying. A busy thread cannot respond to messages, so it
+ * writes the index to shared memory.
  */
 import { SqlEntryDecoder } from '../engine/entry-codec.ts'
 import { VISITOR } from '../portable/index.ts'

@@ -20,24 +20,24 @@ export const READ_BUDGET = Object.freeze({
   slices: 64,
   /** Also bounds what the meter does not see, such as parsing a large schema. */
   pages: 512,
-  /** Of the results, and of each value, because a function cannot be stopped while it builds one. */
+  /** Limits the results and each single value, because a function cannot be interrupted while it builds one. */
   bytes: 128 * 1024,
   /** About 5,000 characters, see `stepsOfTexts`. */
   textSteps: 80_000,
   ms: 50,
 })
-/** Each has an instance of SQLite, with a cache of up to 4 MiB. */
+/** Each session has an instance of SQLite, with a cache of up to 4 MiB. */
 const SESSIONS_MAX = 16
-/** A text that was given up skips twice as many reads each time, up to this many. */
+/** Backoff for a statement that failed here: the number of reads that skip this reader doubles up to this limit. */
 const SKIPS_MAX = 1_024
 /**
- * A page that is refused costs the instance of SQLite, and a new one takes as long as dozens of reads. With a database on
- * disk, that can happen to any text. So the whole namespace then skips this many reads.
+ * Denying a page read destroys the SQLite instance, and a new one costs as much as dozens of reads. With a database on
+ * disk, that can happen to any statement, so the whole namespace then skips this many reads.
  */
 const COLD_SKIPS = 128
 const TEXTS = 128
 
-/** From the main thread. */
+/** Sent by the main thread. */
 export interface BudgetedReaderInit {
   readonly sqlite: SqliteCode
   /** See {@link FEED}. */
@@ -99,7 +99,7 @@ export class BudgetedReader {
     }
   }
 
-  /** Whether the read is worth trying. Call this once for each. */
+  /** Whether the read is worth trying. Call this once per read. */
   accepts(read: BudgetedRead): boolean {
     if (this.#isBroken || stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
     const cold = this.#cold.get(read.namespace)
@@ -144,13 +144,13 @@ function keyOf({ namespace, statements }: BudgetedRead): string {
   return statements.reduce((key, { sql }) => `${key}\0${sql}`, namespace)
 }
 
-/** The pages, as far as the current read can afford them. */
+/** A view of the pages that enforces the current read's budget. */
 class Budget extends Pages {
   #slices = 0
   #pages = 0
   #endsMs = 0
 
-  /** The engine also asks {@link isSpent} before each statement. */
+  /** Resets the budget, with an extra slice per statement because the engine calls {@link isSpent} before each. */
   renew(statements: number): void {
     this.#slices = READ_BUDGET.slices + statements
     this.#pages = READ_BUDGET.pages
@@ -166,7 +166,7 @@ class Budget extends Pages {
   override read(table: Int32Array, size: number, target: Uint8Array, offset: number): number {
     const end = Math.min(offset + target.length, size)
     for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
-      // A disk could block the thread. Pages that the reader pool reads often move into memory.
+      // Disk I/O could block the thread. Pages that the reader pool reads often move into memory.
       this.#pages = this.isInMemory(table[at] as number) ? this.#pages - 1 : -1
     }
     if (this.#pages < 0) throw new Error('the read has exceeded its budget')

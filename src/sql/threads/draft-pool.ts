@@ -1,7 +1,7 @@
 /**
- * Runs drafts on a few shared threads, apart from those that read and apply. A draft is its pinned version and its
- * recorded steps, which are kept here; a thread only caches its connection. So if a slow statement blocks that thread,
- * or the thread ends, the other drafts continue elsewhere by repeating their steps.
+ * Runs drafts on a few shared threads, separate from the reader and engine threads. A draft is its pinned version and
+ * its recorded steps, which are kept here; a thread only caches its connection. So if a slow statement blocks that
+ * thread, or the thread ends, the other drafts continue elsewhere by replaying their steps.
  */
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
@@ -31,7 +31,7 @@ interface OpenDraft {
   readonly init: DraftSessionInit
   /** Aborted with the reason why the draft has ended. */
   readonly closed: AbortController
-  /** One for each of its units. */
+  /** One release function for each unit that the draft holds. */
   readonly releases: (() => void)[]
   pin: ReturnType<typeof pinOf>
   /** `workedMs`: about how long it would take to rebuild the connection. */
@@ -56,7 +56,7 @@ export class DraftPool {
   /** A thread stays here until it has ended, because it may read pinned versions until then. */
   readonly #threads = new Set<DraftThread>()
   readonly #units = new FairSlots(UNITS)
-  /** A turn takes one thread, so this also limits the threads. Its callers are namespaces. */
+  /** Each turn occupies a thread, so this also limits the thread count. Namespaces act as the scheduler's callers. */
   readonly #turns: FairScheduler
 
   constructor(readers: ReaderPool, spawn: () => Worker, limits: SqlLimits & SqlReadLimits) {
@@ -198,7 +198,7 @@ export class DraftPool {
     }
   }
 
-  /** The first reason counts. A call that was still running repeats this, in case it has opened a connection. */
+  /** The first reason wins. A call that was still running closes the draft again, in case it has opened a connection. */
   #close(draft: OpenDraft, reason: unknown): void {
     this.#drafts.delete(draft)
     draft.closed.abort(reason)

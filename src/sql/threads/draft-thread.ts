@@ -1,4 +1,7 @@
-/** A thread for drafts: its program, and how the pool sees it. It holds the connections of many, and runs one at a time. */
+/**
+ * A draft thread: its worker code, and the pool's handle to it. It holds many drafts' connections, and runs one at a
+ * time.
+ */
 import type { Worker } from 'node:worker_threads'
 import type { Remote } from '../../base/index.ts'
 import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
@@ -20,7 +23,10 @@ import { Backlog } from './version-feed.ts'
 type DraftCalls = ReturnType<typeof draftCalls>
 export type DraftConnection = Remote<ReturnType<DraftCalls['open']>>
 
-/** Each draft has the slot table of its own version. Where the slots are is the same for all, and follows the newest. */
+/**
+ * Each draft has the slot table of its own version. All drafts share one view of the slabs, which tracks the newest
+ * version.
+ */
 export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { role: 'draft' }>) {
   const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
   const analyses = Object.assign(new AnalysisCache(), { featureLevel: init.featureLevel })
@@ -79,12 +85,15 @@ export class DraftThread {
     return this.#failure === undefined
   }
 
-  /** Its start does not count, or every burst of drafts would start more threads. */
+  /** Excludes the thread's startup time, or every burst of drafts would start more threads. */
   get busyForMs(): number {
     return this.busy === undefined ? 0 : performance.now() - Math.max(this.#startedMs, this.busy.sinceMs)
   }
 
-  /** Ends the thread if the work exceeds its time, or goes on after the signal: a budget of instructions knows no clock. */
+  /**
+   * Terminates the thread if the work times out or outlasts the abort signal: an instruction budget does not bound
+   * time.
+   */
   async occupy<T>(
     version: number,
     budgetMs: number,

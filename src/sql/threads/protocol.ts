@@ -37,7 +37,7 @@ export type WorkerInit =
   | ReaderWorkerInit
   | (Pick<ReaderWorkerInit, 'pageFile'> & { role: 'draft'; featureLevel: number; foreignKeys: boolean })
   | { readonly role: 'scratch'; readonly featureLevel: number; readonly directory: string | undefined }
-  /** `path`: of the page file. */
+  /** `path`: the path of the page file. */
   | { readonly role: 'known-blocks'; readonly path: string }
 
 export type WorkerData = WorkerInit & {

@@ -69,7 +69,10 @@ export class ReadShares {
     return this.#statements.get(key)?.isQuick === true
   }
 
-  /** Call this when a read has ended, or has exceeded its trial. A trial is judged by its work, because a busy machine inflates its time. */
+  /**
+   * Call this when a read has ended, or has exceeded its trial budget. A trial is judged by its work, because a busy
+   * machine inflates its time.
+   */
   noteCost(read: Read, usedMs: number): void {
     const key = statementKey(read)
     if (key === undefined) return
@@ -115,7 +118,10 @@ export class ReadShares {
     if (hasTrials) reads.sort((a, b) => Number(!a.request.isTrial) - Number(!b.request.isTrial))
   }
 
-  /** Whether the read's group has all its threads without this one. Any read but a trial may turn out to be slow. */
+  /**
+   * Whether the read's group already uses its full thread quota, not counting this thread. Any read but a trial may
+   * turn out to be slow.
+   */
   #isSpare(thread: ReaderThread, read: Read, nowMs: number): boolean {
     if (this.#threads.size <= this.#readersMax) return false
     const occupied = [...this.#threads].filter((other) => {
@@ -142,7 +148,7 @@ export class ReadShares {
     const working = [...this.#threads].filter(({ isStreaming }) => !isStreaming)
     if (waiting.length === 0 || working.some(({ isBusy }) => !isBusy)) return false
     return waiting.some((read) => {
-      // The node's own reads always get one.
+      // The node's own reads always get a thread.
       if (read.holder !== undefined && working.length > 3 * this.#readersMax) return false
       const own = working.filter(({ owner }) => owner !== undefined && isSameGroup(owner, read))
       return own.length < this.#threadsMax(read) && own.every((thread) => thread.ranForMs(nowMs) >= LONG_MS)

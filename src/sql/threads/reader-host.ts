@@ -1,4 +1,4 @@
-/** The program of a reader thread: runs each batch of reads at the version that comes with it. */
+/** The main loop of a reader thread: runs each batch of reads at the version that comes with it. */
 import { DebrosError, toCallError } from '../../base/index.ts'
 import { Database } from '../engine/database.ts'
 import type { EngineReadOptions } from '../engine/database-reads.ts'
@@ -34,9 +34,12 @@ import {
 interface ReadEngineInit {
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
-  /** Where pages are that do not fit in memory. @default everything is in memory */
+  /**
+   * The file for pages that do not fit in memory.
+   * @default everything is in memory
+   */
   readonly pageFile?: SharedPageFile | undefined
-  /** @default those of `pageFile` */
+  /** @default the pages of `pageFile` */
   readonly pages?: Pages
   /** As in `SqlEngineInit`. */
   readonly sessionsMax?: number | undefined
@@ -75,7 +78,7 @@ export class ReadEngine {
   /** Index of the last log entry in this version. */
   #index = 0
   /** An empty database, which serves namespaces without data. */
-  readonly #nowhere: Database<FileView>
+  readonly #emptyDatabase: Database<FileView>
 
   constructor(binary: SqliteBinary, { timeBudgetMs, sessionsMax, pageFile, pages }: ReadEngineInit) {
     this.#pageFile = pageFile && new PageFile(pageFile)
@@ -84,7 +87,7 @@ export class ReadEngine {
     this.#sessions = new SessionFactory(binary, this.#foreignKeys, 'normal')
     this.#components = databaseComponents(() => this.#sessions, { sessionsMax })
     this.#timeBudgetMs = timeBudgetMs > 0 ? timeBudgetMs : Number.POSITIVE_INFINITY
-    this.#nowhere = new Database(this.#components, new FileView())
+    this.#emptyDatabase = new Database(this.#components, new FileView())
   }
 
   /**
@@ -104,7 +107,7 @@ export class ReadEngine {
   #useForeignKeys(foreignKeys: boolean): void {
     this.#foreignKeys = foreignKeys
     this.#sessions = new SessionFactory(this.#binary, foreignKeys, 'normal')
-    for (const database of [...this.#databases.values(), ...this.#restricted.values(), this.#nowhere])
+    for (const database of [...this.#databases.values(), ...this.#restricted.values(), this.#emptyDatabase])
       database.dropSession()
   }
 
@@ -133,8 +136,8 @@ export class ReadEngine {
   }
 
   /**
-   * Throws `SQL_TIMEOUT` if the deadline passes before the start, `SQL_READ_TIMEOUT` if the time limit is
-   * exceeded, `CALL_ABORTED` if the caller has left, and `SQL_DATABASE_DAMAGED`.
+   * Throws `SQL_TIMEOUT` if the deadline passes before the start, `SQL_READ_TIMEOUT` if the time limit is exceeded,
+   * `CALL_ABORTED` if the caller has aborted, and `SQL_DATABASE_DAMAGED`.
    */
   query(
     namespace: string,
@@ -219,8 +222,8 @@ export class ReadEngine {
   }
 
   #database(namespace: string, { caller }: Pick<EngineReadOptions, 'caller'> = {}): Database<FileView> {
-    const database = this.#databases.get(namespace) ?? this.#nowhere
-    if (caller === undefined || database === this.#nowhere) return database
+    const database = this.#databases.get(namespace) ?? this.#emptyDatabase
+    if (caller === undefined || database === this.#emptyDatabase) return database
     let restricted = this.#restricted.get(namespace)
     if (restricted === undefined) {
       restricted = new Database(this.#components, database.file)
@@ -244,7 +247,7 @@ function isTimeout(result: SqlResult): boolean {
 /** Responses are batched, unless the first has waited for this long. */
 const RESPONSE_DELAY_MS = 2
 const NO_COLUMNS: Columns = { columns: [], types: [] }
-/** How often to check whether the caller has left, while a result is not being read. */
+/** How often to check for an abort while waiting for the consumer of a result. */
 const WAIT_MS = 50
 /** How long a throttled read runs between pauses, and its longest pause. */
 const SLICE_MS = 10
@@ -261,11 +264,11 @@ export class ReaderHost {
   readonly #isRaised: (flag: number) => boolean
   /** Number of pieces sent, in 32 bits. */
   #pieces = 0
-  /** How long the current read has paused, and since when it has run while it is throttled. */
+  /** The current read's total pause time, and the start of its current time slice while throttled. */
   #pausedMs = 0
   #sliceBeganMs: number | undefined
   #checksLeft = 0
-  /** Responses that wait to share a message, and the place of the last read that has ended. */
+  /** Responses buffered for the next message, and the sequence number of the last finished read. */
   #held: ReadResponse[] = []
   #heldThrough = 0
   #reportedMs = 0
@@ -367,7 +370,7 @@ export class ReaderHost {
     this.#post({ piece }, transfer)
   }
 
-  /** Waits until some of the sent pieces were received, or the caller has left. */
+  /** Waits until some of the sent pieces were received, or the caller has aborted. */
   #waitForRoom(isAbandoned: (() => boolean) | undefined): void {
     for (;;) {
       const taken = Atomics.load(this.#control, CONTROL.taken)

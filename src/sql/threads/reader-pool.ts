@@ -1,7 +1,7 @@
 /**
- * The threads that read. One does all the reads, in batches, as long as they are quick. If a read takes long,
- * the reads after it go to another thread, which is started if necessary, so quick reads do not wait for long
- * ones (`read-shares.ts` says who gets which). A thread that does not stop a read whose time is over, or whose caller has left, is ended and
+ * The pool of reader threads. One does all the reads, in batches, as long as they are quick. If a read takes long, the
+ * reads after it go to another thread, which is started if necessary, so quick reads do not wait for long ones
+ * (`read-shares.ts` says who gets which). A thread that does not stop a read after a timeout or abort is terminated and
  * replaced. (A progress callback stops most reads, but a single instruction of SQLite can take forever.)
  *
  * Every batch reads the newest version that is known when it is sent: the state after the last completed call. Readers
@@ -50,24 +50,30 @@ interface ReaderPoolInit {
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
-  /** The most large results that are being read at one time. */
+  /** The maximum number of concurrently streamed results. */
   readonly streamsMax: number
-  /** Learns which pages are read in this thread. @default everything is in memory */
+  /**
+   * Records which pages are read in this thread.
+   * @default everything is in memory
+   */
   readonly disk?: PageDisk | undefined
-  /** Where slow reads are noted. @default nowhere else */
+  /**
+   * Records slow reads.
+   * @default a list private to this pool
+   */
   readonly slow?: SlowStatements
 }
 
 /** How often busy threads are checked. */
 const CHECK_MS = 25
-/** How long a read may continue after it should have ended, before its thread is ended. */
+/** How long a read may overrun its timeout or abort before its thread is terminated. */
 export const GRACE_MS = 2_000
 /** An additional thread ends after it was idle for this long. */
 export const THREAD_IDLE_MS = 30_000
 
 type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'> & Partial<Pick<VersionFeed, 'expire'>>
 
-interface Asking<K extends ReadRequest['kind']> {
+interface SubmitOptions<K extends ReadRequest['kind']> {
   readonly holder: Holder | undefined
   readonly signal: AbortSignal | undefined
   readonly resolve: (result: ReadResults[K], index: number) => void
@@ -135,7 +141,7 @@ export class ReaderPool implements SqlActivity {
     return true
   }
 
-  /** Memory that must not be changed. */
+  /** The versions that readers use, whose pages must not be reused. */
   get versions(): ReaderVersions {
     const inUse = new Set<number>()
     for (const thread of this.#threads) thread.addVersions(inUse)
@@ -199,7 +205,7 @@ export class ReaderPool implements SqlActivity {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
     if (signal?.aborted === true) return Promise.reject(readAbandoned())
     return new Promise((resolve, reject) => {
-      this.#ask<K>(request, {
+      this.#submit<K>(request, {
         holder: this.#holderFor(request),
         signal,
         resolve: (results, index) => resolve({ index, results }),
@@ -247,7 +253,7 @@ export class ReaderPool implements SqlActivity {
     signal?.addEventListener('abort', leave)
     const holder = this.#holderFor(request)
     let release: (() => void) | undefined
-    this.#ask<K>(request, {
+    this.#submit<K>(request, {
       holder,
       signal: left.signal,
       take: (piece, next) => {
@@ -277,9 +283,9 @@ export class ReaderPool implements SqlActivity {
     }
   }
 
-  #ask<K extends ReadRequest['kind']>(
+  #submit<K extends ReadRequest['kind']>(
     request: Extract<ReadRequest, { kind: K }>,
-    { holder, signal, resolve, reject, take }: Asking<K>,
+    { holder, signal, resolve, reject, take }: SubmitOptions<K>,
   ): void {
     const flag = signal && this.#flags.follow(signal)
     const { shares, slow } = this
@@ -311,7 +317,7 @@ export class ReaderPool implements SqlActivity {
         holder?.count?.('readTimeMs', usedMs ?? 0)
         if (turn && 'result' in response) shares.noteCost(read, response.ms)
         endTurn(usedMs)
-        // The first ones wait for a thread to start.
+        // The first reads include a thread's startup time, so they are not recorded as slow.
         if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
         if (response instanceof Error) reject(response)
         else if ('error' in response) reject(fromCallError(response.error))
@@ -366,7 +372,7 @@ export class ReaderPool implements SqlActivity {
     await Promise.all(ends.map(({ ended }) => ended))
   }
 
-  /** While others are read, reads from one turn of the event loop share a batch: fewer threads are woken. */
+  /** While a thread is busy, reads from one turn of the event loop share a batch, which saves wake-ups. */
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -430,7 +436,10 @@ export class ReaderPool implements SqlActivity {
 
   /** The thread ended by itself: because of an internal error, or a lack of memory. */
   #lost(thread: ReaderThread, error: Error): void {
-    this.#logger.warn({ error: error.message }, 'a thread for SQL reads ended')
+    this.#logger.warn(
+      { error: error.message },
+      'a SQL reader thread crashed; its current query fails, and a new thread starts on demand',
+    )
     this.#remove(thread, readFailed(error))
     if (!thread.isStarted && this.#threads.size === 0) {
       const failure = engineFailed('the SQL reader failed', error)
@@ -443,7 +452,12 @@ export class ReaderPool implements SqlActivity {
   #remove(thread: ReaderThread, reason: Error): void {
     const { running } = thread
     const { left, ended } = thread.end()
-    ended.catch((error) => this.#logger.error({ error: toError(error).message }, 'a thread does not end'))
+    ended.catch((error) =>
+      this.#logger.error(
+        { error: toError(error).message },
+        'terminating a SQL reader thread failed; it may use CPU and memory until the node restarts',
+      ),
+    )
     this.#threads.delete(thread)
     this.#overdue.delete(thread)
     running?.settle(reason)
@@ -465,7 +479,7 @@ export class ReaderPool implements SqlActivity {
       if (isLong) this.#endIfOverdue(thread, now)
     }
     const threads = [...this.#threads]
-    // The others wait for whoever reads their results.
+    // Streaming threads do not count: they are waiting for their consumers.
     const working = threads.filter(({ isStreaming }) => !isStreaming)
     const areAllAtLongReads = working.every((thread) => thread.ranForMs(now) >= LONG_MS)
     if (areAllAtLongReads && working.length < this.#init.readersMax) this.#add()
@@ -484,7 +498,7 @@ export class ReaderPool implements SqlActivity {
     }
     this.#logger.warn(
       { statement: read.request.statements[0]?.sql.slice(0, 200) },
-      'ended a read with its thread',
+      'terminated a reader thread to cancel its query, which had timed out or been aborted',
     )
     this.#remove(thread, this.#whyEnded(read))
   }
@@ -504,7 +518,7 @@ export class ReaderPool implements SqlActivity {
     return performance.now() > since + GRACE_MS
   }
 
-  /** Ends additional threads, as long as one is left. */
+  /** Terminates idle threads, but keeps at least one. */
   #trim(): void {
     this.#trimming = undefined
     const before = performance.now() - THREAD_IDLE_MS

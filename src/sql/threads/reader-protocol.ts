@@ -22,7 +22,7 @@ export interface ReaderWorkerInit {
 }
 
 /**
- * Words of memory that both sides share. Reads are numbered by their place in the order in which the thread
+ * Words of memory that both sides share. A read's place is its sequence number. Reads are numbered as the thread
  * gets them, from 1 on, in 32 bits that wrap around.
  * - `position`: the place of the current or last read;
  * - `skipThrough`: reads up to this place must not be started;
@@ -31,10 +31,10 @@ export interface ReaderWorkerInit {
  */
 export const CONTROL = { position: 0, skipThrough: 1, taken: 2, restPercent: 3, words: 4 } as const
 
-/** The most pieces on their way. With more of them, the receiver would have no time for anything else. */
+/** The maximum number of pieces in flight. More would starve the receiver's other work. */
 export const PIECES_MAX = 2
 
-/** Whether the first place is not after the second. */
+/** `place <= through`, for 32-bit sequence numbers that wrap around. */
 export function isThrough(place: number, through: number): boolean {
   return ((place - through) | 0) <= 0
 }
@@ -42,15 +42,15 @@ export function isThrough(place: number, through: number): boolean {
 export type ReadRequest = {
   readonly namespace: string
   readonly statements: readonly SqlStatement[]
-  /** An index in `ReaderWorkerInit.readFlags`. Raised when the caller has left. */
+  /** An index in `ReaderWorkerInit.readFlags`. Raised when the caller aborts. */
   readonly flag?: number | undefined
-  /** The thread skips it, without a response, once it exceeds a small budget. */
+  /** The thread abandons the read, without a response, once it exceeds a small budget. */
   readonly isTrial?: boolean
 } & (
   | { readonly kind: 'query'; readonly options: Omit<SqlQueryOptions, 'signal'> }
-  /** Like `query`, but its rows are taken as they are read, so there can be any number. */
+  /** Like `query`, but rows are streamed, so their number is unlimited. */
   | { readonly kind: 'stream'; readonly options: SqlStreamOptions }
-  /** Its `statements` only describe it to operators. */
+  /** A read for offline sync. Its `statements` are only a description for operators. */
   | { readonly kind: 'copy'; readonly read: CopyRead }
   | { readonly kind: 'classify' }
   | { readonly kind: 'parse' }
@@ -69,7 +69,7 @@ export interface ReadResults {
 
 /** Reads that run at the same version. */
 export interface ReadBatch {
-  /** The place of the first read. */
+  /** The sequence number of the first read. */
   readonly first: number
   /** The publications that lead to that version, in order. */
   readonly publications: readonly Publication[]
@@ -89,21 +89,21 @@ export interface ResultPiece {
   readonly result: number
   readonly values: readonly (readonly SqlValue[])[]
   readonly columns: Columns
-  /** A piece for a copy, in place of rows. */
+  /** A piece for offline sync, in place of rows. */
   readonly copied?: CopyPiece
 }
 
 export type ReaderMessage = { readonly piece: ResultPiece } | ReaderProgress
 
-/** The first one says that the thread has started. */
+/** A reader thread's progress report. The first one signals that it has started. */
 export interface ReaderProgress {
   /** In the order of the reads. */
   readonly responses: readonly ReadResponse[]
-  /** Reads up to this place are finished, or were skipped if they have no response. */
+  /** Reads up to this sequence number are finished, or were skipped if they have no response. */
   readonly through: number
 }
 
-/** The most reads with a flag at one time. Others run to their end. */
+/** The maximum number of concurrent reads with an abort flag. Further reads run to completion. */
 export const READ_FLAGS = 8_192
 
 interface ReadFlag {
@@ -112,8 +112,8 @@ interface ReadFlag {
 }
 
 /**
- * Tells a reader thread that the caller of a read has left. A busy thread receives no messages, but it can check a word of
- * shared memory.
+ * Tells a reader thread that the caller of a read has aborted. A busy thread receives no messages, but it can check a
+ * word of shared memory.
  */
 export class ReadFlags {
   readonly memory = new SharedArrayBuffer(READ_FLAGS * Int32Array.BYTES_PER_ELEMENT)
@@ -148,7 +148,7 @@ export class ReadFlags {
     Atomics.store(this.#words, flag, 1)
   }
 
-  /** Only after the read has its response, because the flag's next owner must not affect this read. */
+  /** Frees a flag. Call this only after the read's response, so that the flag's next owner cannot abort this read. */
   give(flag: number): void {
     assert(flag < this.#used, 'only a flag that was taken is given back')
     this.#free.push(flag)

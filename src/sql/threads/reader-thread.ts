@@ -22,14 +22,14 @@ export interface Read {
   readonly holder: Holder | undefined
   readonly askedMs: number
   readonly signal: AbortSignal | undefined
-  /** `index`: that of the last log entry that it saw. */
+  /** `index`: the last log index that the read saw. */
   readonly settle: (response: ReadResponse | Error, index?: number) => void
   isSettled: boolean
-  /** It has exceeded the budget of a trial. */
+  /** The read has exceeded the budget of a trial. */
   isSlow?: boolean
-  /** It has waited with others for an additional thread to start. */
+  /** The read has waited with others for an additional thread to start. */
   isDelayed?: boolean
-  /** Its turn is a light one, see `read-shares.ts`. */
+  /** The read has a light turn, see `read-shares.ts`. */
   isLight?: boolean
   /** Ends its turn, and queues it for a full one. */
   takeFullTurn?: () => void
@@ -38,7 +38,7 @@ export interface Read {
 }
 
 /** A read that was given to the thread. */
-interface Given {
+interface AssignedRead {
   readonly read: Read
   readonly place: number
   readonly version: number
@@ -48,7 +48,7 @@ interface Given {
   isWithdrawn: boolean
   /** The first rows of large results, by the position of the result. */
   readonly rows: Map<number, (readonly SqlValue[])[]>
-  /** Pieces of a stream that its reader has not taken yet. Undefined until the first one. */
+  /** Pieces of a stream that its consumer has not taken yet. Undefined until the first one. */
   untaken: number | undefined
 }
 
@@ -59,7 +59,7 @@ interface ReaderThreadEvents {
   readonly onEnd: (error: Error) => void
 }
 
-/** The most reads that it gets in advance. */
+/** The maximum number of reads queued on one thread. */
 const READS_MAX = 256
 
 export class ReaderThread {
@@ -68,7 +68,7 @@ export class ReaderThread {
   readonly #events: ReaderThreadEvents
   readonly #backlog = new Backlog()
   /** In order. The thread is running the first, or has finished some and not reported it yet. */
-  #given: Given[] = []
+  #given: AssignedRead[] = []
   #lastPlace = 0
   #isStarted = false
   #isEnded = false
@@ -76,7 +76,7 @@ export class ReaderThread {
   #position = 0
   #positionSinceMs = 0
   #idleSinceMs = 0
-  /** When the reader of a stream last took a piece. */
+  /** When the consumer of a stream last took a piece. */
   #takenAtMs = 0
 
   constructor(worker: Worker, control: SharedArrayBuffer, events: ReaderThreadEvents) {
@@ -107,14 +107,14 @@ export class ReaderThread {
     return this.#idleSinceMs
   }
 
-  /** The version that it reads, or will read next. */
+  /** Adds the versions that the thread's running and queued reads use. */
   addVersions(versions: Set<number>): void {
     for (const { version } of this.#given) versions.add(version)
   }
 
   /** The current read, as far as is known. */
   get running(): Read | undefined {
-    this.#look(performance.now())
+    this.#pollPosition(performance.now())
     return this.#given.find(({ place }) => place === this.#position)?.read ?? this.#given[0]?.read
   }
 
@@ -123,7 +123,7 @@ export class ReaderThread {
     return this.#given[0]?.read
   }
 
-  /** How long it has had that read. */
+  /** How long ago the thread got its oldest pending read. */
   behindMs(nowMs: number): number {
     return nowMs - (this.#given[0]?.givenMs ?? nowMs)
   }
@@ -148,7 +148,7 @@ export class ReaderThread {
       this.give([], { version, index: 0 }, whole)
   }
 
-  /** Gives it reads at the newest version. `whole` returns the complete version. */
+  /** Sends the thread reads at the newest version. `whole` returns the complete version. */
   give(
     reads: readonly Read[],
     { version, index }: Pick<Publication, 'version' | 'index'>,
@@ -176,10 +176,10 @@ export class ReaderThread {
     this.#worker.postMessage({ first, publications, reads: sent })
   }
 
-  /** How long the current read has been running at least, in milliseconds. 0 if there is none. */
+  /** A lower bound on the current read's running time, in milliseconds. 0 if there is none. */
   ranForMs(nowMs: number): number {
     if (!this.isBusy) return 0
-    this.#look(nowMs)
+    this.#pollPosition(nowMs)
     return nowMs - this.#positionSinceMs
   }
 
@@ -188,22 +188,24 @@ export class ReaderThread {
     return this.#given.some(({ untaken }) => untaken !== undefined)
   }
 
-  /** Like {@link ranForMs}, but a stream runs from piece to piece, and not while one waits for its reader. */
+  /**
+   * Like {@link ranForMs}, but for a stream the clock restarts with each piece, and is 0 while the consumer is behind.
+   */
   workedForMs(nowMs: number): number {
     if (this.#given.some(({ untaken = 0 }) => untaken > 0)) return 0
     return Math.min(this.ranForMs(nowMs), nowMs - this.#takenAtMs)
   }
 
   /**
-   * Takes back the reads that wait behind one that it has started. Until then, it may only be receiving large parameters.
-   * Every thread would take as long for that, so the reads would be passed around forever.
+   * Takes back the reads queued behind a running read. If none has started, the thread may just be receiving large
+   * parameters. That would take as long in any thread, so the reads would be passed around forever.
    */
   withdraw(): readonly Read[] {
-    this.#look(performance.now())
+    this.#pollPosition(performance.now())
     const [oldest] = this.#given
     if (oldest === undefined || !isThrough(oldest.place, this.#position)) return []
     Atomics.store(this.#control, CONTROL.skipThrough, this.#lastPlace)
-    this.#look(performance.now())
+    this.#pollPosition(performance.now())
     const left = this.#given.filter(
       ({ place, isWithdrawn }) => !isWithdrawn && !isThrough(place, this.#position),
     )
@@ -219,7 +221,7 @@ export class ReaderThread {
     return { left: left.filter(({ isSettled }) => !isSettled), ended: this.#worker.terminate() }
   }
 
-  #look(nowMs: number): void {
+  #pollPosition(nowMs: number): void {
     const position = Atomics.load(this.#control, CONTROL.position)
     if (position === this.#position) return
     this.#position = position
@@ -275,10 +277,7 @@ export class ReaderThread {
     this.#events.onReady(left)
   }
 
-  /**
-   * `skipThrough` has to follow the position: once it is behind by half of all places, it would count as
-   * ahead.
-   */
+  /** Keeps `skipThrough` near the position: if it fell 2^31 behind, wraparound would make it look ahead. */
   #skipDone(through: number): void {
     const skipped = Atomics.load(this.#control, CONTROL.skipThrough) // no other thread writes it
     if (!isThrough(through, skipped)) Atomics.store(this.#control, CONTROL.skipThrough, through)
@@ -291,14 +290,14 @@ export class ReaderThread {
   }
 }
 
-function addRows(rows: Given['rows'], { result, values }: ResultPiece): void {
+function addRows(rows: AssignedRead['rows'], { result, values }: ResultPiece): void {
   const known = rows.get(result)
   if (known === undefined) rows.set(result, [...values])
   else for (const row of values) known.push(row)
 }
 
 /** Assembles a result from its pieces. */
-function withRows(response: ReadResponse, rows: Given['rows']): ReadResponse {
+function withRows(response: ReadResponse, rows: AssignedRead['rows']): ReadResponse {
   if (rows.size === 0 || !('result' in response)) return response
   const results = response.result as readonly SqlResult[] // only rows come in pieces
   const whole = results.map((result, at) => {
@@ -356,7 +355,7 @@ export class PieceStream<Piece> {
     }
   }
 
-  /** Lets the thread continue to its end. */
+  /** Discards all pieces, so that the thread can finish the read. */
   #close(): void {
     this.#isOver = true
     for (const { next } of this.#pieces.splice(0)) next()

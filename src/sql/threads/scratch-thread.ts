@@ -17,7 +17,7 @@ export interface SqlScratch extends AsyncDisposable {
   write(chunks: AsyncIterable<Uint8Array>): Promise<void>
   /** Checks whether the file can replace a replicated database, and prepares it for that. */
   check(): Promise<void>
-  /** Checks the same for a file on disk, which is not changed and takes no memory. */
+  /** Like `check`, for a file on disk, which is neither changed nor loaded into memory. */
   checkAt(path: string): Promise<void>
   vacuum(): Promise<void>
   /** The tables in the file. */
@@ -41,7 +41,10 @@ export interface SqlScratch extends AsyncDisposable {
 interface SqlScratchInit {
   /** Selects the build of SQLite. @default the newest */
   readonly featureLevel?: number
-  /** Where to keep a large copy, in a file without a name. @default it is in memory */
+  /**
+   * Where to keep a large copy, in an unlinked file.
+   * @default it is in memory
+   */
   readonly directory?: string | undefined
   readonly worker?: URL
 }

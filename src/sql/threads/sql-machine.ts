@@ -56,7 +56,10 @@ import type { EngineCalls } from './worker-host.ts'
 export interface SqlMachineInit {
   /** Enforce foreign keys, until `useFeatureLevel` says otherwise. @default false */
   readonly foreignKeys?: boolean
-  /** How many outcomes of requests to remember. Must be the same on every replica. @default OUTCOME_LIMITS */
+  /**
+   * How many request outcomes to keep for deduplication. Must be the same on every replica.
+   * @default OUTCOME_LIMITS
+   */
   readonly outcomeLimits?: OutcomeLimits
   /** For `query` and `classify`. Writes were checked before they were proposed. */
   readonly limits?: Partial<SqlLimits>
@@ -71,13 +74,13 @@ export interface SqlMachineInit {
   readonly cache?: { readonly directory: string; readonly bytes: number } | undefined
 }
 
-/** After these, the machine has to be started anew, or its state restored. */
+/** After these errors, the machine must be restarted or restored. */
 const FAILURES = ['SQL_ENGINE_FAILED', 'SQL_DATABASE_DAMAGED']
 
 const UNSHARED =
-  'with this build of SQLite writes cannot share transactions, because each would draw other random numbers: they are carried out one by one, which takes about twice the time'
+  'this SQLite build cannot batch writes into one transaction without changing their random numbers; applying them one by one, which takes about twice as long'
 
-/** The most bytes of a snapshot on their way to the worker. */
+/** The most bytes of a snapshot in flight to the worker. */
 const RESTORE_WINDOW_BYTES = 1024 * 1024
 
 /**
@@ -197,7 +200,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#client = new CallClient(outbox.add)
     this.#engine = this.#client.root()
     this.#failure = undefined
-    const fail = (error: unknown): void => this.#giveUp(worker, engineFailed('the SQL worker failed', error))
+    const fail = (error: unknown): void => this.#fail(worker, engineFailed('the SQL worker failed', error))
     worker.on('message', (responses) => this.#receive(worker, responses))
     worker.on('messageerror', fail).on('error', fail)
     worker.on('exit', (code) => fail(new Error(`its thread ended with code ${code}`)))
@@ -247,7 +250,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     this.#closePageFile()
   }
 
-  /** Call this when no thread uses it. */
+  /** Call this only when no thread uses the page file. */
   #closePageFile(): void {
     this.#pageFile?.close()
     this.#pageFile = undefined
@@ -270,7 +273,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     } catch (error) {
       // Changes made before the failure may have been published.
       const isFatal = error instanceof DebrosError && FAILURES.includes(error.code)
-      if (worker !== undefined && isFatal) this.#giveUp(worker, error)
+      if (worker !== undefined && isFatal) this.#fail(worker, error)
       throw error
     } finally {
       if (this.#batch === items) this.#batch = []
@@ -345,7 +348,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
           pool = reading
           feed = pool.follow(words)
         }
-        const current = feed as VersionFeed // of the pool
+        const current = feed as VersionFeed // set together with `pool`
         return () => current.next()
       },
       get isStale() {
@@ -473,7 +476,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     }
   }
 
-  /** Sends ahead of the worker's responses, within the window. */
+  /** Pipelines the chunks to the worker, with up to `RESTORE_WINDOW_BYTES` unacknowledged. */
   async #pushAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const sent: { readonly bytes: number; readonly pushed: Promise<unknown> }[] = []
     let bytes = 0
@@ -505,7 +508,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #receive(worker: Worker, responses: readonly EngineResponse[]): void {
     for (const response of responses) {
       if ('id' in response) this.#client.receive(response)
-      else if ('failed' in response) this.#giveUp(worker, fromCallError(response.failed))
+      else if ('failed' in response) this.#fail(worker, fromCallError(response.failed))
       else {
         this.#readers?.publish(response.published)
         this.onPublished?.(response.published)
@@ -514,10 +517,13 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   }
 
   /** Stops all writes and reads. */
-  #giveUp(worker: Worker, failure: Error): void {
+  #fail(worker: Worker, failure: Error): void {
     if (worker !== this.#worker || this.#failure !== undefined) return
     this.#failure = failure
-    this.#logger.error({ error: failure.message }, 'SQL worker failed')
+    this.#logger.error(
+      { error: failure.message },
+      'SQL worker failed; this node cannot run SQL until it is repaired or restarted',
+    )
     this.#client.close(failure)
     void this.#readers?.stop(failure)
     void this.#drafts?.reset(failure)

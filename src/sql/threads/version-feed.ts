@@ -39,7 +39,7 @@ interface MissedFile {
   readonly isWhole: boolean
   readonly base: FileChange['base']
   last: FileChange
-  /** The slot of each part that has moved. */
+  /** The slot of each page that has moved. */
   readonly slots: Map<number, number>
 }
 
@@ -51,7 +51,7 @@ class Missed {
   readonly #files = new Map<string, MissedFile>()
   #pages = 0
 
-  /** Returns false if it is too much. */
+  /** Returns false if the backlog would exceed `PAGES_MAX`. */
   add(publication: Publication): boolean {
     this.#last = publication
     this.#sums = publication.pages?.sums ?? this.#sums
@@ -91,7 +91,7 @@ class Missed {
   }
 }
 
-/** Parts that were cut off are left out. If a file grows again, its changes list all new parts. */
+/** Truncated pages are left out. If a file grows again, its changes list all new pages. */
 function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
   const moved: number[] = []
   for (const [at, slot] of slots) if (at * SLOT_BYTES < last.size) moved.push(at, slot)
@@ -151,7 +151,7 @@ export class VersionFeed {
     this.expire()
   }
 
-  /** The thread has to ask before it reads again. */
+  /** Makes the thread request a new update before its next read. */
   expire(): void {
     Atomics.add(this.#words, FEED.stamp, 1)
   }
@@ -161,7 +161,7 @@ export class VersionFeed {
     for (const { place, version } of this.#given) if (place !== finished) versions.add(version)
   }
 
-  /** Returns the last finished place, which is kept. */
+  /** Drops the updates before the last finished one, and returns that one's sequence number. */
   #forgetFinished(): number {
     const finished = Atomics.load(this.#words, FEED.finished)
     this.#given = this.#given.filter(({ place }) => ((place - finished) | 0) >= 0)

@@ -20,7 +20,7 @@ import type { SqlOperations, SqlResult } from '../types.ts'
 import type { ApplyArgs, EngineResponse } from './protocol.ts'
 import { OPERATIONS, transferable } from './protocol.ts'
 
-/** One read of a snapshot returns 1 MiB, which takes about a millisecond, or less if it takes longer. */
+/** One snapshot read returns up to 1 MiB, usually in about a millisecond, and stops early at the time limit. */
 const SNAPSHOT_CHUNKS_PER_READ = 16
 const SNAPSHOT_READ_MS = 2
 /** Responses are batched, unless the first has waited for this long. */
@@ -168,8 +168,8 @@ export class WorkerHost {
 }
 
 /**
- * The first digest after an import reads everything, which takes minutes. While there are writes, it leaves them this
- * many times as much of the thread as it takes itself.
+ * The first digest after an import reads everything, which takes minutes. While there are writes, it pauses for this
+ * many times as long as it runs.
  */
 const WRITERS_PARTS = 3
 /** Writes count as ongoing for this long after the last one. */

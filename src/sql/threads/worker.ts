@@ -63,7 +63,7 @@ function serve(calls: object, unexpected = engineFailed): void {
 
 export type KnownBlocksCalls = ReturnType<typeof knownBlocksCalls>
 
-/** `path`: of the page file, which is only read. */
+/** `path`: the page file, which is opened read-only. */
 function knownBlocksCalls(path: string) {
   const fd = openSync(path, 'r') // closed with the thread
   const unused = new SharedArrayBuffer(Uint32Array.BYTES_PER_ELEMENT)
@@ -92,7 +92,7 @@ function scratchCalls(scratch: Scratch) {
     file: () => begin(scratch.read()),
     text: () => begin(scratch.text()),
     dump: (tables: readonly string[] | undefined) => begin(scratch.dump(tables)),
-    /** None after the last. */
+    /** The next chunks, or an empty array at the end. */
     next(): Uint8Array[] {
       const chunks: Uint8Array[] = []
       for (let bytes = 0; bytes < GROUP_BYTES; ) {
