@@ -12,7 +12,7 @@ import {
 export interface SqlErrorResult {
   readonly kind: 'error'
   readonly message: string
-  /** Absent if it comes from a node up to 0.2.0, or was remembered before feature level 6. `detailsOf` covers that. */
+  /** Absent in results from nodes up to 0.2.0, and in those stored before feature level 6. `detailsOf` handles both. */
   readonly details?: SqlErrorDetails | undefined
 }
 
@@ -23,9 +23,9 @@ export const DATABASE_FULL =
 export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
 
-/** Replicated state, so it cannot change, although it misleads about the last line of a table rebuild. */
+/** This message is replicated state and cannot change, though it is misleading for the last line of a table rebuild. */
 export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'
-/** Callers get this instead. */
+/** The message that callers see instead of `LATE_FOREIGN_KEYS`. */
 export const LATE_FOREIGN_KEYS_ADVICE =
   'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
   'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'
@@ -42,7 +42,10 @@ export function resultOfError(error: Error, keptChanges = false, message = error
   return { kind: 'error', message, details }
 }
 
-/** For decisions about what an entry does. Before feature level 6, they were made by the message, even a misleading one. */
+/**
+ * The error details on which applying an entry may depend. Before feature level 6, they are inferred from the message,
+ * even if it is misleading.
+ */
 export function replicatedDetails(
   error: SqlErrorResult,
   { featureLevel = FIRST_LEVEL }: { readonly featureLevel?: number },
@@ -84,7 +87,7 @@ export function tooLate(): DebrosError {
   return new DebrosError('SQL_TIMEOUT', 'context deadline exceeded')
 }
 
-/** Reads without an end would block all threads. */
+/** Unbounded reads would block all reader threads. */
 export function readTooLong(budgetMs: number): DebrosError {
   return new DebrosError(
     'SQL_READ_TIMEOUT',
@@ -97,7 +100,7 @@ export function readFailed(cause: unknown): DebrosError {
   return new DebrosError('SQL_READ_FAILED', `the read failed: ${errorMessage(cause)}`, { cause })
 }
 
-/** The caller of a read has left. */
+/** The caller has cancelled the read. */
 export function readAbandoned(): DebrosError {
   return new DebrosError('CALL_ABORTED', 'the caller gave up')
 }
@@ -110,10 +113,7 @@ export function notRunning(): DebrosError {
   return new DebrosError('SQL_NOT_RUNNING', 'the SQL engine is not running', { outcome: 'unknown' })
 }
 
-/**
- * A file that cannot become a database. As the result of a load, the text is remembered by every replica, so it
- * must be the same in all versions.
- */
+/** The file cannot be imported. Every replica stores this message as the import's result, so it must never change. */
 export function imageInvalid(reason: string): DebrosError {
   return new DebrosError('SQL_IMAGE_INVALID', `not a database that can be loaded: ${reason}`)
 }
@@ -123,13 +123,13 @@ export function scratchFailed(what: string, cause: unknown): DebrosError {
   return new DebrosError('SQL_SCRATCH_FAILED', `${what} failed: ${errorMessage(cause)}`, { cause })
 }
 
-/** Each streamed result occupies a thread. */
 export function tooManyReads(): DebrosError {
   return new DebrosError('SQL_BUSY', 'the caller or its namespace has too many reads waiting', {
     retryable: true,
   })
 }
 
+/** Each streamed result occupies a thread. */
 export function tooManyStreams(most: number): DebrosError {
   const message = `${most} large results are already being read from this node; try again, or use another node`
   return new DebrosError('SQL_BUSY', message, { retryable: true })
@@ -153,7 +153,7 @@ export class OutOfMemory extends EngineFailure {
   override name = 'OutOfMemory'
 }
 
-/** An entry may have exceeded its limit of instructions. Counting them one by one will tell. */
+/** An entry may have exceeded its instruction budget. Only an exact count can tell. */
 export class StepsInDoubt extends Error {
   override name = 'StepsInDoubt'
 }
@@ -191,7 +191,7 @@ export class StatementError extends Error {
   }
 }
 
-/** It ran for too long. */
+/** The statement exceeded its time limit or instruction budget. */
 export class Interrupted extends StatementError {
   override name = 'Interrupted'
 

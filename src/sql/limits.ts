@@ -8,10 +8,7 @@ import type { SqlStatement } from './types.ts'
  */
 export const SQL_VALUE_BYTES_MAX = 128 * 1024 * 1024
 
-/**
- * The same for reads, which may meet larger values: until they were refused, files with them could be loaded. This is
- * SQLite's own limit.
- */
+/** The value size limit for reads, equal to SQLite's own. Earlier versions could import files with oversized values. */
 export const SQL_READ_VALUE_BYTES_MAX = 1_000_000_000
 
 /**
@@ -20,12 +17,12 @@ export const SQL_READ_VALUE_BYTES_MAX = 1_000_000_000
  */
 export const SQL_PATTERN_BYTES_MAX = 16 * 1024
 
-/** The most bytes in the rows of one request's queries. The same on every replica. */
+/** The maximum number of bytes in the rows of one request's queries. The same on every replica. */
 export const SQL_RESULT_BYTES_MAX = 128 * 1024 * 1024
 
 /**
- * The largest database of a namespace. The same on every replica. For each gigabyte, a node has about 10 MB in memory that
- * say where its pages are.
+ * The largest database of a namespace. The same on every replica. For each gigabyte, a node keeps about 10 MB of page
+ * tables in memory.
  */
 export const SQL_DATABASE_BYTES_MAX = 128 * 1024 ** 3
 
@@ -44,7 +41,7 @@ export const SQL_TEMPORARY_BYTES_MAX = 1024 * 1024 * 1024
  */
 export const SQL_STEPS_PER_MILLISECOND = 40_000
 
-/** What a statement costs before it runs, and what each character of its text does. */
+/** The cost of analyzing a statement: a fixed part, and a part per character. */
 const STATEMENT_STEPS = 400
 const CHARACTER_STEPS = 16
 
@@ -58,13 +55,13 @@ export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, '
   return STATEMENT_STEPS * texts.length + CHARACTER_STEPS * characters
 }
 
-/** The most bytes of pages that an interactive transaction may write. */
+/** The maximum number of bytes of pages that an interactive transaction may write. */
 export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
 
 /** The conditions of a batch are evaluated recursively, on every replica. */
 export const CONDITION_DEPTH_MAX = 100
 
-/** How many writes of a device can be in one log entry. */
+/** The maximum number of a sync client's writes in one log entry. */
 export const DEVICE_BATCH_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */
 export const DEVICE_DAYS_MAX = 180
@@ -84,7 +81,7 @@ export const SQL_SESSIONS_MAX = 64
 export const SQL_DIGESTS_MAX = 4
 
 /**
- * The most that can wait for delivery by change capture. After that, the oldest messages are dropped, and
+ * The capacity of the CDC queue. Beyond it, the oldest messages are dropped, and
  * reported as missing. The same on every replica.
  */
 export const CHANGE_LOG_BYTES_MAX = 64 * 1024 * 1024
@@ -108,27 +105,27 @@ export const ROW_HISTORY_LIMITS = Object.freeze({
 })
 
 /**
- * How many loads can be in progress at one time, their total size, and how long a load may make no progress
- * before it is forgotten. The same on every replica.
+ * How many imports can be in progress at one time, their total size, and how long an import may be idle before it
+ * expires. The same on every replica.
  */
 export const SQL_LOADS_MAX = 4
 export const SQL_LOADS_BYTES_MAX = SQL_DATABASE_BYTES_MAX
 export const SQL_FIRST_LOADS_BYTES_MAX = SQL_FIRST_DATABASE_BYTES_MAX
 export const SQL_LOAD_IDLE_MS = 15 * 60_000
 
-/**
- * A load without progress for this long is forgotten as soon as another one needs its place. The same on
- * every replica.
- */
+/** An import that is idle for this long is evicted if another one needs its slot. The same on every replica. */
 export const SQL_LOAD_YIELD_MS = 60_000
 
 /** Settings for reads. */
 export interface SqlReadLimits {
-  /** The most threads for the reads of one share. There is one, and more only while reads take long. @default 4 */
+  /**
+   * The maximum number of reader threads per fair share. Threads beyond the first exist only while reads are slow.
+   * @default 4
+   */
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. @default 30_000 */
   readonly readTimeoutMs: number
-  /** The most large results that are being read at one time. Each has a thread of its own. @default 16 */
+  /** The maximum number of concurrently streamed results. Each has its own thread. @default 16 */
   readonly streamsMax: number
 }
 
@@ -154,7 +151,7 @@ export const DEFAULT_SQL_LIMITS: SqlLimits = Object.freeze({
   textBytesMax: 32 * 1024 * 1024,
 })
 
-/** For each UTF-16 unit of a string. */
+/** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3
 
 /** Throws `SQL_TOO_LARGE`. */

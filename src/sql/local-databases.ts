@@ -36,19 +36,19 @@ export type LocalTransaction = Omit<
 >
 
 export interface LocalDatabase {
-  /** The results end with the first error, after which nothing has changed. */
+  /** Stops at the first error, and then rolls everything back. */
   apply(transaction: LocalTransaction): readonly SqlResult[]
   /** Changes nothing, whatever the statements are. */
   read(statements: readonly SqlStatement[], options?: EngineReadOptions): readonly SqlResult[]
   /** Reads all rows of a query, with whole REALs as `{ real }`. */
   forEachRow(sql: string, take: (row: readonly RowValue[]) => void): void
-  /** A copy, which takes next to no time. Both share their pages until they change. */
+  /** A cheap copy-on-write clone. */
   branch(): LocalDatabase
   /** Frees what only this database needs. It cannot be used afterwards. */
   discard(): void
 }
 
-/** Each takes about a millisecond. */
+/** Each step takes about a millisecond. */
 const RECLAIM_STEPS_MAX = 10
 
 /** How many databases have an instance of SQLite at one time. */
@@ -78,7 +78,7 @@ export class LocalDatabases {
 
   /**
    * Makes the present state of a database durable. `save` gets the bytes from which the next process can {@link restore}
-   * it, and has to make them durable, too. Until then, the last such state stays.
+   * it, and has to make them durable, too. Until then, the previous checkpoint remains valid.
    */
   async checkpoint(database: LocalDatabase, save: (bytes: Uint8Array) => Promise<void>): Promise<void> {
     const file = (database as StoredDatabase).file.snapshot()

@@ -1,10 +1,10 @@
 /**
  * The builds of SQLite that replicas run, see packaging/sqlite. Two builds can store different bytes for the same
  * statement, so a node rejects any that is not listed here, which a package manager or a patch may have put in its
- * place. Every thread also needs the result of an experiment with the build, which known-builds.test.ts repeats.
+ * place. Every thread also needs each build's precomputed `areDrawsAlike`, which known-builds.test.ts verifies.
  *
  * This module must stay directly in src/sql, so that the folder of the builds has the same relative path for the
- * programs and for the library.
+ * executables and for the library.
  */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -24,7 +24,7 @@ export interface BuildFacts {
   readonly areDrawsAlike: boolean
 }
 
-/** Named after the lowest feature level whose entries they apply. */
+/** Each build is named after the lowest feature level that uses it. */
 const BUILDS = {
   'rules-0': {
     sha256: '73d823ac3bdf271c91d69517f3f32e0346a4d923b29874197fe4caeda1674e34',
@@ -82,8 +82,8 @@ const read = new Map<BuildName, SqliteCode>()
 
 /**
  * Reads each build only once: a node starts threads as long as it runs, and by then its files may have been deleted or
- * replaced with another version. Throws `SQL_BUILD_UNKNOWN` if replicas with this build could store other bytes than
- * the rest.
+ * replaced with another version. Throws `SQL_BUILD_UNKNOWN` if replicas with this build could store different bytes
+ * from other replicas.
  */
 export function sqliteCode(build: BuildName = NEWEST_BUILD): SqliteCode {
   const code = read.get(build) ?? readSqliteCode(build, new URL('../sql/builds/', import.meta.url))

@@ -11,7 +11,7 @@ import type { WorkerData, WorkerInit } from './threads/protocol.ts'
  * check, so the native stack has to overflow first.
  */
 const STACK_MB = 4
-/** V8 gives threads more on large machines, and would hardly ever return it. */
+/** The young generation size. V8's default is larger on large machines, and it rarely releases that memory. */
 const YOUNG_MB = 3 * planMemory().semiSpaceMb
 
 const NAMES = {
@@ -47,7 +47,7 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
   return new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] })
 }
 
-/** The engine applies old entries, too. Whatever they wrote, the newest build can read. */
+/** The engine needs every build, to apply old entries. The newest build can read whatever older ones wrote. */
 function buildsFor(init: WorkerInit): readonly BuildName[] {
   if (init.role === 'known-blocks') return []
   if (init.role === 'scratch' || init.role === 'draft') return [buildFor(init.featureLevel)]

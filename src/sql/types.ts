@@ -45,7 +45,7 @@ export type SqlResult =
 
 /**
  * The first result of a request with a plan, see `batches/outcome.ts`. No other request has one, and applications switch
- * over the kinds of `SqlResult`. So it is not among them, and is cast to one where it is created.
+ * over the kinds of `SqlResult`. So it is not part of that union, and is cast to `SqlResult` where it is created.
  */
 export interface SqlBatchResult {
   readonly kind: 'batch'
@@ -59,8 +59,8 @@ export type AnySqlResult = SqlResult | SqlBatchResult
 /**
  * How a request runs, as rqlite's endpoints do:
  * - `execute`: for writes; a SELECT yields no rows, RETURNING does;
- * - `query`: for reads; a write is refused and changes nothing;
- * - `request`: each statement by what it is.
+ * - `query`: for reads; a write is rejected and changes nothing;
+ * - `request`: each statement runs as a read or a write, as appropriate.
  */
 export type SqlMode = 'execute' | 'query' | 'request'
 
@@ -72,7 +72,10 @@ export interface SqlWriteLimits {
   readonly valueBytesMax?: number | undefined
   /** The whole command is rolled back if it grows the used pages beyond this. With 0, they cannot grow. */
   readonly databaseBytesMax?: number | undefined
-  /** If `stepsMax` is not enough, the command is rolled back and not remembered: its outcome is `forgotten`. */
+  /**
+   * If `stepsMax` is not enough, the command is rolled back and not recorded for deduplication: its outcome is
+   * `forgotten`.
+   */
   readonly isTrial?: boolean | undefined
 }
 
@@ -100,36 +103,36 @@ export interface SqlCommand extends SqlWriteLimits {
   /** Seeds random(), randomblob() and all other random values while it runs; 32 bits. */
   readonly seed: number
   /**
-   * The id of its request, from which random values also come. Two of 100,000 commands have the same `seed`, and would
-   * otherwise draw the same `randomblob(16)`. Only with SALT_LEVEL.
+   * The request id, which also seeds random values. Among 100,000 commands, two are likely to share a `seed`, and would
+   * otherwise generate the same `randomblob(16)`. Needs SALT_LEVEL.
    */
   readonly salt?: string | undefined
-  /** For a write that a device has applied before, so that it has the same result. Needs OFFLINE_SYNC_LEVEL. */
+  /** The seed with which a sync client applied this write locally, to reproduce its result. Needs OFFLINE_SYNC_LEVEL. */
   readonly deviceSeed?: DeviceSeed
-  /** Its statements are writes of a device, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
+  /** Its statements are writes of a sync client, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
   readonly device?: DeviceBatch
   /** The statements are the steps of a batch with this plan, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
   /** Internal SQL that runs at the end of the transaction. Not in entries: it is added while they are applied. */
   readonly closing?: () => string
-  /** For one write of a sync client. Not in entries either. */
+  /** The scope of one write of a sync client. Like `closing`, not stored in entries. */
   readonly scope?: DeviceScope | undefined
 }
 
 interface DeviceSeed {
-  /** Each row that a statement adds without its INTEGER PRIMARY KEY gets one that comes from these 16 bytes. */
+  /** The 16-byte seed for the keys of rows that are inserted without their INTEGER PRIMARY KEY. */
   readonly bytes: Uint8Array
-  /** Whether all random values come from them, too, and not from `seed`. @default true */
+  /** Whether `bytes` also replaces `seed` for all other random values. @default true */
   readonly isForAll?: boolean
 }
 
-/** Writes of one device. Their statements are those of the command, one after the other. */
+/** The writes of one sync client. The command holds their statements, concatenated in order. */
 export interface DeviceBatch {
   /** 128 random bits in hex. */
   readonly id: string
-  /** The caller that uses the device. */
+  /** The caller that owns the sync client. */
   readonly owner: string
-  /** The last number whose outcome the device knows. */
+  /** The number of the last write whose outcome the client knows. */
   readonly known: number
   readonly writes: readonly {
     readonly number: number
@@ -146,7 +149,7 @@ export interface DeviceBatch {
 }
 
 /**
- * A step of loading a file that is too large for one entry: a piece, in order. The last piece comes with
+ * One step of importing a file that is too large for one entry. Pieces arrive in order. The last piece comes with
  * `commit`. `offset` is the position of the piece.
  */
 export type SqlLoad = {
@@ -167,7 +170,7 @@ export type SqlLoad = {
       readonly data: Uint8Array
       /**
        * - `file`: a SQLite file, which replaces the namespace's database;
-       * - `text`: SQL in UTF-8, which runs as a whole or not at all;
+       * - `text`: SQL in UTF-8, which runs atomically;
        * - `request`: the result of `encodeSqlParts` for a command. It is applied like that command, with this
        *   step's time, seed and feature level. Needs feature level 1;
        * - `branch`: which database to copy here, see `encodeBranch`. Needs `SQLITE_BUILD_LEVEL`.
@@ -182,23 +185,23 @@ export interface SqlApplyItem {
   /** Log index. */
   readonly index: number
   /**
-   * A load's step has no result, or one error. After an error, it has changed nothing, and the load cannot
-   * continue. A text has the result of its last statement.
+   * An import step returns no result or one error. After an error, nothing has changed and the import cannot continue.
+   * An SQL script returns the result of its last statement.
    */
   readonly command: SqlCommand | SqlLoad
   /**
-   * Identifies the request if it must be applied once, however often it is tried. Has no effect on a command
+   * Identifies the request if it must be applied once, however often it is retried. Has no effect on a command
    * of mode `query`, which changes nothing.
    */
   readonly request?: RequestTag | undefined
-  /** False if no caller waits for the answer. The results are then not returned. */
+  /** False if no caller waits for the response. The results are then not returned. */
   readonly wantResults: boolean
 }
 
 /** A SQL command as it is encoded in the log entry, see `encodeSqlEntry`. The rest is as above. */
 export interface SqlEntryItem extends Pick<SqlApplyItem, 'index' | 'wantResults'> {
   readonly entry: Uint8Array
-  /** Do not forget outcomes because of this entry's time: its request's `timeMs` is 0. @default false */
+  /** This entry's time must not expire stored outcomes, so its request's `timeMs` is 0. @default false */
   readonly isAgeless?: boolean
 }
 
@@ -223,14 +226,11 @@ export interface SqlQueryOptions extends Pick<SqlCommand, 'valueBytesMax' | 'bat
    */
   readonly deadlineMs?: number
   /**
-   * How long statements may run, in milliseconds, without the time that they wait for a thread or for their consumer.
+   * How long statements may run, in milliseconds, excluding the time that they wait for a thread or for their consumer.
    * After that, they fail with `query timeout`. @default without limit
    */
   readonly runMs?: number | undefined
-  /**
-   * When it aborts, the read ends soon, at any point, and rejects with `CALL_ABORTED`.
-   * @default it runs to its end
-   */
+  /** Cancels the read, which then promptly rejects with `CALL_ABORTED`. @default the read runs to completion */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -273,7 +273,7 @@ export interface SqlActivity {
   readonly running: readonly RunningRead[]
   /** Makes the read reject with `CALL_ABORTED`. Returns false if it has ended. */
   end(id: number): boolean
-  /** The machine records reads, and whoever proposes writes records those. */
+  /** The slow statement log. The machine records reads, and the proposer records writes. */
   readonly slow: {
     readonly all: readonly SlowSqlStatement[]
     note(
@@ -286,16 +286,16 @@ export interface SqlActivity {
 
 /** See `SqlMachine.share`. */
 export interface SqlShare {
-  /** The `BudgetedReaderInit` for that thread. */
+  /** The `BudgetedReaderInit` for the reading thread. */
   readonly init: unknown
   /**
-   * Resolves when the databases can be read, with a function that returns the state after the last answered `apply`, as
-   * `VersionUpdate`. Send that to the thread at once. Rejects like `query`.
+   * Resolves when the databases can be read, with a function that returns the state after the last completed `apply`, as
+   * `VersionUpdate`. Send that to the thread immediately. Rejects like `query`.
    */
   next(): Promise<() => unknown>
-  /** Whether the thread keeps memory that nobody uses any more, until it gets the next version. */
+  /** Whether the thread holds otherwise unused memory, which it releases when it gets the next version. */
   readonly isStale: boolean
-  /** Makes the thread ask before it reads again, as every new version does. */
+  /** Makes the thread request an update before its next read. Every new version has the same effect. */
   expire(): void
   /** Call this when the thread has ended. */
   close(): void
@@ -304,22 +304,21 @@ export interface SqlShare {
 /** Methods of the engine that {@link SqlMachine} has too, returning promises. It forwards them to the engine's thread. */
 export interface SqlOperations {
   /**
-   * Sets which changes to capture, from the log entry at `index` on. Undefined: none, and waiting ones are
-   * forgotten.
+   * Sets which changes to capture, from the log entry at `index` on. Undefined: none, and undelivered changes are dropped.
    */
   configureChanges(settings: ChangeSettings | undefined, index: number): void
-  /** Forgets captured changes up to and including the log entry at this index, because they were delivered. */
+  /** Drops captured changes up to and including the log entry at this index, because they were delivered. */
   trimChanges(through: number): void
   /** Returns the first captured changes after the log entry at `after`, within limits, but at least one. */
   changes(after: number, limits: ChangeLogLimits): ChangePage
-  /** Forgets the outcomes of requests up to and including the log entry at this index. */
+  /** Evicts the outcomes of requests up to and including the log entry at this index. */
   forgetRequests(through: number): void
   /**
-   * Remembers changes of rows in a namespace, from the log entry at `index` on, until some time after the last such
+   * Retains row changes in a namespace, from the log entry at `index` on, until some time after the last such
    * call. The namespace need not exist.
    */
   followRows(namespace: string, index: number, timeMs: number): void
-  /** Returns the first remembered changes after the log entry at `after`, about as much as the limits allow. */
+  /** Returns the first retained changes after the log entry at `after`, about as much as the limits allow. */
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
   /** The present version of the pages, for `wipePages`. */
   pagesVersion(): number
@@ -337,19 +336,19 @@ export type Promised<Methods> = {
 
 /**
  * SQLite databases, one per namespace. One worker thread writes; calls run there in the order made. Other
- * threads read (`query`, `classify`, `parse`), each the state after the last answered call, or a later one,
+ * threads read (`query`, `classify`, `parse`), and see the state after the last completed call, or a later one,
  * so reads and writes do not wait for each other. Every rejection of `apply` is fatal for the replica
  * (`SQL_ENGINE_FAILED`); an error of a statement is a result.
  */
 export interface SqlMachine extends Promised<SqlOperations> {
-  /** Called when the databases turn out to be corrupt, or are gone, maybe while nobody uses them. */
+  /** Called when the databases turn out to be corrupt, or are gone, even if no call is in progress. */
   onFailed?: ((error: Error) => void) | undefined
   /** Whose fair share a read uses. @default all reads are the node's own */
   holderOf?: ((namespace: string, caller: RowCaller | undefined) => Holder | undefined) | undefined
   start(): Promise<void>
   stop(): Promise<void>
   /**
-   * Returns one outcome per item. A repeated request has no effect; it returns the index and results of the
+   * Returns one outcome per item. A retried request has no effect; it returns the index and results of the
    * first attempt, with 0 for the time each statement took. Results are empty if `wantResults` is false. The
    * effect of an item does not depend on the other items of the call. The time that each took here, including
    * failures and reruns, is appended to `timesMs`.
@@ -359,7 +358,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
     timesMs?: number[],
   ): Promise<readonly RequestOutcome<readonly SqlResult[]>[]>
   /**
-   * Reads the state after the last answered `apply`, or a later one. The namespace need not exist yet. All
+   * Reads the state after the last completed `apply`, or a later one. The namespace need not exist yet. All
    * statements see the same state. With `transaction`, they can neither begin nor end one.
    */
   query(
@@ -368,9 +367,9 @@ export interface SqlMachine extends Promised<SqlOperations> {
     options?: SqlQueryOptions,
   ): Promise<readonly SqlResult[]>
   /**
-   * The rows of a statement that reads, however many there are, as fast as they are taken. There is at least one part.
-   * All are from one state of the database, and its memory is kept meanwhile. To end early, end the iteration. Rejects
-   * like `query`, with `SQL_FAILED` if the statement fails, and with `SQL_BUSY` if too many large results are being read.
+   * Streams any number of rows from a read, with backpressure, in at least one chunk. All rows come from one version of
+   * the database, which stays pinned meanwhile. To cancel, end the iteration. Rejects like `query`, with `SQL_FAILED`
+   * if the statement fails, and with `SQL_BUSY` if there are too many streams.
    */
   stream(
     namespace: string,
@@ -378,15 +377,18 @@ export interface SqlMachine extends Promised<SqlOperations> {
     options?: SqlStreamOptions & Pick<SqlQueryOptions, 'signal'>,
   ): AsyncIterable<SqlRows>
   /**
-   * Reads tables for a copy on a device, at one version of the database. Ends and rejects like {@link stream}, and with
+   * Reads tables for a local replica, at one version of the database. Ends and rejects like {@link stream}, and with
    * `FEED_FILTER_INVALID` if a table cannot be copied.
    */
   copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
-  /** Pins the state after the last answered `apply`, for an interactive transaction. Needs BATCH_LEVEL. Rejects like a draft. */
+  /**
+   * Pins the state after the last completed `apply`, for an interactive transaction. Needs BATCH_LEVEL. Rejects like a
+   * draft.
+   */
   draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
-  /** The size of a database without its free pages, after the last answered call. */
+  /** The size of a database without its free pages, after the last completed call. */
   usedBytes(namespace: string): number
-  /** In the newest version. */
+  /** Whether the setting is on in the newest version of the database. */
   hasSetting(namespace: string, name: StoredSetting): boolean
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
@@ -394,11 +396,11 @@ export interface SqlMachine extends Promised<SqlOperations> {
   share(): SqlShare
   readonly activity: SqlActivity
   readonly applying?: ApplyingEntry | undefined
-  /** As of the last answered call. Does not wait for the thread that writes. */
+  /** As of the last completed call. Does not wait for the thread that writes. */
   stats(): Promise<SqlStats>
   /**
-   * Returns whether each statement changes nothing. One that cannot be prepared counts as a write, unless it
-   * is EXPLAIN or refused anyway. So does all DDL, because `IF EXISTS` may have another result where it is
+   * Returns whether each statement is read-only. One that cannot be prepared counts as a write, unless it
+   * is EXPLAIN or rejected anyway. So does all DDL, because `IF EXISTS` may have another result where it is
    * applied.
    */
   classify(namespace: string, statements: readonly SqlStatement[]): Promise<readonly boolean[]>
@@ -412,16 +414,16 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * `foreignKeys`: whether they are enforced from here on; by default, as the machine was created.
    */
   useFeatureLevel(featureLevel: number, foreignKeys?: boolean): Promise<void>
-  /** The last level that {@link useFeatureLevel} got. */
+  /** The level last passed to {@link useFeatureLevel}. */
   readonly featureLevel: number
-  /** Like `query`. `index` is that of the last log entry for a database that the results reflect. */
+  /** Like `query`. `index` is the last SQL log entry that the results reflect. */
   queryAt(
     namespace: string,
     statements: readonly SqlStatement[],
     options?: SqlQueryOptions,
   ): Promise<{ readonly index: number; readonly results: readonly SqlResult[] }>
   /**
-   * A copy of the state (all databases and remembered requests) after the previous calls. It can be read
+   * A copy of the state (all databases and the request deduplication table) after the previous calls. It can be read
    * while later calls run.
    */
   snapshot(): Promise<SqlSnapshot>
@@ -432,9 +434,9 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /** Size of the pages that are only kept for the last checkpoints, or were written since. @default 0 */
   readonly staleBytes?: number
   /**
-   * The same as `snapshot`, but only says where the pages are on disk. So it is short, and only this node can restore it,
-   * which takes no longer for larger databases. Its chunks come when the pages are durable. If that fails, they end with
-   * the reason: a full disk, or `SQL_ENGINE_FAILED`.
+   * Like `snapshot`, but holds only the pages' locations on disk. So it is small, only this node can restore it, and
+   * restoring takes no longer for larger databases. Chunks are yielded once the pages are durable. If flushing fails,
+   * the iteration throws a disk-full error or `SQL_ENGINE_FAILED`.
    */
   checkpoint(): Promise<SqlCheckpoint>
   /**

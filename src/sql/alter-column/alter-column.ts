@@ -14,7 +14,7 @@ import { type ColumnChange, columnChangeOf, withDefinition } from './column-text
 
 const SAVEPOINT = 'debros_alter_column'
 const COPY = 'temp.debros_alter_column'
-/** In the rows of `PRAGMA table_xinfo`. */
+/** Column positions in the rows of `PRAGMA table_xinfo`. */
 const NAME = 1
 const HIDDEN = 6
 const CONSTRAINT_FOREIGNKEY = 787
@@ -63,7 +63,7 @@ class TableRebuild {
   readonly #connection: Connection
   readonly #guard: ExecutionGuard | undefined
   readonly #change: ColumnChange
-  /** As the schema spells it. */
+  /** The table name as spelled in the schema. */
   readonly #name: string
   readonly #table: string
   readonly #hasRowIds: boolean
@@ -155,7 +155,7 @@ class TableRebuild {
     return counters.map(([seq]) => `UPDATE main.sqlite_sequence SET seq = max(seq, ${seq}) ${where}`)
   }
 
-  /** Differs after a conversion, which always changes a storage class, and if a column becomes the rowid. */
+  /** A fingerprint that changes if values are converted to another storage class, or if a column becomes the rowid. */
   #representation(): string {
     const column = quoteIdentifier(this.#change.column)
     const counts = ['integer', 'real', 'text'].map((type) => `total(typeof(${column}) = '${type}')`)

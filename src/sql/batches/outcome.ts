@@ -1,6 +1,7 @@
 /**
- * The results of a request with a batch: its outcome, followed by the errors of its steps as ordinary results. So those are
- * explained and checked for timeouts like others. A request that was undone as a whole has only its error.
+ * The results of a request with a batch: its outcome, followed by the errors of its steps as ordinary results. Step
+ * errors thus get the same hints and timeout checks as other errors. A request that was rolled back as a whole has only
+ * its error.
  */
 import { detailsOf, type SqlReason } from '../../base/index.ts'
 import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
@@ -32,7 +33,7 @@ export interface AppliedBatch extends BatchOutcome {
 
 /** The field of a `BatchRow`, with its wire type. */
 const VALUE = 0x0a
-/** Of the errors that undo a whole request. */
+/** The codes of errors that roll back a whole request. */
 const CODES: Partial<Record<SqlReason, string>> = {
   'database-full': 'SQLITE_FULL',
   conflict: 'SQLITE_BUSY',
@@ -42,7 +43,7 @@ const CODES: Partial<Record<SqlReason, string>> = {
 
 const writer = new ByteWriter()
 
-/** `errors`: those of the results, in order, and then those of steps that have no result. */
+/** `errors`: the errors in `results`, in order, followed by the errors of steps that have no result. */
 export function packOutcome(
   { results, state, openAt }: AppliedBatch,
   errors: readonly StepError[],
@@ -66,7 +67,7 @@ export function withoutCode({ message, details }: StepError): SqlErrorResult {
   return { kind: 'error', message, details }
 }
 
-/** If the request was undone as a whole, every step has its error. */
+/** If the whole request was rolled back, every step gets the request's error. */
 export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
   const [first] = all as readonly AnySqlResult[]
   if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])
@@ -79,7 +80,7 @@ export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlB
   return { results, state: stateFromWire(wire.state), ...(wire.isOpen && { openAt: results.length }) }
 }
 
-/** For the results of a `describeRequest`. */
+/** Decodes the results of a `describeRequest`. */
 export function descriptionOf(all: readonly SqlResult[]): StatementDescription | StepError {
   const [first] = all as readonly AnySqlResult[]
   if (first?.kind === 'rows') return parseDescription(first.values[0]?.[0] as string) // see `legacyRow`
@@ -115,7 +116,7 @@ function stepFromWire({ done }: AppliedStep): StepResult {
 }
 
 function readValue(reader: ByteReader): TypedValue {
-  reader.skip(1) // the field
+  reader.skip(1) // the field tag
   return readParameter(reader)
 }
 

@@ -2,8 +2,8 @@
  * A batch travels as an ordinary request: its statements, and a plan with everything else. So it is forwarded, logged and
  * split into pieces like any other. Only these functions create plans, and replicas trust them.
  *
- * A plan keeps the encoding of the feature level at which it was made, and its encoding decides about that of the outcome
- * and of digests. So whoever sends a batch can read its results, and a transaction can commit after the level was raised.
+ * A plan keeps the encoding of the feature level at which it was made, and the outcome and digests use the matching
+ * encoding. So the sender of a batch can read its results, and a transaction can commit after the level was raised.
  */
 import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'
@@ -33,13 +33,13 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
 ])
 const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary'])
 
-/** The digest is that of the step's result, or empty if that may differ between replicas. */
+/** `digest` hashes the step's result. It is empty if the result may differ between replicas. */
 export type StepRecord = readonly [timeMs: number, digest: string]
 export type RecordedStep = SqlStatement & { readonly record: StepRecord }
 
 /** An interactive transaction as its draft has run it, from BEGIN on. */
 export interface RecordedTransaction {
-  /** Before the transaction. */
+  /** The session state before the transaction. */
   readonly state: SessionState
   readonly seed: number
   readonly salt: string
@@ -48,10 +48,10 @@ export interface RecordedTransaction {
 
 export interface BatchPlan {
   readonly state: SessionState
-  /** By position. Absent if no step has a condition or drops its rows. */
+  /** Options for each step. Absent if no step has a condition or drops its rows. */
   readonly steps?: readonly Pick<BatchStep, 'condition' | 'wantsRows'>[]
   readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
-  /** The only statement is compiled, but does not run. */
+  /** Compile and describe the single statement without running it. */
   readonly describes?: boolean
 }
 
@@ -77,7 +77,7 @@ export function checkedPlan({ steps, state }: SqlBatch): BatchPlan {
   return { state, steps: planned }
 }
 
-/** Its outcome has only the result of the last step, which commits. `featureLevel`: that of the recording. */
+/** The outcome holds only the result of the final, committing step. `featureLevel`: the level of the recording. */
 export function commitRequest({ state, seed, salt, steps }: RecordedTransaction, featureLevel: number) {
   const replay = { seed, salt, records: steps.map(({ record }) => record) }
   return requestOf(steps, { state, replay }, featureLevel)
@@ -96,7 +96,7 @@ function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel
     throw invalid('this session belongs to a cluster with a higher feature level')
   return {
     statements: steps.map(({ sql, positional, named }) => ({ sql, positional, named })),
-    // Copied out of the buffer pool, all of which would be cloned for another thread.
+    // Copy out of the buffer pool, or posting the plan to another thread would clone the whole pool.
     batch: featureLevel < FAILURES_LEVEL ? encodeLegacyPlan(plan) : new Uint8Array(encodePlan(plan)),
   }
 }
@@ -132,7 +132,7 @@ function invalid(message: string): DebrosError {
   return new DebrosError('REQUEST_INVALID', message)
 }
 
-/** A plan is needed several times in a row, and those of new sessions are equal. */
+/** Caches the last decoded plan: a plan is used several times in a row, and new sessions have identical plans. */
 let last: { readonly batch: EncodedPlan; readonly plan: BatchPlan } | undefined
 
 export function planOf(batch: EncodedPlan): BatchPlan {
@@ -196,7 +196,7 @@ export function stateFromWire(wire: BatchState | undefined): SessionState {
   return { ...wire, settings: Object.fromEntries(wire.settings.map(({ name, value }) => [name, value])) }
 }
 
-/** The settings that only a connection of its own can have. */
+/** The settings that require a dedicated connection. */
 export function pragmasOf({ settings }: SessionState): string[] {
   return Object.keys(settings).filter((name) => !WITHOUT_PRAGMA.has(name))
 }

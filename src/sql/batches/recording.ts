@@ -1,7 +1,7 @@
 /**
- * Runs an interactive transaction, and records each step with its time and a digest of its result. A draft does that
- * first. Its commit repeats the steps on every replica: if all digests are equal, the caller has seen exactly what it would
- * have seen at that point of the log.
+ * Runs an interactive transaction, and records each step with its time and a digest of its result. The transaction
+ * first runs on a draft. Its commit replays the steps on every replica: if all digests are equal, the caller has seen
+ * exactly what it would have seen at that point of the log.
  */
 import { createHash } from 'node:crypto'
 import { ByteWriter } from '../bytes/byte-writer.ts'
@@ -23,7 +23,7 @@ type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   }
 
 const DIGEST_BYTES = 16
-/** Not the first byte of a step. */
+/** Marks a row in the digest. Differs from the first byte of any encoded step. */
 const ROW = Uint8Array.of(STEP_KINDS.length)
 
 const writer = new ByteWriter()
@@ -68,7 +68,7 @@ export class Recording extends StepRunner {
     return result
   }
 
-  /** Runs the steps of another recording, up to the first with another result. Returns false if there is one. */
+  /** Replays recorded steps. Stops and returns false at the first step whose result differs. */
   repeat(steps: readonly RecordedStep[]): boolean {
     return steps.every((step, i) => {
       const [timeMs, digest] = step.record
@@ -86,7 +86,7 @@ export class Recording extends StepRunner {
   }
 }
 
-/** Covers everything that a caller can learn from the result of a step. Takes its rows one by one, so none is kept. */
+/** Hashes everything that a caller can learn from a step's result. Rows are hashed as they arrive, without buffering. */
 class StepDigest {
   readonly #isLegacy: boolean
   #hash = createHash('sha256')
@@ -101,7 +101,7 @@ class StepDigest {
     this.#hash.update(ROW).update(writer.take())
   }
 
-  /** Starts the next step. */
+  /** Returns the step's digest, and resets the hash for the next step. */
   end(result: StepResult): string {
     const hash = result.kind === 'done' ? this.#hash : createHash('sha256') // nobody sees the rows before an error
     this.#hash = createHash('sha256')

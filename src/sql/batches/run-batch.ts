@@ -66,7 +66,9 @@ function runSteps(
   return { ...before, results: results.slice(0, before.openAt) }
 }
 
-/** The same for a commit. Even one that fails may have committed: a COMMIT that the draft saw fail can succeed now. */
+/**
+ * Like `runSteps`, for a commit. A failed replay may have committed: a COMMIT that failed on the draft can succeed now.
+ */
 function commit(runner: Recording, statements: readonly SqlStatement[], records: readonly StepRecord[]) {
   const recorded = statements.map(({ sql, positional, named }, at) => {
     return { sql, positional, named, record: records[at] as StepRecord } // one for each

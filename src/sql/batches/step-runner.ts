@@ -73,14 +73,14 @@ const CONSTRAINTS: Readonly<Record<number, string>> = {
 }
 
 export class StepRunner {
-  /** The error of the step that has spent the budget. */
+  /** The error of the step that exhausted the budget. */
   timeout: StepError | undefined
-  /** Of all steps so far. Their messages count as results, which bounds them. */
+  /** The errors of all steps so far. Bounded, because their messages count towards the result size limit. */
   readonly errors: StepError[] = []
   readonly #connection: Connection
   protected readonly init: StepRunnerInit
   readonly #runner: StatementRunner
-  /** Those of `#runner`. The mode is `query` in a transaction that began with READONLY. */
+  /** The options of `#runner`. The mode is `query` in a transaction that began with READONLY. */
   readonly #options: StatementRunnerInit & { mode: SqlMode }
   #resultBytes = 0
   readonly #resultBytesMax: number
@@ -89,7 +89,7 @@ export class StepRunner {
   readonly #isStream: boolean
   readonly #extendsCodes: boolean
   #hasTemporary = false
-  /** Of the current step. */
+  /** State of the current step. */
   #wantsRows = true
   #done = NO_ROWS
   #error: Error | undefined
@@ -118,12 +118,12 @@ export class StepRunner {
     this.#runner = new StatementRunner(connection, { get: (sql) => this.#textOf(sql) }, this.#options)
   }
 
-  /** The last error, or a timeout, which decides about trials. */
+  /** The last error. A timeout takes precedence, because it determines whether a trial is stopped. */
   get failure(): StepError | undefined {
     return this.timeout ?? this.errors.at(-1)
   }
 
-  /** Why no further step may run, and all must be undone. */
+  /** The error, if any, that aborts the batch and rolls back all its steps. */
   get fatal(): SqlErrorResult | undefined {
     // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
     if (this.#resultBytes > this.#resultBytesMax) return errorResult(RESULTS_TOO_LARGE, 'results-too-large')
@@ -144,7 +144,7 @@ export class StepRunner {
     }
   }
 
-  /** `at` selects its random numbers. Throws only errors that are not the statement's fault. */
+  /** `at` selects the step's random seed. Throws only errors that are not the statement's fault. */
   runAt(step: SqlStatement, at: number, wantsRows = true, isLast = false): StepResult {
     const text = this.#textOf(step.sql)
     this.#wantsRows = wantsRows
@@ -176,7 +176,7 @@ export class StepRunner {
     const text = this.#textOf(sql)
     const problem = problemOf(text)
     if (problem !== undefined) return problem
-    const segment = text.segments[0] as SqlSegment // there is one
+    const segment = text.segments[0] as SqlSegment // known to exist
     const bare = { kind: 'description', parameters: [], columns: [], isExplain: segment.explain } as const
     // A PRAGMA may take effect while it is compiled, and SQLite cannot compile ALTER COLUMN.
     if ((segment.session && segment.session !== 'temporary') || alterColumnOf(this.#connection, segment))
@@ -195,7 +195,7 @@ export class StepRunner {
   }
 
   #run(step: SqlStatement, at: number, text: SqlText): StepResult {
-    const segment = text.segments[0] as SqlSegment // there is one
+    const segment = text.segments[0] as SqlSegment // known to exist
     const { analyses, restricted } = this.init
     if (restricted !== undefined && segment.verb === 'pragma') return NO_ROWS // see `foreignKeysOf`
     if (text.writesRules && restricted === undefined && addsRules({ statements: [step] }, analyses)) {
@@ -225,7 +225,10 @@ export class StepRunner {
     return this.timeout
   }
 
-  /** In a batch, restricted callers may also send what libSQL's clients put around their statements. */
+  /**
+   * In a batch, restricted callers may also send the transaction control and `foreign_keys` PRAGMAs that libSQL's
+   * clients add.
+   */
   #textOf(sql: string): SqlText {
     const { analyses, restricted } = this.init
     const text = analyses.get(sql)
@@ -267,7 +270,7 @@ export class StepRunner {
       if (this.#wantsRows && keeper.isGathering) values.push(row)
     }
     const last = isReadOnly(segment, compiled) ? undefined : this.#connection.lastWrite
-    // Other statements leave the count of an earlier one.
+    // After other statements, SQLite still reports an earlier statement's count.
     const rowsAffected = last !== undefined && DATA_VERBS.has(segment.verb) ? last.rowsAffected : 0
     const lastInsertId = last && BigInt(last.lastInsertId)
     this.#done = { kind: 'done', columns, values, rowsAffected, lastInsertId }

@@ -1,4 +1,4 @@
-/** What follows from the text of a step alone. */
+/** Properties of a step that depend only on its SQL text. */
 import { headOf, SqlTokens, unquote } from '../portable/index.ts'
 import { inspectCallerRequest } from '../row-security/caller-request.ts'
 import { actsOnConnection } from '../statements/statement-runner.ts'
@@ -6,14 +6,14 @@ import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqlStatement } from '../types.ts'
 
-/** With libSQL's READONLY. */
+/** Matches BEGIN, including libSQL's READONLY extension. */
 const BEGIN =
   /^BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| (READONLY))?(?: TRANSACTION(?: (READONLY))?)?(?: ;)?$/
 
 const analyses = new AnalysisCache()
 const backticked = new WeakMap<SqlSegment, string>()
 
-/** Whether the steps can run as a read. If one writes after all, it fails there. */
+/** Whether the steps can run as a read. A step that turns out to write then fails. */
 export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean {
   return steps.every(({ sql }) =>
     analyses.get(sql).segments.every((segment) => {
@@ -29,7 +29,7 @@ export function beginningOf(sql: string): 'read-only' | 'read-write' | undefined
   return match === null ? undefined : (match[1] ?? match[2]) ? 'read-only' : 'read-write'
 }
 
-/** The same statement with backticks for double quotes. SQLite never takes those for strings. */
+/** Replaces double quotes with backticks, which SQLite never interprets as string literals. */
 export function withBackticks(segment: SqlSegment): string {
   const known = backticked.get(segment)
   if (known !== undefined) return known

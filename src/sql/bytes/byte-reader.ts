@@ -21,12 +21,12 @@ export class ByteReader {
     return this.#at === this.#bytes.length
   }
 
-  /** Everything, also what was read. */
+  /** The whole buffer, including the bytes already read. */
   get source(): Uint8Array {
     return this.#bytes
   }
 
-  /** The next byte, which is not read. There is one. */
+  /** Peeks at the next byte. Must not be called at the end. */
   get next(): number {
     return this.#bytes[this.#at] as number
   }
@@ -64,7 +64,7 @@ export class ByteReader {
     return this.#bytes.toString('latin1', this.skip(length), this.#at)
   }
 
-  /** Skips bytes that follow their length. */
+  /** Skips a length-prefixed byte string. */
   skipBytes(): void {
     this.skip(this.count())
   }
@@ -103,7 +103,7 @@ export class ByteReader {
     return true
   }
 
-  /** Bytes that follow their length, as a view. */
+  /** Reads a length-prefixed byte string without copying it. */
   part(): Uint8Array {
     const length = this.count()
     const from = this.skip(length)
@@ -141,7 +141,7 @@ export function checkEnd(reader: ByteReader, end: number): void {
 
 /** Skips a field that a later version may have added. */
 export function skipField(reader: ByteReader, field: number): void {
-  // Numbers from 16 on take two bytes.
+  // Field numbers from 16 on take two bytes.
   if (field >= 0x80) reader.count()
   switch (field & 7) {
     case 0:

@@ -5,7 +5,7 @@ import { varintBytes } from '../../base/index.ts'
 const SCRATCH_BYTES = 1024
 /** A larger buffer is not kept. */
 const SCRATCH_BYTES_MAX = 256 * 1024
-/** A large buffer is handed over without a copy if this part of it is used. */
+/** A large buffer is handed over without a copy if at least this fraction of it is used. */
 const FULL = 0.9
 const COUNT_BYTES_MAX = 8
 const NUMBER_BYTES = 8
@@ -14,7 +14,7 @@ const SHORT_TEXT = 48
 
 export class ByteWriter {
   #scratch = new Uint8Array(SCRATCH_BYTES)
-  /** A view of the memory with methods for texts and numbers. */
+  /** A view of the memory with methods for strings and numbers. */
   #bytes = Buffer.from(this.#scratch.buffer)
   #length = 0
 
@@ -22,7 +22,7 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** Drops what was written but not taken, because its writer has failed. `bytes`: how many will follow, if known. */
+  /** Discards any bytes left by a failed encoding. `bytes`: the expected size, if known. */
   begin(bytes = 0): void {
     this.#length = 0
     this.#reserve(bytes)
@@ -48,7 +48,7 @@ export class ByteWriter {
     this.#scratch[this.#length++] = byte
   }
 
-  /** Writes a safe integer from 0 on, 7 bits per byte, the lowest first. The highest bit says that more follow. */
+  /** Writes a non-negative safe integer as a varint (LEB128). */
   count(count: number): void {
     this.#reserve(COUNT_BYTES_MAX)
     let rest = count
@@ -59,7 +59,7 @@ export class ByteWriter {
     this.#scratch[this.#length++] = rest
   }
 
-  /** Like a count, but up to 64 bits long. */
+  /** Writes a varint of up to 64 bits. */
   bigCount(count: bigint): void {
     let rest = count
     for (; rest > 0x7fn; rest >>= 7n) this.byte(Number(rest & 0x7fn) | 0x80)

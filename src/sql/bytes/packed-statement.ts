@@ -1,6 +1,6 @@
 /**
- * Parameters as they are in log entries: the message `SqlValue` of `proto/command.proto`. SQLite can take texts from
- * there. In a large import, turning each into a string and back took as long as inserting the rows.
+ * Parameters as they are in log entries: the message `SqlValue` of `proto/command.proto`. SQLite can bind strings
+ * directly from these bytes. In a large import, turning each into a string and back took as long as inserting the rows.
  */
 import type { TypedValue } from '../portable/index.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
@@ -14,7 +14,7 @@ export const VALUE_FIELD = { integer: 0x08, real: 0x11, text: 0x1a, blob: 0x22 }
 const SMALL_INTEGER_MAX = 2 ** 51
 const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 
-/** A statement whose parameters are decoded only if somebody asks for them. */
+/** A statement whose parameters are decoded lazily. */
 export class PackedStatement implements SqlStatement {
   readonly sql: string
   readonly named = NO_NAMES
@@ -39,7 +39,7 @@ export class PackedStatement implements SqlStatement {
     this.to = to
   }
 
-  /** The entry, to be read from the first parameter on, at once. */
+  /** The entry's shared reader, positioned at the first parameter. Use it immediately. */
   get reader(): ByteReader {
     this.#reader.back(this.from)
     return this.#reader
@@ -53,7 +53,7 @@ export class PackedStatement implements SqlStatement {
   #decoded(): SqlParameter[] {
     const { reader } = this
     return Array.from({ length: this.count }, () => {
-      reader.skip(1) // the field
+      reader.skip(1) // the field tag
       return readParameter(reader)
     })
   }

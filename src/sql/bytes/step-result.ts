@@ -1,4 +1,4 @@
-/** The result of a step as bytes, without an error's details. Digests depend on them, so they never change. */
+/** Encodes a step's result, without error details. Digests depend on this encoding, so it must never change. */
 import type { StepResult } from '../portable/index.ts'
 import type { ByteWriter } from './byte-writer.ts'
 import { writeResultValue } from './values.ts'

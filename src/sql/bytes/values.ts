@@ -4,14 +4,14 @@
  *    value     1 byte for its kind, and
  *              null      nothing
  *              natural   count: a safe integer from 0 on
- *              negative  count: the distance of a safe integer below 0
+ *              negative  count: the magnitude of a negative safe integer
  *              number    8 bytes: any other number
  *              bigint    8 bytes, signed
  *              text      text
- *              blob      count of bytes, those
+ *              blob      count of bytes, then the bytes
  *              real      a value: a whole number that is a REAL
- *    text      count of UTF-8 bytes, those
- *    count     7 bits a byte, the lowest first; the highest bit says that more follow
+ *    text      count of UTF-8 bytes, then the bytes
+ *    count     a varint (LEB128)
  */
 import { assert } from '../../base/index.ts'
 import type { TypedValue } from '../portable/index.ts'
@@ -20,7 +20,7 @@ import type { ByteWriter } from './byte-writer.ts'
 
 const VALUE = { null: 0, natural: 1, negative: 2, number: 3, bigint: 4, text: 5, blob: 6, real: 7 } as const
 
-/** There are many equal results, so they share one object. */
+/** The canonical NaN, so that equal results encode to equal bytes. */
 const NAN_BITS = 0x7ff8_0000_0000_0000n
 
 export function writeResultValue(writer: ByteWriter, value: TypedValue): void {

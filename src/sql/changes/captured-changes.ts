@@ -1,5 +1,5 @@
 /**
- * The changes of rows made by one log entry, as the engine records them while statements run: copies of SQLite's
+ * The row changes made by one log entry, as the engine records them while statements run: copies of SQLite's
  * values, which are only decoded when somebody reads them. Integers are little-endian, as in WebAssembly.
  *
  *   per event:
@@ -25,13 +25,13 @@ export interface CapturedChanges {
   readonly length: number
   /** An upper bound for the size of the events as JSON. */
   readonly jsonBytesMax: number
-  /** The number of events, if change data capture reports all of their kinds. */
+  /** The number of events. Set only if all are of kinds that CDC reports. */
   readonly count?: number | undefined
   /** Set if the changes were too large. There are no events then. */
   readonly missing?: string
 }
 
-/** `json`: an event for change capture, in its final form. `copied`: a row that a table contained from the start. */
+/** `json`: a CDC event that is already serialized. `copied`: a row that a table was created with. */
 export const EVENT = {
   insert: 0,
   update: 1,
@@ -87,7 +87,7 @@ export function* capturedEvents({
       : new Uint8Array(buffer.subarray(from, at))
   }
   while (at < buffer.length) {
-    const first = buffer[at++] as number // there is one
+    const first = buffer[at++] as number // known to exist
     const kind = (first & ~WITHOUT_VALUES) as CapturedEvent['kind']
     if (kind === EVENT.json || kind === EVENT.schema || kind === EVENT.reset) {
       yield { kind, text: String(value()) }

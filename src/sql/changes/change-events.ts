@@ -1,6 +1,6 @@
 /**
- * Prints captured changes for their three consumers: subscribers of rows get plain values by column, local replicas get
- * the exact values, and an endpoint of change data capture gets JSON.
+ * Formats captured changes for their three consumers: change feed subscribers get plain values by column, local
+ * replicas get the exact values, and a CDC endpoint gets JSON.
  */
 import { type RowValue, shownText } from '../portable/index.ts'
 import type { SqlValue } from '../types.ts'
@@ -48,18 +48,18 @@ const KINDS = {
   [EVENT.delete]: 'delete',
 } as const
 
-function printed<Event>(
+function formatEvents<Event>(
   changes: CapturedChanges,
-  printRow: (row: CapturedRow) => Event,
-  printSchema: (change: SchemaChange) => Event,
+  formatRow: (row: CapturedRow) => Event,
+  formatSchema: (change: SchemaChange) => Event,
 ): RowEvents<Event> {
   if (changes.missing !== undefined) {
     return { events: [], reset: { reason: 'change-too-large', message: changes.missing } }
   }
   const events: Event[] = []
   for (const event of capturedEvents(changes)) {
-    if (!('text' in event)) events.push(printRow(event))
-    else if (event.kind === EVENT.schema) events.push(printSchema(JSON.parse(event.text)))
+    if (!('text' in event)) events.push(formatRow(event))
+    else if (event.kind === EVENT.schema) events.push(formatSchema(JSON.parse(event.text)))
     else if (event.kind === EVENT.reset)
       return { events: [], reset: { reason: 'data-replaced', message: event.text } }
   }
@@ -67,7 +67,7 @@ function printed<Event>(
 }
 
 export function rowEvents(changes: CapturedChanges): RowEvents {
-  return printed<RowEvent>(changes, rowEvent, (change) => ({ kind: 'schema', ...change }))
+  return formatEvents<RowEvent>(changes, rowEvent, (change) => ({ kind: 'schema', ...change }))
 }
 
 function rowEvent({ kind, table, oldId, newId, before, after }: CapturedRow): RowEvent {
@@ -96,7 +96,7 @@ function plain(value: RowValue): SqlValue {
   return typeof value === 'object' && value !== null && 'real' in value ? value.real : value
 }
 
-/** Also for a column `__proto__`, which an assignment would lose. */
+/** Works even for a column named `__proto__`, which an assignment would lose. */
 export function byColumn<T>(columns: readonly string[], values: readonly T[]): Readonly<Record<string, T>> {
   return Object.fromEntries(columns.map((column, i) => [column, values[i] as T])) // one value for each column
 }
@@ -105,7 +105,7 @@ export type CopiedEvent =
   | {
       readonly kind: 'row'
       readonly table: string
-      /** All but generated ones. */
+      /** Column names, excluding generated columns. */
       readonly columns: readonly string[]
       /** The row's ids before and after the change. Null if its table has none. */
       readonly ids: readonly [before: RowValue, after: RowValue]
@@ -117,7 +117,7 @@ export type CopiedEvent =
   | { readonly kind: 'schema'; readonly tables: readonly string[] }
 
 export function copiedEvents(changes: CapturedChanges): RowEvents<CopiedEvent> {
-  return printed<CopiedEvent>(changes, copiedRow, ({ tables }) => ({
+  return formatEvents<CopiedEvent>(changes, copiedRow, ({ tables }) => ({
     kind: 'schema',
     tables: tables.map(({ name }) => name),
   }))
@@ -148,13 +148,13 @@ export function eventsJson(changes: CapturedChanges, watch?: ChangeWatch): Chang
     : { count: events.length, events: ENCODER.encode(`[${events.join()}]`) }
 }
 
-/** The number of events in that JSON. */
+/** The number of events that `eventsJson` would return. */
 export function countEvents(changes: CapturedChanges, watch: ChangeWatch): number {
   if (changes.missing !== undefined) return 1
   if (changes.count !== undefined && changes.tables.every(({ name }) => watch.matches(name)))
     return changes.count
   let count = 0
-  for (const event of capturedEvents(changes)) if (concerns(event, watch)) count++
+  for (const event of capturedEvents(changes)) if (isReported(event, watch)) count++
   return count
 }
 
@@ -163,24 +163,24 @@ export function* eventJsonTexts(
   watch?: ChangeWatch,
 ): Generator<string> {
   for (const event of capturedEvents(changes)) {
-    if (!concerns(event, watch)) continue
+    if (!isReported(event, watch)) continue
     yield 'text' in event ? event.text : rowText(event, watch?.rowIdsOnly ?? false)
   }
 }
 
-function concerns(event: CapturedEvent, watch: ChangeWatch | undefined): boolean {
+function isReported(event: CapturedEvent, watch: ChangeWatch | undefined): boolean {
   if ('text' in event) return event.kind === EVENT.json
   return event.kind !== EVENT.copied && (watch?.matches(event.table.name) ?? true)
 }
 
 function rowText({ kind, table, oldId, newId, before, after }: CapturedRow, rowIdsOnly: boolean): string {
   const operation = OPERATIONS[kind as keyof typeof OPERATIONS]
-  const members = [`"op":"${operation}"`, `"table":${JSON.stringify(table.name)}`]
-  if (newId !== null) members.push(`"new_row_id":${valueText(newId)}`)
-  if (oldId !== null) members.push(`"old_row_id":${valueText(oldId)}`)
-  if (before !== undefined && !rowIdsOnly) members.push(`"before":${valuesText(table, before)}`)
-  if (after !== undefined && !rowIdsOnly) members.push(`"after":${valuesText(table, after)}`)
-  return `{${members.join()}}`
+  const fields = [`"op":"${operation}"`, `"table":${JSON.stringify(table.name)}`]
+  if (newId !== null) fields.push(`"new_row_id":${valueText(newId)}`)
+  if (oldId !== null) fields.push(`"old_row_id":${valueText(oldId)}`)
+  if (before !== undefined && !rowIdsOnly) fields.push(`"before":${valuesText(table, before)}`)
+  if (after !== undefined && !rowIdsOnly) fields.push(`"after":${valuesText(table, after)}`)
+  return `{${fields.join()}}`
 }
 
 function valuesText({ columns }: ChangedTable, values: readonly RowValue[]): string {

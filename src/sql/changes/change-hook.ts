@@ -1,9 +1,9 @@
 /**
- * Records the rows that SQLite changes, as its preupdate hook reports them: also those that triggers and foreign keys
- * change, and those that REPLACE removes, each in the order in which SQLite changes it. A row arrives as bytes
- * (packaging/sqlite/helpers.c), because a call into SQLite for each value would take longer than the change itself.
+ * Records the rows that SQLite changes, as its preupdate hook reports them, in order. This includes rows changed by
+ * triggers and foreign keys, and rows removed by REPLACE. A row arrives as bytes (packaging/sqlite/helpers.c), because
+ * a call into SQLite for each value would take longer than the change itself.
  *
- * Not reported: virtual tables, whose rows are in tables of their own, and tables or columns whose names are not UTF-8.
+ * Not reported: virtual tables, whose rows are in shadow tables, and tables or columns whose names are not UTF-8.
  */
 import { toError } from '../../base/index.ts'
 import { CHANGE_MESSAGE_BYTES_MAX } from '../limits.ts'
@@ -33,8 +33,8 @@ export class ChangeHook implements ChangeSource {
   readonly #instance: SqliteInstance
   /** Both callable from WebAssembly. */
   readonly #identify: number
-  readonly #tell: number
-  /** By the number that SQLite gets for a table, from 1. Equal tables have the same number. */
+  readonly #onRowChange: number
+  /** Indexed by the table number given to SQLite, starting at 1. Identical tables share a number. */
   readonly #tables: (ChangedTable | undefined)[] = [undefined]
   readonly #numbers = new Map<string, number>()
   #watch: ChangeWatch | undefined
@@ -48,7 +48,7 @@ export class ChangeHook implements ChangeSource {
         this.#guarded(() => this.#numberOf(table, name, columns)) ?? NO_TABLE,
       'iiii',
     )
-    this.#tell = api.addFunction(
+    this.#onRowChange = api.addFunction(
       (operation: number, table: number, from: number, length: number, textLength: number) => {
         this.#guarded(() => this.#record(operation, table, { from, length, textLength }))
         return undefined
@@ -69,13 +69,15 @@ export class ChangeHook implements ChangeSource {
     this.#instance.api._debros_watch?.(
       connection.handle,
       this.#identify,
-      this.#tell,
+      this.#onRowChange,
       withValues,
       CHANGE_MESSAGE_BYTES_MAX,
     )
   }
 
-  /** SQLite remembers the last table. Other statements, such as ROLLBACK and VACUUM, may make it read the schema anew. */
+  /**
+   * The hook caches the last table. Non-DML statements, such as ROLLBACK and VACUUM, may make SQLite reload the schema.
+   */
   expect(_connection: Connection, sql: string): void {
     if (!KEEPS_SCHEMA.test(sql)) this.refresh()
   }
@@ -90,14 +92,14 @@ export class ChangeHook implements ChangeSource {
     this.#instance.api._debros_expect_schema?.(0)
   }
 
-  /** The hook does not report the rows with which `CREATE TABLE AS` begins. */
+  /** The hook does not report the initial rows of `CREATE TABLE AS`. */
   recordRows(connection: Connection, name: string): void {
     const { recorder } = this
     if (recorder === undefined || !this.#isWatched(name) || !isWithRowIds(connection, name)) return
     const from = `FROM main.${quoteIdentifier(name)}`
     const { sticky } = connection
     const columns = connection.useOnce(`SELECT * ${from}`, (all) => all.columnNames()) ?? []
-    const table = this.#tables[this.#numberFor({ name, columns })] as ChangedTable // it was added there
+    const table = this.#tables[this.#numberFor({ name, columns })] as ChangedTable // `#numberFor` has added it
     const rowId = rowIdAlias(columns) ?? 'NULL'
     connection.useOnce(`SELECT ${rowId}, * ${from}`, (rows) => {
       while (!recorder.isOverflown && rows.step()) {
@@ -148,7 +150,7 @@ export class ChangeHook implements ChangeSource {
     if (row.length < 0) recorder.overflow()
     else {
       const kind = KINDS.get(operation) as CapturedRow['kind'] // SQLite has no others
-      const changed = this.#tables[table] as ChangedTable // as it was numbered
+      const changed = this.#tables[table] as ChangedTable // numbered by `#numberFor`
       recorder.addRow(kind, changed, this.#instance.memory.bytes, row, !this.#rowIdsOnly)
     }
   }

@@ -1,10 +1,10 @@
 /**
- * The changes of rows that wait for delivery, oldest first, with one message for each log entry that changed
+ * The CDC queue: row changes awaiting delivery, oldest first, with one message for each log entry that changed
  * rows. This is replicated state, so a new leader can continue where the previous one stopped. A log entry
  * removes what was delivered, on all replicas alike. A queue on each node beside the database could lack entries after
  * a crash or a received snapshot, without anybody noticing.
  *
- * It is bounded. If nothing is delivered, the oldest messages are dropped, and replaced by one that says so,
+ * The queue is bounded. If nothing is delivered, the oldest messages are dropped, and replaced by a loss notice,
  * because an endpoint that is down must not block writes.
  */
 import { CHANGE_LOG_BYTES_MAX, CHANGE_LOG_MESSAGES_MAX } from '../limits.ts'
@@ -74,7 +74,7 @@ class CapturedMessage implements ChangeMessage {
 }
 
 /** Delivered messages are removed from the array once there are this many. */
-const GONE_MAX = 1024
+const COMPACT_AFTER = 1024
 
 export class ChangeLog {
   readonly #limits: ChangeLogLimits
@@ -84,7 +84,7 @@ export class ChangeLog {
   #lost: LostChanges | undefined
   #messages: ChangeMessage[] = []
   /** How many messages at the beginning of `#messages` are already delivered. */
-  #gone = 0
+  #head = 0
   /** The sizes of the messages before this position are known. */
   #measured = 0
   #bytes = 0
@@ -99,7 +99,7 @@ export class ChangeLog {
   }
 
   /**
-   * Applies from the log entry at `index` on. Undefined stops change capture and forgets all messages; other
+   * Applies from the log entry at `index` on. Undefined stops CDC and drops all messages; other
    * new settings keep them.
    */
   configure(settings: ChangeSettings | undefined, index: number): void {
@@ -116,7 +116,7 @@ export class ChangeLog {
     this.#add({ index, timeMs, namespace, count, events })
   }
 
-  /** The same for changes that have not been converted to JSON. Changes of unwatched tables do not count. */
+  /** Like `append`, for changes that have not been converted to JSON. Changes of unwatched tables do not count. */
   capture(index: number, timeMs: number, namespace: string, changes: CapturedChanges): void {
     const watch = this.#watch
     const count = watch === undefined ? 0 : countEvents(changes, watch)
@@ -132,9 +132,9 @@ export class ChangeLog {
     while (this.#bytes > bytesMax || this.#count > messagesMax) this.#dropOldest()
   }
 
-  /** Replaces estimates with sizes until the total is no larger than that. */
+  /** Replaces estimates with actual sizes until the total is at most `bytesMax`. */
   #measure(bytesMax: number): void {
-    this.#measured = Math.max(this.#measured, this.#gone)
+    this.#measured = Math.max(this.#measured, this.#head)
     while (this.#bytes > bytesMax && this.#measured < this.#messages.length) {
       const message = this.#messages[this.#measured++]
       if (!(message instanceof CapturedMessage)) continue
@@ -188,7 +188,7 @@ export class ChangeLog {
       settings: this.#settings,
       deliveredThrough: this.#deliveredThrough,
       lost: this.#lost,
-      messages: this.#messages.slice(this.#gone),
+      messages: this.#messages.slice(this.#head),
     }
   }
 
@@ -198,29 +198,29 @@ export class ChangeLog {
     this.#deliveredThrough = deliveredThrough
     this.#lost = lost
     this.#messages = [...messages]
-    this.#gone = 0
+    this.#head = 0
     this.#measured = 0
     this.#bytes = messages.reduce((sum, message) => sum + sizeOf(message), 0)
   }
 
   get #count(): number {
-    return this.#messages.length - this.#gone
+    return this.#messages.length - this.#head
   }
 
   get #oldest(): ChangeMessage {
-    return this.#messages[this.#gone] as ChangeMessage // only called if there is one
+    return this.#messages[this.#head] as ChangeMessage // only called if there is one
   }
 
   *#from(after: number): Generator<ChangeMessage> {
     if (this.#lost !== undefined && this.#lost.through > after) yield lossMessage(this.#lost)
-    for (let at = this.#firstBehind(after); at < this.#messages.length; at++) {
-      yield this.#messages[at] as ChangeMessage // below the length
+    for (let at = this.#firstAfter(after); at < this.#messages.length; at++) {
+      yield this.#messages[at] as ChangeMessage // in bounds
     }
   }
 
   /** Position of the first message after an index. Messages are in order. */
-  #firstBehind(index: number): number {
-    let low = this.#gone
+  #firstAfter(index: number): number {
+    let low = this.#head
     let high = this.#messages.length
     while (low < high) {
       const middle = (low + high) >>> 1
@@ -233,11 +233,11 @@ export class ChangeLog {
   #takeOldest(): ChangeMessage {
     const oldest = this.#oldest
     this.#bytes -= sizeOf(oldest)
-    this.#gone++
-    if (this.#gone > GONE_MAX && this.#gone * 2 > this.#messages.length) {
-      this.#messages.splice(0, this.#gone)
-      this.#measured = Math.max(0, this.#measured - this.#gone)
-      this.#gone = 0
+    this.#head++
+    if (this.#head > COMPACT_AFTER && this.#head * 2 > this.#messages.length) {
+      this.#messages.splice(0, this.#head)
+      this.#measured = Math.max(0, this.#measured - this.#head)
+      this.#head = 0
     }
     return oldest
   }
@@ -253,7 +253,7 @@ function sizeOf(message: ChangeMessage): number {
   return message instanceof CapturedMessage ? message.size : message.events.length
 }
 
-/** Copied for another thread, which does not know its class. */
+/** A plain copy for posting to another thread, which would lose the class and its getter. */
 function plain({ index, timeMs, namespace, count, events }: ChangeMessage): ChangeMessage {
   return { index, timeMs, namespace, count, events }
 }

@@ -16,27 +16,27 @@ import type { ChangeWatch } from './types.ts'
 /** The initial size, and the largest that is kept for the next entry. */
 const BUFFER_BYTES = 4 * 1024
 const BUFFER_BYTES_KEPT = 1024 * 1024
-/** Small changes share memory of this size. A thread that receives one of them receives all of it. */
+/** Small changes share a buffer of this size. Posting one of them to another thread copies the whole buffer. */
 const SHARED_BYTES = 8 * 1024
 /** Up to this length, a loop is faster than a native call. */
 const SHORT = 32
-/** A character as JSON, `\u0001`. */
+/** The longest JSON encoding of a character, such as `\u0001`. */
 const JSON_CHARACTER_BYTES_MAX = 6
-/** Names of members, rowids and punctuation. */
+/** JSON overhead per event: field names, rowids and punctuation. */
 const JSON_EVENT_BYTES = 150
-/** The longest number, and punctuation. */
+/** JSON overhead per value: the longest number, plus punctuation. */
 const JSON_VALUE_BYTES = 30
 const NUMBER_BYTES = 8
 const LENGTH_BYTES = 4
 
-/** A row in the form of `captured-changes.ts`. `textLength`: the part of it that is texts and blobs. */
+/** A row in the form of `captured-changes.ts`. `textLength`: the total size of its strings and blobs. */
 export interface RowBytes {
   readonly from: number
   readonly length: number
   readonly textLength: number
 }
 
-/** Most changes are never read, and views would take more memory and time than their bytes. */
+/** Creates its view lazily: most changes are never read, and a view costs more memory and time than their bytes. */
 class SmallChanges implements CapturedChanges {
   readonly tables: readonly ChangedTable[]
   readonly length: number
@@ -65,24 +65,24 @@ class SmallChanges implements CapturedChanges {
 
 const NO_TABLES: readonly ChangedTable[] = []
 
-/** Depends on the table only. */
+/** Caches each table's JSON overhead per event. */
 const overheads = new WeakMap<ChangedTable, number>()
 
-/** Until it is cleared, it can be read like the changes that it has recorded. */
+/** Exposes its contents as `RecordedChanges` until it is cleared. */
 export class ChangeRecorder implements RecordedChanges {
   readonly #bytesMax: number
   #scratch = new Uint8Array(BUFFER_BYTES)
-  /** A view of the same memory, with methods for texts and numbers. */
+  /** A view of the same memory, with methods for strings and numbers. */
   #buffer = Buffer.from(this.#scratch.buffer)
   #length = 0
   #shared = new Uint8Array(0)
   #sharedLength = SHARED_BYTES
-  /** Only the first ones are valid, because emptying a list costs more than everything else here. */
+  /** Only the first `#tableCount` items are valid, because truncating an array costs more than everything else here. */
   readonly #tables: ChangedTable[] = []
   #tableCount = 0
   /** Most entries change the same single table as the previous entry. They share this list. */
-  #only: readonly ChangedTable[] = []
-  /** The position of each event. Only the first ones are valid. */
+  #singleTableList: readonly ChangedTable[] = []
+  /** The offset of each event. Only the first `#eventCount` items are valid. */
   readonly #starts: number[] = []
   #eventCount = 0
   /** Most changes are of the same table as the one before. */
@@ -92,9 +92,9 @@ export class ChangeRecorder implements RecordedChanges {
   #jsonBytesMax = 0
   /** Total size up to each event, as JSON. Only computed if the changes may be too large. */
   #jsonBytes: number[] | undefined
-  #overflown = false
-  /** Whether there were events that are not for an endpoint. */
-  #hasOthers = false
+  #overflowed = false
+  /** Whether any event is of a kind that CDC does not report. */
+  #hasNonCdcEvents = false
 
   constructor(bytesMax = CHANGE_MESSAGE_BYTES_MAX) {
     this.#bytesMax = bytesMax
@@ -107,18 +107,18 @@ export class ChangeRecorder implements RecordedChanges {
 
   /** Whether the changes were too large. Nothing more is recorded then. */
   get isOverflown(): boolean {
-    return this.#overflown
+    return this.#overflowed
   }
 
   /** Call this for a change that is known to be too large. */
   overflow(): void {
-    this.#overflown = true
+    this.#overflowed = true
   }
 
   /** For `json`, the text is an object that is sent to an endpoint as it is. */
   note(kind: (typeof EVENT)['json' | 'schema' | 'reset'], text: string): void {
-    if (this.#overflown) return
-    if (kind !== EVENT.json) this.#hasOthers = true
+    if (this.#overflowed) return
+    if (kind !== EVENT.json) this.#hasNonCdcEvents = true
     const length = Buffer.byteLength(text)
     this.#starts[this.#eventCount++] = this.#length
     this.#reserve(2 + LENGTH_BYTES + length)
@@ -132,7 +132,7 @@ export class ChangeRecorder implements RecordedChanges {
 
   /** Begins a change of a row. The old and the new rowid and all values follow, and then {@link end}. */
   begin(kind: CapturedRow['kind'], table: ChangedTable, hasValues: boolean): void {
-    if (kind === EVENT.copied) this.#hasOthers = true
+    if (kind === EVENT.copied) this.#hasNonCdcEvents = true
     this.#starts[this.#eventCount++] = this.#length
     let at = this.#tableCount - 1
     while (at >= 0 && this.#tables[at] !== table) at--
@@ -219,21 +219,21 @@ export class ChangeRecorder implements RecordedChanges {
 
   /** Call this when the event is complete. */
   end(): void {
-    if (this.#jsonBytesMax > this.#bytesMax) this.#count()
+    if (this.#jsonBytesMax > this.#bytesMax) this.#measureJson()
   }
 
-  /** All replicas must agree on what is too large, and the limit is for JSON. */
-  #count(): void {
+  /** Measures the exact JSON size, because the limit applies to JSON and all replicas must agree on an overflow. */
+  #measureJson(): void {
     this.#jsonBytes ??= []
     const sizes = this.#jsonBytes
     while (sizes.length < this.#eventCount) {
-      const from = this.#starts[sizes.length] as number // there are more of them
+      const from = this.#starts[sizes.length] as number // in bounds
       const to = sizes.length + 1 < this.#eventCount ? this.#starts[sizes.length + 1] : this.#length
       const bytes = this.#buffer.subarray(from, to)
       const [text] = eventJsonTexts({ tables: this.#tables, bytes })
       const total = (sizes.at(-1) ?? 0) + (text === undefined ? bytes.length : Buffer.byteLength(text) + 1)
       if (total > this.#bytesMax) {
-        this.#overflown = true
+        this.#overflowed = true
         this.undo(sizes.length)
         return
       }
@@ -241,47 +241,43 @@ export class ChangeRecorder implements RecordedChanges {
     }
   }
 
-  /**
-   * Forgets everything after the mark. Changes that were too large may have been among it, but are still
-   * reported as missing.
-   */
+  /** Discards the events after the mark. An overflow is still reported, even if the discarded events caused it. */
   undo(mark: number): void {
     if (mark < this.#eventCount) {
-      this.#length = this.#starts[mark] as number // there are more of them
+      this.#length = this.#starts[mark] as number // in bounds
       this.#eventCount = mark
     }
     if (this.#jsonBytes !== undefined) this.#jsonBytes.length = Math.min(mark, this.#jsonBytes.length)
   }
 
-  /** Forgets everything after the mark, as if it had not happened. */
+  /** Like `undo`, but rewinding to the start also clears an overflow. */
   rewind(mark: number): void {
     if (mark === 0) this.clear()
     else this.undo(mark)
   }
 
-  /** Forgets everything, as if nothing had happened. */
   clear(): void {
     this.#length = 0
     this.#eventCount = 0
     this.#jsonBytes = undefined
     this.#jsonBytesMax = 0
-    this.#overflown = false
-    this.#hasOthers = false
+    this.#overflowed = false
+    this.#hasNonCdcEvents = false
     this.#tableCount = 0
     if (this.#scratch.length > BUFFER_BYTES_KEPT) this.#moveTo(new Uint8Array(BUFFER_BYTES))
   }
 
   get isEmpty(): boolean {
-    return this.#eventCount === 0 && !this.#overflown
+    return this.#eventCount === 0 && !this.#overflowed
   }
 
   get missing(): string | undefined {
-    if (!this.#overflown) return undefined
+    if (!this.#overflowed) return undefined
     return `the changes of this log entry are missing: they exceed ${this.#bytesMax} bytes`
   }
 
   get tables(): readonly ChangedTable[] {
-    return this.#overflown ? NO_TABLES : this.#takenTables()
+    return this.#overflowed ? NO_TABLES : this.#takenTables()
   }
 
   get memory(): Uint8Array {
@@ -289,11 +285,11 @@ export class ChangeRecorder implements RecordedChanges {
   }
 
   get length(): number {
-    return this.#overflown ? 0 : this.#length
+    return this.#overflowed ? 0 : this.#length
   }
 
   get jsonBytesMax(): number {
-    return this.#overflown ? (this.missing?.length ?? 0) + JSON_EVENT_BYTES : this.#jsonBytesMax + 1
+    return this.#overflowed ? (this.missing?.length ?? 0) + JSON_EVENT_BYTES : this.#jsonBytesMax + 1
   }
 
   /** Copies everything. Undefined if there is nothing to report. */
@@ -301,16 +297,21 @@ export class ChangeRecorder implements RecordedChanges {
     if (this.isEmpty) return undefined
     const { tables, missing, length, jsonBytesMax } = this
     if (missing !== undefined) return { tables, bytes: new Uint8Array(0), length, jsonBytesMax, missing }
-    const about = { tables, length, jsonBytesMax, count: this.#hasOthers ? undefined : this.#eventCount }
+    const about = {
+      tables,
+      length,
+      jsonBytesMax,
+      count: this.#hasNonCdcEvents ? undefined : this.#eventCount,
+    }
     if (length > SHARED_BYTES / 8) return { ...about, bytes: this.#scratch.slice(0, length) }
     const from = this.#share(length)
     return new SmallChanges(about, this.#shared, from)
   }
 
   #takenTables(): readonly ChangedTable[] {
-    if (this.#tableCount === 1 && this.#tables[0] === this.#only[0]) return this.#only
+    if (this.#tableCount === 1 && this.#tables[0] === this.#singleTableList[0]) return this.#singleTableList
     const taken = this.#tables.slice(0, this.#tableCount)
-    if (taken.length === 1) this.#only = taken
+    if (taken.length === 1) this.#singleTableList = taken
     return taken
   }
 
@@ -324,7 +325,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.#sharedLength += length
     const shared = this.#shared
     const scratch = this.#scratch
-    for (let i = 0; i < length; i++) shared[from + i] = scratch[i] as number // below the length
+    for (let i = 0; i < length; i++) shared[from + i] = scratch[i] as number // in bounds
     return from
   }
 
@@ -333,7 +334,7 @@ export class ChangeRecorder implements RecordedChanges {
     const buffer = this.#scratch
     const to = this.#length
     if (length > SHORT) buffer.set(source.subarray(from, from + length), to)
-    else for (let i = 0; i < length; i++) buffer[to + i] = source[from + i] as number // below the length
+    else for (let i = 0; i < length; i++) buffer[to + i] = source[from + i] as number // in bounds
     this.#length = to + length
   }
 
@@ -369,9 +370,9 @@ export interface ChangeSource {
   readonly failure: Error | undefined
   /** Whether errors may depend on earlier statements. */
   readonly misreports: boolean
-  /** Whether it is SQLite's hook, which needs no preparation by statement, and misses nothing. */
+  /** Whether it is SQLite's hook, which needs no preparation per statement, and misses nothing. */
   readonly isHook: boolean
-  /** Watches the tables that exist for a new connection. */
+  /** Starts watching the existing tables on a new connection. */
   install(connection: Connection, watch: ChangeWatch): void
   /** Call this before each statement. */
   expect(connection: Connection, sql: string): void

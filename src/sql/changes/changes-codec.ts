@@ -106,11 +106,11 @@ const NAMESPACE_BYTES = 2 + 8 + 8 + 8 + 4
 const ENTRY_BYTES = 8 + 8 + 4 + 4
 
 /**
- * The latest changes of rows as bytes, a part of a snapshot. Integers are big-endian.
+ * The latest row changes as bytes, a part of a snapshot. Integers are big-endian.
  *
  *   4  number of namespaces
  *   per namespace, in the order of their names:
- *     2  length of the name   8  complete after this index   8  how long it continues, in milliseconds
+ *     2  length of the name   8  complete after this index   8  remaining TTL, in milliseconds
  *     8  time of the last log entry, milliseconds since the epoch   4  number of entries
  *     …  name, UTF-8
  *     per entry, oldest first:
@@ -146,7 +146,7 @@ function encodeEntry({ index, timeMs, changes }: RowHistoryEntry, tables: string
   return entry
 }
 
-/** Descriptions of the same tables are different objects after a session began anew, so only their text counts. */
+/** Tables are compared as strings, because a new session creates new objects for the same tables. */
 function tablesText({ tables, missing }: CapturedChanges): string {
   return JSON.stringify(missing ?? tables.map(({ name, columns }) => [name, columns]))
 }
@@ -172,7 +172,7 @@ export function* decodeRowHistories(
       entries.push({
         index: Number(entry.getBigUint64(0)),
         timeMs: Number(entry.getBigUint64(8)),
-        changes: { ...about, bytes, length: changesBytes, jsonBytesMax: 0 }, // only for new ones
+        changes: { ...about, bytes, length: changesBytes, jsonBytesMax: 0 }, // only new changes need `jsonBytesMax`
       })
     }
     states.push({

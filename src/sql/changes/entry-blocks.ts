@@ -3,7 +3,7 @@
  * an object, the garbage collector would take longer than recording it. So they are bytes in a few blocks, and become
  * objects when somebody reads them.
  *
- *   8  index   8  its time   4  length of the changes   4  their `jsonBytesMax`   2  position in `abouts`
+ *   8  index   8  its time   4  length of the changes   4  their `jsonBytesMax`   2  position in `metadata`
  *   …  changes, unless they are large
  */
 import type { CapturedChanges } from './captured-changes.ts'
@@ -12,9 +12,9 @@ import type { RowHistoryEntry } from './types.ts'
 const TIME_AT = 8
 const LENGTH_AT = 16
 const JSON_AT = 20
-const ABOUT_AT = 24
+const METADATA_AT = 24
 const HEADER_BYTES = 26
-/** Each block is twice as large as the one before, up to the second value. New memory is slow. */
+/** Each block is twice as large as the previous one, up to the maximum, because allocation is slow. */
 const BLOCK_BYTES_MIN = 8 * 1024
 const BLOCK_BYTES_MAX = 64 * 1024
 /** Larger changes have memory of their own. */
@@ -29,7 +29,7 @@ export interface RecordedChanges extends Pick<CapturedChanges, 'tables' | 'lengt
 }
 
 /** Metadata that consecutive entries usually share. */
-interface About extends Pick<RecordedChanges, 'tables' | 'missing'> {
+interface Metadata extends Pick<RecordedChanges, 'tables' | 'missing'> {
   /** Set if the changes are large. */
   readonly bytes: Uint8Array | undefined
 }
@@ -37,7 +37,7 @@ interface About extends Pick<RecordedChanges, 'tables' | 'missing'> {
 class Block {
   readonly memory: Uint8Array
   readonly view: DataView
-  readonly abouts: About[] = []
+  readonly metadata: Metadata[] = []
   length = 0
 
   constructor(bytes: number) {
@@ -53,8 +53,8 @@ class Block {
     return this.view.getUint32(at + LENGTH_AT, true)
   }
 
-  aboutAt(at: number): number {
-    return this.view.getUint16(at + ABOUT_AT, true)
+  metadataAt(at: number): number {
+    return this.view.getUint16(at + METADATA_AT, true)
   }
 
   /** Where the next entry begins. */
@@ -75,29 +75,29 @@ class Block {
     view.setFloat64(at + TIME_AT, timeMs, true)
     view.setUint32(at + LENGTH_AT, length, true)
     view.setUint32(at + JSON_AT, changes.jsonBytesMax, true)
-    view.setUint16(at + ABOUT_AT, this.#about(changes, isLarge), true)
+    view.setUint16(at + METADATA_AT, this.#metadataIndex(changes, isLarge), true)
     if (!isLarge) copy(memory, length, this.memory, at + HEADER_BYTES)
     this.length = end
     return true
   }
 
   /** The index of the metadata for these changes, which is added if it is new. */
-  #about({ tables, missing, memory, length }: RecordedChanges, isLarge: boolean): number {
-    const { abouts } = this
+  #metadataIndex({ tables, missing, memory, length }: RecordedChanges, isLarge: boolean): number {
+    const { metadata } = this
     if (isLarge)
-      return abouts.push({ tables, missing, bytes: new Uint8Array(memory.subarray(0, length)) }) - 1
-    for (let at = abouts.length - 1; at >= 0; at--) {
-      const about = abouts[at] as About // below the length
+      return metadata.push({ tables, missing, bytes: new Uint8Array(memory.subarray(0, length)) }) - 1
+    for (let at = metadata.length - 1; at >= 0; at--) {
+      const about = metadata[at] as Metadata // in bounds
       if (about.tables === tables && about.missing === missing && about.bytes === undefined) return at
     }
-    return abouts.push({ tables, missing, bytes: undefined }) - 1
+    return metadata.push({ tables, missing, bytes: undefined }) - 1
   }
 
-  /** The changes may be a view, which would take the whole block along to another thread. */
+  /** The changes may be a view, so posting them to another thread would copy the whole block. */
   entryAt(at: number): RowHistoryEntry {
     const { view, memory } = this
     const length = this.lengthAt(at)
-    const { tables, missing, bytes } = this.abouts[this.aboutAt(at)] as About // it was written there
+    const { tables, missing, bytes } = this.metadata[this.metadataAt(at)] as Metadata // stored by `push`
     const from = at + HEADER_BYTES
     return {
       index: this.indexAt(at),
@@ -113,7 +113,7 @@ class Block {
   }
 }
 
-/** Settled entries in blocks, which may get more. */
+/** A fixed range of settled entries. More entries may be appended to the underlying blocks. */
 class EntrySlice implements Iterable<RowHistoryEntry> {
   readonly length: number
   readonly #blocks: readonly Block[]
@@ -144,13 +144,13 @@ export class EntryBlocks {
   readonly #blocks: Block[] = [new Block(BLOCK_BYTES_MIN)]
   /** Where the oldest entry is in the first block. */
   #oldestAt = 0
-  /** Where the tentative entries begin: the block, the position in it, and how many abouts the others need. */
+  /** Where the tentative entries begin: the block, the offset in it, and how many `metadata` its settled entries use. */
   #settledBlocks = 1
   #settledAt = 0
-  #settledAbouts = 0
+  #settledMetadata = 0
   #count = 0
 
-  /** Settled entries. */
+  /** The number of settled entries. */
   get count(): number {
     return this.#count
   }
@@ -169,17 +169,17 @@ export class EntryBlocks {
 
   /** Settles the next tentative entry. Returns the length of its changes, or undefined if there is none. */
   settleNext(): number | undefined {
-    let block = this.#blocks[this.#settledBlocks - 1] as Block // there are at least as many
+    let block = this.#blocks[this.#settledBlocks - 1] as Block // in bounds
     if (this.#settledAt === block.length) {
       if (this.#settledBlocks === this.#blocks.length) return undefined
-      block = this.#blocks[this.#settledBlocks++] as Block // there are more
+      block = this.#blocks[this.#settledBlocks++] as Block // in bounds
       this.#settledAt = 0
-      this.#settledAbouts = 0
+      this.#settledMetadata = 0
       this.#dropEmpty()
     }
     const at = this.#settledAt
     this.#settledAt = block.after(at)
-    this.#settledAbouts = Math.max(this.#settledAbouts, block.aboutAt(at) + 1)
+    this.#settledMetadata = Math.max(this.#settledMetadata, block.metadataAt(at) + 1)
     this.#count++
     return block.lengthAt(at)
   }
@@ -189,10 +189,10 @@ export class EntryBlocks {
     this.#blocks.length = this.#settledBlocks
     const last = this.#blocks.at(-1) as Block // there is always one
     last.length = this.#settledAt
-    last.abouts.length = this.#settledAbouts
+    last.metadata.length = this.#settledMetadata
   }
 
-  /** Returns the length of its changes. There must be one. */
+  /** Returns the length of the dropped entry's changes. Requires at least one settled entry. */
   dropOldest(): number {
     const block = this.#blocks[0] as Block // there is always one
     const length = block.lengthAt(this.#oldestAt)
@@ -238,5 +238,5 @@ function copied({ changes, ...about }: RowHistoryEntry): RowHistoryEntry {
 
 function copy(source: Uint8Array, length: number, target: Uint8Array, at: number): void {
   if (length > SHORT) target.set(source.subarray(0, length), at)
-  else for (let i = 0; i < length; i++) target[at + i] = source[i] as number // below the length
+  else for (let i = 0; i < length; i++) target[at + i] = source[i] as number // in bounds
 }

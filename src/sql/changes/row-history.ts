@@ -2,9 +2,9 @@
  * The recent row changes of namespaces that have subscribers, for any number of readers with separate cursors. This is
  * replicated state, so a cursor means the same on every node. A log entry starts a history, which expires unless
  * another one renews it. Expiry follows the timestamps in the log, so a failing node cannot end a history by itself.
- * These come from wall clocks, which may jump, so only the time between two entries counts, up to a minute.
+ * Timestamps come from wall clocks, which may jump, so only the time between two entries counts, up to a minute.
  *
- * It is bounded by count and size. If changes are missing, readers learn from which index on it is complete.
+ * A history is bounded by count and size. If changes are missing, readers learn the index after which it is complete.
  */
 import { ROW_HISTORY_LIMITS } from '../limits.ts'
 import { EntryBlocks, type RecordedChanges } from './entry-blocks.ts'
@@ -17,7 +17,7 @@ export interface RowHistoryState {
   readonly namespace: string
   /** The history is complete after this index. */
   readonly completeSince: number
-  /** How long it will continue. */
+  /** The history's remaining TTL. */
   readonly leftMs: number
   /** The time of the last log entry. */
   readonly seenMs: number
@@ -27,7 +27,7 @@ export interface RowHistoryState {
 
 /** The memory that an entry takes besides its bytes. */
 const ENTRY_BYTES = 200
-/** The most time that counts between two entries. */
+/** The maximum by which the clock advances between two entries. */
 const STEP_MS_MAX = 60_000
 
 class RowHistory {
@@ -72,7 +72,7 @@ export class RowHistories {
   #nextEndMs = Number.POSITIVE_INFINITY
   #bytes = 0
   /** The history with tentative entries. */
-  #trying: RowHistory | undefined
+  #tentative: RowHistory | undefined
 
   constructor(limits: RowHistoryLimits = ROW_HISTORY_LIMITS) {
     this.#limits = limits
@@ -101,7 +101,7 @@ export class RowHistories {
     this.#histories.set(namespace, new RowHistory(index, history.keptUntilMs, []))
   }
 
-  /** Whether a history ends with the next entries, which have these times. */
+  /** Whether a history would expire while entries with these timestamps are applied. */
   endsDuring(timesMs: readonly number[]): boolean {
     if (this.#histories.size === 0) return false
     let [clockMs, seenMs] = [this.#clockMs, this.#seenMs]
@@ -120,7 +120,7 @@ export class RowHistories {
     this.#seenMs = timeMs
   }
 
-  /** Call this for each entry. Returns true if some histories have ended. */
+  /** Call this for each entry. Returns true if any history has expired. */
   endOld(index: number, timeMs: number): boolean {
     this.#advance(index, timeMs)
     if (this.#clockMs <= this.#nextEndMs) return false
@@ -145,22 +145,22 @@ export class RowHistories {
     source: { readonly index: number; readonly timeMs: number },
     changes: RecordedChanges,
   ): void {
-    const history = this.#trying ?? this.#histories.get(namespace)
+    const history = this.#tentative ?? this.#histories.get(namespace)
     if (history === undefined) return
-    this.#trying = history
+    this.#tentative = history
     history.entries.push(source.index, source.timeMs, changes)
   }
 
   takeBack(): void {
-    this.#trying?.entries.takeBack()
-    this.#trying = undefined
+    this.#tentative?.entries.takeBack()
+    this.#tentative = undefined
   }
 
-  /** Drops old entries after each new one, because it must not matter which ones were tried together. */
+  /** Evicts after each new entry, so that the result does not depend on how entries were batched. */
   settle(): void {
-    const history = this.#trying
+    const history = this.#tentative
     if (history === undefined) return
-    this.#trying = undefined
+    this.#tentative = undefined
     const { entriesMax, bytesMax, totalBytesMax } = this.#limits
     for (let before = history.bytes; history.settleNext(); before = history.bytes) {
       while (history.entries.count > entriesMax || history.bytes > bytesMax) history.dropOldest()

@@ -42,11 +42,11 @@ export interface ChangeLogLimits {
   readonly messagesMax: number
 }
 
-/** The tables that an engine watches. A new object for every change of the settings. */
+/** The tables that an engine watches. The object is replaced whenever the settings change. */
 export interface ChangeWatch {
   readonly rowIdsOnly: boolean
   readonly matches: (table: string) => boolean
-  /** Also record changes of tables themselves. @default false */
+  /** Also record schema changes. @default false */
   readonly withSchema?: boolean
 }
 

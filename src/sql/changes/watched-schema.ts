@@ -14,8 +14,8 @@ export function isWatchable(name: string): boolean {
 }
 
 /**
- * Returns all tables except SQLite's own and virtual ones, whose contents are in other tables. Uses PRAGMAs,
- * here and below, and not their tables (`pragma_table_list`), because a client can create a table with such a
+ * Returns all tables except SQLite's own and virtual ones, whose contents are in shadow tables. Uses PRAGMAs, here and
+ * below, and not their table-valued functions (`pragma_table_list`), because a client can create a table with such a
  * name.
  */
 export function tableNames(connection: Connection): string[] {
@@ -42,7 +42,7 @@ export function internalRows(connection: Connection, sql: string): unknown[][] {
   return found
 }
 
-/** Without `sql`, it was dropped. */
+/** A table's new definition. `sql` is absent if the table was dropped. */
 export interface ChangedText {
   readonly name: string
   readonly sql?: string
@@ -56,7 +56,7 @@ export function schemaChanges(
   return verb === 'create' ? created(connection) : changed(connection)
 }
 
-/** Reading the whole schema each time would make many tables slow to create. New ones come last. */
+/** Reads only the new rows at the end of the schema. A full scan each time would make creating many tables slow. */
 function created(connection: Connection): () => ChangedText[] {
   const [[last = 0] = []] = internalRows(connection, 'SELECT max(rowid) FROM main.sqlite_schema')
   return () => {
@@ -72,12 +72,12 @@ function created(connection: Connection): () => ChangedText[] {
   }
 }
 
-/** Whether it is a table whose rows count: no view, and not a virtual table or one behind it. */
+/** Whether this is a watchable table, as opposed to a view, a virtual table or a shadow table. */
 function isOrdinary(connection: Connection, name: string): boolean {
   return describe(connection, name).type === 'table' && isWatchable(name)
 }
 
-/** Whether `CREATE TABLE AS` can have made it. Many texts only look like that statement. */
+/** Whether this is a rowid table, as `CREATE TABLE AS` creates. Matching the SQL text alone gives false positives. */
 export function isWithRowIds(connection: Connection, name: string): boolean {
   const { type, withoutRowId } = describe(connection, name)
   return type === 'table' && withoutRowId === 0
@@ -91,7 +91,7 @@ function describe(connection: Connection, name: string): { type: unknown; withou
   return { type, withoutRowId }
 }
 
-/** ALTER TABLE can change others, too. */
+/** Compares the whole schema, because ALTER TABLE can change other tables too. */
 function changed(connection: Connection): () => ChangedText[] {
   const before = tableTexts(connection)
   return () => {
@@ -103,7 +103,7 @@ function changed(connection: Connection): () => ChangedText[] {
   }
 }
 
-/** How each table that can be watched, and each view, was created. */
+/** The CREATE statement of each watchable table and each view. */
 function tableTexts(connection: Connection): Map<string, string> {
   const names = new Set(tableNames(connection))
   const texts = new Map<string, string>()

@@ -17,13 +17,16 @@ import type { SqlStatement } from '../types.ts'
 import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 import type { DraftInit, DraftOutcome } from './types.ts'
 
-/** A draft's part of the budget. Its commit may need more, for example to load what `describe` had loaded on the draft. */
+/**
+ * The fraction of the budget that a draft may use. The commit may need more, for example to load what `describe` cached
+ * on the draft.
+ */
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
 const NUMBER_BYTES = 8
 
 export interface DraftComponents {
-  /** With the build and the settings of the thread that applies entries. */
+  /** Uses the same SQLite build and settings as the thread that applies entries. */
   readonly sessions: SessionFactory
   readonly analyses: AnalysisCache
   /** Milliseconds since the epoch. */
@@ -33,7 +36,7 @@ export interface DraftComponents {
 export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
   /** The transaction so far. */
   readonly replay: RecordedTransaction
-  /** For all recorded statements together. Here, parameters count as text. */
+  /** Limits for all recorded statements together. Parameters count towards the text size. */
   readonly sizes: SqlLimits & { readonly writtenBytesMax?: number }
 }
 
@@ -51,7 +54,7 @@ function undone(reason: SqlReason) {
   return { details: { reason, keptChanges: false } }
 }
 
-/** After it has thrown, or its transaction has ended, it can only be closed. */
+/** Once a method has thrown or the transaction has ended, the session can only be closed. */
 export class DraftSession {
   readonly #components: DraftComponents
   readonly #init: DraftSessionInit
@@ -89,7 +92,10 @@ export class DraftSession {
     return this.#recording.replay.steps
   }
 
-  /** The memory and disk space that it holds, also from earlier drafts in its instance. Two threads have the records. */
+  /**
+   * Memory and disk space in use, including growth from earlier drafts in this instance. Recorded steps count twice,
+   * because two threads hold them.
+   */
   get heldBytes(): number {
     if (!this.#recording.isInTransaction) return 0 // it is about to be closed
     const { initialBytes, memoryBytes, vfs } = this.#session
@@ -99,7 +105,7 @@ export class DraftSession {
   /** See `Draft.run`. */
   run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
     const recording = this.#recording
-    // A commit could not repeat this step, but a rehearsal has none.
+    // A commit could not replay this step, but a rehearsal never commits.
     if (steps.length === 1 && steps[0]?.sql === RULE_CHECK && this.recorded[0]?.sql === BEGIN_REHEARSAL)
       return { results: [this.#limited(() => this.#brokenRules())], state: recording.state, isOpen: true }
     const results: StepResult[] = []
@@ -118,7 +124,7 @@ export class DraftSession {
     return this.#limited(() => this.#recording.describe(sql))
   }
 
-  /** Passes its instance of SQLite on to the next draft, unless that has failed or would have much to roll back. */
+  /** Releases the SQLite instance for the next draft, unless the instance has failed or would have much to roll back. */
   close(): void {
     if (!this.#isReusable || (this.#recording.isInTransaction && this.#file.writtenBytes > 0)) return
     this.#isReusable = false

@@ -1,4 +1,4 @@
-/** A writable file on top of one that never changes. Written pages are in a temporary file, in the order of their first write. */
+/** A copy-on-write overlay on an immutable file. Written pages go to a temporary file, in order of first write. */
 import { BlockFile } from '../pages/block-file.ts'
 import { SLOT_BYTES } from '../pages/pages.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'

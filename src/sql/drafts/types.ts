@@ -14,14 +14,14 @@ import type {
 export interface DraftInit {
   /** The caller's state before the transaction. */
   readonly state: SessionState
-  /** As in `SqlCommand`, for the whole transaction. The commit must be proposed with the same ones. */
+  /** As in `SqlCommand`, for the whole transaction. The commit must be proposed with the same limits. */
   readonly limits: Partial<
     Record<'stepsMax' | 'valueBytesMax' | 'databaseBytesMax', number> & { countsWork: boolean }
   >
 }
 
 export interface DraftOutcome extends BatchOutcome {
-  /** False if the transaction has ended, with the last of `results`. The draft is then closed. */
+  /** False if the last step in `results` ended the transaction. The draft is then closed. */
   readonly isOpen: boolean
   /** The fields of the command to propose. Undefined unless the transaction has committed, and has written. */
   readonly commit?: { readonly statements: readonly BatchStep[]; readonly batch: EncodedPlan } | undefined
@@ -36,12 +36,12 @@ export interface DraftOutcome extends BatchOutcome {
  */
 export interface Draft {
   /**
-   * Runs steps until none is left, or no transaction is open after one. So a draft's first step is BEGIN or SAVEPOINT.
+   * Runs steps until none is left, or a step leaves no transaction open. So a draft's first step is BEGIN or SAVEPOINT.
    * `stopsAtWrite`: also stop before the first step that may write.
    */
   run(steps: readonly BatchStep[], options?: { readonly stopsAtWrite?: boolean }): Promise<DraftOutcome>
   describe(sql: string): Promise<StatementDescription | StepError>
-  /** Repeats the transaction on the newest version. If a result differs, closes the draft and resolves with false. */
+  /** Replays the transaction on the newest version. If a result differs, closes the draft and resolves with false. */
   rebase(): Promise<boolean>
   /** Releases the pinned version. Idempotent, and may be called while another call runs. */
   close(): void

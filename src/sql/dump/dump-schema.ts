@@ -5,7 +5,7 @@ import type { Connection } from '../sqlite/connection.ts'
 
 export interface SchemaEntry {
   readonly name: string
-  /** The table it belongs to. For tables and views, itself. */
+  /** The table that this object belongs to. For a table or view, its own name. */
   readonly table: string
   readonly sql: string
 }
@@ -20,14 +20,14 @@ export interface DumpedTable extends SchemaEntry {
    * - `own`: a table that SQLite maintains itself.
    */
   readonly kind: 'rows' | 'documents' | 'virtual' | 'shadow' | 'covered' | 'own'
-  /** The virtual table that it belongs to; otherwise itself. */
+  /** For a shadow table, the name of its virtual table. Otherwise the table's own name. */
   readonly owner: string
-  /** A virtual table whose documents are stored elsewhere. That can be in a view, so views come first. */
+  /** True for a virtual table with external content. The content may come from a view, so views are dumped first. */
   readonly isLate: boolean
 }
 
 export interface DumpSchema {
-  /** By name. */
+  /** Sorted by name. */
   readonly tables: readonly DumpedTable[]
   /** Indexes, triggers and views, in the order in which they were created. */
   readonly others: readonly SchemaEntry[]
@@ -60,31 +60,31 @@ function readTables(connection: Connection): DumpedTable[] {
     if (module === undefined) return []
     const holdsDocuments = shadows.has(`${entry.name}_content`)
     const isKnown = [...shadows].some((name) => name.startsWith(`${entry.name}_`))
-    const isTold = holdsDocuments && isToldByDocuments(module, entry.sql)
-    return [{ ...entry, isKnown, holdsDocuments, isTold }]
+    const dumpsDocuments = holdsDocuments && isRestorableFromDocuments(module, entry.sql)
+    return [{ ...entry, isKnown, holdsDocuments, dumpsDocuments }]
   })
   virtual.sort((a, b) => b.name.length - a.name.length)
   return found.map((entry): DumpedTable => {
     const { name } = entry
     // If the module is missing, its shadow tables are unknown. Taking other tables for shadow tables does no
     // harm then.
-    const mayBeKept = (isKnown: boolean): boolean => !isKnown || shadows.has(name)
+    const mayBeShadow = (isKnown: boolean): boolean => !isKnown || shadows.has(name)
     const owner = virtual.find(
-      (table) => name === table.name || (mayBeKept(table.isKnown) && name.startsWith(`${table.name}_`)),
+      (table) => name === table.name || (mayBeShadow(table.isKnown) && name.startsWith(`${table.name}_`)),
     )
     if (owner === undefined) {
       const kind = name.startsWith('sqlite_') ? 'own' : 'rows'
       return { ...entry, kind, owner: name, isLate: false }
     }
-    const { holdsDocuments, isTold } = owner
+    const { holdsDocuments, dumpsDocuments } = owner
     const isItself = name === owner.name
-    const kind = isItself ? (isTold ? 'documents' : 'virtual') : isTold ? 'covered' : 'shadow'
+    const kind = isItself ? (dumpsDocuments ? 'documents' : 'virtual') : dumpsDocuments ? 'covered' : 'shadow'
     return { ...entry, kind, owner: owner.name, isLate: !holdsDocuments }
   })
 }
 
-/** Whether its documents express the whole content. A document's language, for example, is not among the columns. */
-function isToldByDocuments(module: string, sql: string): boolean {
+/** Whether a full-text table can be restored from its documents alone. A language id, for example, is a hidden column. */
+function isRestorableFromDocuments(module: string, sql: string): boolean {
   return (module === 'fts3' || module === 'fts4') && !/\blanguageid\b/i.test(sql)
 }
 

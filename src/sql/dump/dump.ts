@@ -38,7 +38,7 @@ function* statements(
   for (const table of tables) if (late.has(table.name)) yield* tableOf(connection, table)
   for (const { table, sql } of others) if (late.has(table)) yield ended(sql)
   if (isWhole) yield* numbersOf(connection)
-  // Makes SQLite read the schema again: while it is open, an R*Tree remembers how deep it was before it was filled.
+  // Forces a schema reload: an open R*Tree still caches the depth that it had before it was filled.
   if (tables.some(({ kind }) => kind === 'virtual')) yield 'PRAGMA writable_schema=RESET;\n'
   yield 'COMMIT;\n'
 }
@@ -51,7 +51,7 @@ function* tableOf(connection: Connection, table: DumpedTable): Generator<string>
   if (kind !== 'virtual') yield* insertsOf(connection, name, kind === 'documents' ? { key: 'docid' } : {})
 }
 
-/** Some are created with their virtual table, others when it is first used. */
+/** Some shadow tables are created with their virtual table, others on first use. */
 function* shadowHead({ name, sql }: SchemaEntry): Generator<string> {
   yield ended(sql.replace(/^CREATE\s+TABLE\s+/i, 'CREATE TABLE IF NOT EXISTS '))
   yield `DELETE FROM ${quoteIdentifier(name)};\n`
@@ -156,7 +156,7 @@ function* literal(statement: Statement, column: number): Generator<string> {
   }
 }
 
-/** Numbers that are too large become infinite. SQLite has no NaN. */
+/** Infinity is written as a literal that overflows. SQLite has no NaN. */
 export function realLiteral(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? '9e999' : '-9e999'
   const text = Object.is(value, -0) ? '-0' : String(value)

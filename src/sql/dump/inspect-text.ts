@@ -4,8 +4,8 @@
  * SQLite's shell dumps a virtual table by writing it into the schema table, which is not allowed here. Such a
  * statement is converted into one that creates the table, which the shell's output then fills.
  *
- * The text's schema is also created in an empty database, without the rows. That shows whether anybody will
- * be able to write to its tables.
+ * The text's schema is also created in an empty database, without the rows. That shows whether its tables will be
+ * writable.
  */
 import { partsOf } from '../engine/load-text.ts'
 import { StatementError } from '../errors.ts'
@@ -20,12 +20,15 @@ import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 /** The table in which libSQL describes its vector indexes. */
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
 /** A text without any of these words needs no inspection. */
-const TELLING = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
+const NOTABLE_WORDS = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
 /** A word may be split between two parts of a text. */
 const WORD_LENGTH_MAX = VECTOR_METADATA.length
-/** How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so keys must be off, as in a dump. */
+/**
+ * How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so foreign keys must be off, as
+ * in a dump.
+ */
 const D1_EXPORT = /^PRAGMA defer_foreign_keys=TRUE;/
-/** What `restore --replace` puts before a text. */
+/** The statements that `restore --replace` prepends to a dump. */
 const CLEARING = /^(?:PRAGMA foreign_keys=OFF;|DROP )/
 
 /** The beginnings of statements that change the schema. */
@@ -42,12 +45,14 @@ interface InspectedText {
 
 /** Whether a short text needs no inspection. */
 export function isPlainText(text: Uint8Array): boolean {
-  return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1').search(TELLING) < 0
+  return (
+    Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1').search(NOTABLE_WORDS) < 0
+  )
 }
 
 /** `open`: opens a session on an empty database. */
 export function inspectText(text: BlockFile, open: () => SqliteSession): InspectedText {
-  const words = tellingWords(text)
+  const words = notableWords(text)
   if (words.size === 0) return { text }
   const skeleton = new Skeleton(open())
   const shadows = words.has(VECTOR_METADATA) ? vectorShadows(text) : new Set<string>()
@@ -87,25 +92,25 @@ function vectorShadows(text: BlockFile): Set<string> {
   return new Set(names)
 }
 
-function tellingWords(text: BlockFile): Set<string> {
+function notableWords(text: BlockFile): Set<string> {
   const words = new Set<string>()
   let end = ''
   for (const part of partsOf(text)) {
-    for (const [word] of (end + part).matchAll(TELLING)) words.add(word.toLowerCase())
+    for (const [word] of (end + part).matchAll(NOTABLE_WORDS)) words.add(word.toLowerCase())
     end = part.slice(-WORD_LENGTH_MAX)
   }
   return words
 }
 
 /**
- * Converts the statements by which SQLite's shell dumps virtual tables into ones that everybody may run. Returns other
- * statements unchanged. No line moves, because errors name them.
+ * Converts the statements by which SQLite's shell dumps virtual tables into ones that any client may run. Returns other
+ * statements unchanged. Line numbers are preserved for error messages.
  *
- * The shell writes a virtual table into the schema, and then fills the tables in which it keeps its data. Once it is
- * created instead, these exist, and may have rows.
+ * The shell writes a virtual table into the schema, and then fills its shadow tables. After CREATE VIRTUAL TABLE, the
+ * shadow tables already exist, and may have rows.
  */
 class ShellDump {
-  /** In lower case, with an underscore. The names of the tables with their data begin like this. */
+  /** The name prefixes of shadow tables: each virtual table's name in lower case, plus an underscore. */
   readonly #owners: string[] = []
 
   readonly #omitted: ReadonlySet<string>
@@ -151,8 +156,8 @@ class Skeleton {
   }
 
   /**
-   * A statement may fail because it depends on existing data in the database. Refusals are left to the
-   * replicas.
+   * A statement may fail because it depends on existing data in the database. Forbidden statements are skipped: the
+   * replicas reject them.
    */
   make(sql: string): void {
     if (analyzeSql(sql).refusal !== undefined) return

@@ -8,10 +8,10 @@ import { quoteIdentifier, SqlTokens } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import { virtualTable } from './dump-schema.ts'
 
-/** How many users of each missing thing to name. */
+/** The maximum number of schema objects to list for each missing feature. */
 const USERS_MAX = 5
 
-const COMPLAINTS = [
+const MISSING_FEATURE_ERRORS = [
   ['module', /^no such module: (.+)$/s],
   ['function', /^no such function: (.+)$/s],
   ['function', /^unknown function: (.+)\(\)$/s],
@@ -31,8 +31,8 @@ export interface FailedStatement extends SchemaEntry {
 }
 
 /**
- * Returns why the database must not be loaded: INSERT, UPDATE or DELETE would fail because something is
- * missing. The message names it and what uses it. The statements are compiled, and with them the triggers,
+ * Returns why the database must not be loaded: INSERT, UPDATE or DELETE would fail because a feature is missing. The
+ * message names the feature and the objects that use it. The statements are compiled, and with them the triggers,
  * constraints and indexes of their table.
  */
 export function describeMissingFeatures(
@@ -50,11 +50,11 @@ export function describeMissingFeatures(
   )
   const complaints = [
     ...failed.map(({ complaint }) => complaint),
-    ...written.flatMap((table) => complaintsAbout(connection, table)),
+    ...written.flatMap((table) => compileErrorsOf(connection, table)),
   ]
   const missing = new Map<string, string>()
   for (const complaint of complaints) {
-    for (const [kind, pattern] of COMPLAINTS) {
+    for (const [kind, pattern] of MISSING_FEATURE_ERRORS) {
       const name = pattern.exec(complaint)?.[1]
       if (name !== undefined) missing.set(`${kind} ${name}`, name)
     }
@@ -65,7 +65,7 @@ export function describeMissingFeatures(
   return `it needs what is not part of this SQLite: ${named.join(', ')}`
 }
 
-function complaintsAbout(connection: Connection, { name, sql }: SchemaEntry): string[] {
+function compileErrorsOf(connection: Connection, { name, sql }: SchemaEntry): string[] {
   const complaints: string[] = []
   const compile = (statement: () => string): void => {
     try {
@@ -107,7 +107,7 @@ function hasName(sql: string, name: string): boolean {
 const UNSTORED = new Set(['1', '2'])
 
 /**
- * Describes the first row that is larger than any that can be written here, which would make statements fail. SQLite's
+ * Describes the first row that exceeds our row size limit, which would make statements fail. SQLite's
  * own limit is 1 GB, so a file can have such rows. Lengths come from the row headers, without reading the values.
  */
 export function describeOversizedRow(connection: Connection, fileBytes: number): string | undefined {

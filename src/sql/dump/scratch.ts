@@ -37,7 +37,7 @@ export class Scratch {
   readonly #sessions: SessionFactory
   readonly #file: BlockFile
 
-  /** `directory`: for what does not fit in a small cache. @default everything is in memory */
+  /** `directory`: holds data that does not fit in a small cache. @default everything is in memory */
   constructor(binary: SqliteBinary, directory?: string) {
     const disk = directory === undefined ? undefined : new TemporaryFile(directory, { failsWhenFull: true })
     this.#file = temporaryIn(disk)
@@ -58,9 +58,9 @@ export class Scratch {
 
   /**
    * Throws `SQL_IMAGE_INVALID` if the file cannot become a database here. Otherwise converts its header to
-   * that of a replicated one. A replica must not discover problems later: the pages must be valid, the schema
+   * the replicated form. A replica must not discover problems later: the pages must be valid, the schema
    * must contain nothing that a statement could not have created, and no write may fail because this build of
-   * SQLite does not have something.
+   * SQLite lacks a feature.
    */
   check(): void {
     this.#check(this.#file)
@@ -154,15 +154,14 @@ export class Scratch {
   }
 }
 
-/** The statements that created a file's contents were never checked. So the check is done here. */
+/** The statements that created the file never passed the SQL filter, so its schema is filtered here. */
 function checkSchema(connection: Connection): void {
   const analyses = new AnalysisCache()
   for (const sql of connection.column('SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL')) {
     const { segments, refusalAtFirstLevel: refusal } = analyses.get(sql)
     if (refusal !== undefined) throw new Error(refusal)
     if (segments.length !== 1 || segments[0]?.verb !== 'create') throw new Error('its schema is damaged')
-    // SQLite always writes it like this, however the original statement was written. It identifies virtual
-    // tables.
+    // SQLite always normalizes this prefix, and other code relies on it to identify virtual tables.
     if (isVirtual(sql) && !sql.startsWith('CREATE VIRTUAL TABLE ')) throw new Error('its schema is damaged')
   }
 }
@@ -180,7 +179,7 @@ function* chunksOf(file: Pick<BlockFile, 'size' | 'read'>): Generator<Uint8Array
   }
 }
 
-/** Collects the small texts of a dump, and passes on large ones at once. */
+/** Buffers the small strings of a dump into chunks, and yields large ones immediately. */
 function* encoded(texts: Iterable<string>): Generator<Uint8Array<ArrayBuffer>> {
   const encoder = new TextEncoder()
   let gathered = ''

@@ -24,7 +24,7 @@ import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
 
-/** Can also end a command of mode `query` when nobody waits for its results. */
+/** `isAbandoned` cancels a command of mode `query` once no caller is waiting for its results. */
 export type EngineItem = SqlApplyItem & Pick<EngineReadOptions, 'isAbandoned'>
 
 export type SqlOutcome = RequestOutcome<readonly SqlResult[]>
@@ -68,13 +68,15 @@ export class SqlApplier {
   }
 
   /**
-   * Applies items in one SQLite transaction if possible. Ends with the first item that does not succeed
-   * there, which is included. There is at least one item.
+   * Applies at least one item, in one SQLite transaction if possible. Stops after the first item that fails in that
+   * transaction, and includes its outcome.
    */
   #applyTogether(items: readonly SharingItem[]): SqlOutcome[] {
     // The watched tables must not depend on which items are tried together.
-    const endsOne = this.#state.captures.rowHistories.endsDuring(items.map(({ command }) => command.timeMs))
-    const outcomes = endsOne ? undefined : this.#share(items)
+    const expiresHistory = this.#state.captures.rowHistories.endsDuring(
+      items.map(({ command }) => command.timeMs),
+    )
+    const outcomes = expiresHistory ? undefined : this.#share(items)
     if (outcomes === undefined) return this.#applyEach(items)
     if (outcomes.length === items.length) {
       this.#sharing.succeeded(items)
@@ -84,16 +86,16 @@ export class SqlApplier {
     this.#sharing.failed(before)
     const again = before.length > 1 ? this.#share(before) : undefined
     const isDone = again !== undefined && again.length === before.length
-    const failing = items[before.length] as SharingItem // there are fewer than all before it
+    const failing = items[before.length] as SharingItem // `before` is shorter than `items`
     return [...(isDone ? again : this.#applyEach(before)), this.#applyOnce(failing)]
   }
 
   /**
-   * Returns the outcomes of all items. If there are fewer, nothing has changed, and the next item is the
-   * first that does not succeed. Undefined if the items cannot share a transaction.
+   * Returns one outcome per item on success. A shorter list means that everything was rolled back, and its length is
+   * the position of the failed item. Undefined if the items cannot share a transaction.
    */
   #share(items: readonly SharingItem[]): SqlOutcome[] | undefined {
-    const { index, command } = items[0] as SharingItem // there is one
+    const { index, command } = items[0] as SharingItem // known to exist
     const database = this.#state.databases.get(command.namespace)
     const transaction =
       database && this.#orFail(index, () => database.share(items.map((item) => item.command)))
@@ -148,7 +150,7 @@ export class SqlApplier {
     })
   }
 
-  /** A request that came in pieces is applied like any other. If a piece is missing, it is not remembered. */
+  /** A request that came in pieces is applied like any other. If a piece is missing, no outcome is recorded. */
   #applyStaged(item: EngineItem, load: LoadCommit): SqlOutcome {
     const { timeMs, seed, featureLevel = FIRST_LEVEL, databaseBytesMax } = load
     this.#state.loads.forget(timeMs)
@@ -170,8 +172,7 @@ export class SqlApplier {
   }
 
   /**
-   * Runs a request unless it was applied before. If `run` returns undefined, that is returned and not
-   * remembered.
+   * Runs a request unless it was applied before. If `run` returns undefined, so does this, and no outcome is recorded.
    */
   #deduplicated(item: EngineItem, run: Run<SqlResult[]>): SqlOutcome
   #deduplicated(item: EngineItem, run: Run<SqlResult[] | undefined>): SqlOutcome | undefined
@@ -189,7 +190,7 @@ export class SqlApplier {
     const keeper = new RowKeeper({ isWanted: wantResults, rememberBytesMax })
     const result = this.#orFail(index, () => run(keeper))
     if (result === undefined) return undefined
-    // Not remembered, so that the request can be proposed again under the same id.
+    // No outcome is recorded, so that the request can be proposed again under the same id.
     if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
     if (request !== undefined) {
       const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
@@ -214,7 +215,7 @@ export class SqlApplier {
     }
   }
 
-  /** Any load can set the rows of sync clients back, see `restored-devices.ts`. */
+  /** Any import can rewind the rows of `debros_devices`, see `restored-devices.ts`. */
   #commit(load: LoadCommit, content: BlockFile, recorder: ChangeRecorder | undefined): SqlResult[] {
     const { databases } = this.#state
     const { namespace, timeMs, seed, featureLevel = FIRST_LEVEL } = load
@@ -223,11 +224,12 @@ export class SqlApplier {
     const results = loadContent({ ...load, databases, recorder }, content)
     if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results
     const database = databases.obtain(namespace)
-    // A text that only deletes a client's row is no restore. Subscribers reread everything after a file.
+    // An SQL script that merely deletes a client's row is not a restore. After a file import, subscribers reread
+    // everything.
     const isText = load.content === 'text'
     const undone = recordingUndone(database.open().connection, devices, { timeMs, registers: !isText })
     if (undone.statements.length === 0) return results
-    // This fails only if the loaded table is not ours, and then no client can write.
+    // This fails only if the imported `debros_devices` has a different schema, in which case no client can write.
     const command = { ...undone, namespace, mode: 'execute', timeMs, seed, featureLevel } as const
     database.apply(command, new RowKeeper({ isWanted: false }), isText ? recorder : undefined)
     return results
@@ -283,7 +285,7 @@ function replaceDatabase(target: Target, file: BlockFile): SqlResult[] {
   return []
 }
 
-/** Replaces it with a copy of another database. `content`: see `encodeBranch`. */
+/** Replaces a namespace's database with a copy of another database. `content`: see `encodeBranch`. */
 function branchDatabase(target: Target, content: BlockFile): SqlResult[] {
   const bytes = new Uint8Array(content.size)
   content.read(bytes, 0)

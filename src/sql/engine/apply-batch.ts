@@ -1,7 +1,7 @@
 /**
- * A batch of log entries on its way to the worker, and its results on their way back. Each is one run of
- * bytes, because copying objects between threads costs several times as much as applying them. Rare and large
- * items (loads, rows) are passed as objects beside the bytes.
+ * A batch of log entries on its way to the worker, and its results on their way back. Each is a single buffer, because
+ * copying objects between threads costs several times as much as applying them. Rare and large items (loads, rows) are
+ * passed as objects beside the bytes.
  */
 import { assert } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
@@ -18,9 +18,9 @@ const IS_AGELESS = 4
 
 const OUTCOME = { done: 0, doneWithResults: 1, doneBefore: 2, forgotten: 3, beside: 4 } as const
 
-/** Enough for as many small entries as share a transaction. */
+/** Large enough to hold the small entries of one shared transaction. */
 const GROUP_BYTES = 256 * 1024
-/** Bytes of an item besides its entry, at most. */
+/** The maximum overhead of an item, excluding its entry. */
 const ITEM_HEAD_BYTES = 20
 const PACKED_BLOB_BYTES_MAX = 4096
 
@@ -121,7 +121,7 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
   for (const result of outcome.result) if (result.kind !== 'error') writer.doubleLE(result.time)
 }
 
-/** The outcome of a large batch, and any rows but a small BLOB, which is the outcome of a batch at feature level 5. */
+/** True for a large batch outcome and for rows, except a single small BLOB (a batch outcome at feature level 5). */
 function hasManyBytes(result: AnySqlResult): boolean {
   if (result.kind === 'batch') return result.outcome.length > PACKED_BLOB_BYTES_MAX
   if (result.kind !== 'rows') return false

@@ -1,5 +1,5 @@
 /**
- * Captures the changes of rows made by log entries, for CDC and for change feeds. Both are replicated state.
+ * Captures the row changes made by log entries, for CDC and for change feeds. Both are replicated state.
  */
 import { DEPLOYMENTS_NAMESPACE, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import { ChangeLog } from '../changes/change-log.ts'
@@ -25,7 +25,7 @@ export class Captures {
   readonly #watches = new Map<string, ChangeWatch | undefined>()
   readonly #recorder = new ChangeRecorder()
   /** Tentative changes for CDC. */
-  #tried: { readonly namespace: string; readonly entry: RowHistoryEntry }[] = []
+  #tentative: { readonly namespace: string; readonly entry: RowHistoryEntry }[] = []
 
   configure(settings: ChangeSettings | undefined, index: number): void {
     this.changes.configure(settings, index)
@@ -57,7 +57,7 @@ export class Captures {
     return result
   }
 
-  /** The same, but {@link settle} or {@link takeBack} has to follow, after this entry or others of its namespace. */
+  /** Like `during`, but tentative: call {@link settle} or {@link takeBack} after one or more entries of one namespace. */
   try<T>(source: Source, index: number, run: (recorder: ChangeRecorder | undefined) => T): T {
     const { namespace, timeMs } = source
     if (this.watchOf(namespace) === undefined) return run(undefined)
@@ -68,22 +68,22 @@ export class Captures {
     this.rowHistories.try(namespace, { index, timeMs }, recorder)
     if (this.changes.watch === undefined) return result
     const changes = recorder.take()
-    if (changes !== undefined) this.#tried.push({ namespace, entry: { index, timeMs, changes } })
+    if (changes !== undefined) this.#tentative.push({ namespace, entry: { index, timeMs, changes } })
     return result
   }
 
   settle(): void {
     this.rowHistories.settle()
-    if (this.#tried.length === 0) return
-    for (const { namespace, entry } of this.#tried) {
+    if (this.#tentative.length === 0) return
+    for (const { namespace, entry } of this.#tentative) {
       this.changes.capture(entry.index, entry.timeMs, namespace, entry.changes)
     }
-    this.#tried = []
+    this.#tentative = []
   }
 
   takeBack(): void {
     this.rowHistories.takeBack()
-    this.#tried = []
+    this.#tentative = []
   }
 
   restore({ changes, rowHistories }: Pick<RestoredState, 'changes' | 'rowHistories'>): void {

@@ -12,14 +12,14 @@ type Inspected = Pick<SqlCommand, 'statements' | 'batch' | 'caller' | 'featureLe
 
 export interface CommandTraits {
   readonly command: Inspected
-  /** Why no statement of it may run. Batches and the first feature level reject single statements instead. */
+  /** Why the whole command is rejected. Batches and the first feature level reject single statements instead. */
   readonly refusal: string | undefined
   /** Needs its own connection, from its first statement to its last. */
   readonly usesSession: boolean
   /** A batch that begins transactions or savepoints, which needs no connection of its own. */
   readonly usesTransactions: boolean
   readonly reshapes: boolean
-  /** Its results would show what the connection has done before. */
+  /** Whether the results would depend on the connection's history. */
   readonly inspectsConnection: boolean
   /** May change the rules of row-level security. */
   readonly writesRules: boolean
@@ -40,7 +40,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
     if (!isBatch) refusal ??= text.refusal
     if (session === 'transaction' || session === 'savepoint') usesTransactions = true
     else usesSession ||= text.usesSession
-    // In a batch, the step that adds the first rule creates their table.
+    // In a batch, the step that adds the first rule creates the rules table.
     reshapes ||= text.segments.some((segment) => segment.reshapes) || (isBatch && text.writesRules)
     inspectsConnection ||= !text.isPlainWrite && text.segments.some(reportsOnConnection)
     writesRules ||= text.writesRules
@@ -70,14 +70,14 @@ export function limitOf({ stepsMax = 0 }: SqlCommand): { readonly limit?: Execut
   return stepsMax > 0 ? { limit: { kind: 'steps', steps: stepsMax } } : {}
 }
 
-/** Matches the conflict clause, and more. */
+/** Matches the REPLACE conflict clause, with false positives. */
 export function mayReplace({ statements }: SqlCommand): boolean {
   return statements.some(({ sql }) => REPLACE.test(sql))
 }
 
 type Seeds = (statement: number, segment: number) => Uint32Array
 
-/** The random numbers for each statement of a command, and those for keys that it leaves out. */
+/** The seeds for each statement of a command, and for the primary keys that it generates. */
 export function seedsOf({ seed, salt, deviceSeed }: Pick<SqlCommand, 'seed' | 'salt' | 'deviceSeed'>): {
   readonly seed: Seeds
   readonly keys?: Seeds

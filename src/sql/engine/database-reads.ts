@@ -24,20 +24,20 @@ import { limitOf, onlySets, seedsOf, traitsOf } from './command-traits.ts'
 import type { DatabaseComponents, OpenDatabase } from './open-database.ts'
 
 export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
-  /** Whether nobody waits for the result, in which case the remaining statements fail. Called often. */
+  /** Whether the caller has cancelled, in which case the remaining statements fail. Called often. */
   readonly isAbandoned?: (() => boolean) | undefined
   /**
    * Receives the first rows of a large result, with the position of that result. The result contains the
-   * rest. If it turns out to be an error, these rows do not count. @default the result contains all
+   * rest. If the statement then fails, these rows must be discarded. @default the result contains all
    */
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
-  /** The most bytes of all results together. @default SQL_RESULT_BYTES_MAX */
+  /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
   /** For the queries of an app on its local replica. */
   readonly scope?: SqlCommand['scope']
 }
 
-/** Options for reading a request. */
+/** Options for running a read request. */
 interface Reading
   extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller' | 'scope' | 'batch'> {
   readonly limit?: ExecutionLimit | undefined
@@ -58,7 +58,7 @@ export class DatabaseReads {
 
   /**
    * Runs a command of mode `query`. It changes nothing and only runs if a caller waits for its results, so it
-   * may also end when that caller has left.
+   * may also be cancelled when that caller disconnects.
    */
   readLogged(
     command: SqlCommand,
@@ -97,12 +97,12 @@ export class DatabaseReads {
     })
   }
 
-  /** Returns whether each statement changes nothing. One that does not compile counts as a write. */
+  /** Returns whether each statement is read-only. One that does not compile counts as a write. */
   classify(statements: readonly SqlStatement[]): boolean[] {
     return statements.map(({ sql }) => this.#isReadOnly(sql))
   }
 
-  /** Returns the syntax error or the refusal of each statement. Undefined if there is none. */
+  /** Returns the syntax error or the rejection reason of each statement. Undefined if there is none. */
   parse(statements: readonly SqlStatement[]): (string | undefined)[] {
     return statements.map(({ sql }) => {
       const { segments, refusal } = this.#database.components.analyses.get(sql)
@@ -131,8 +131,8 @@ export class DatabaseReads {
   }
 
   /**
-   * Runs all statements on one connection, under row-level security for a restricted caller. If they use its session, it
-   * then ends. Transactions end in any case, as in `runSession`.
+   * Runs all statements on one connection, under row-level security for a restricted caller. Any session state is reset
+   * afterwards. An open transaction is always rolled back, as in `runSession`.
    */
   #readTogether(statements: readonly SqlStatement[], reading: Reading): SqlResult[] {
     const { batch, caller, limit, resultBytesMax, seed, timeMs, transaction = false } = reading
@@ -151,7 +151,7 @@ export class DatabaseReads {
         const init = { analyses, restricted: texts, keepStatements, keeper, guard, seed, elapsedMs }
         return runBatch(session, { statements, batch }, { ...init, resultBytesMax, mode: 'query' })
       }
-      if (caller !== undefined) connection.sticky = NOTHING_STICKY // others must not show in the counters
+      if (caller !== undefined) connection.sticky = NOTHING_STICKY // hide other callers' counters
       const runner = this.#readerOf(session, reading, results, { keepStatements, texts: texts ?? analyses })
       let isBegun = !transaction || !usesSession
       for (const [at, statement] of statements.entries()) {
@@ -169,11 +169,11 @@ export class DatabaseReads {
     const outcome = this.#database.guarded(timeMs, read, caller && 'by rules', foreignKeysOf(request))
     if (!keepStatements) this.#database.session?.reopen(this.#database.sticky)
     if (Array.isArray(outcome)) return outcome
-    // The connection is gone, and everything that depends on it.
+    // The connection and its session state are lost, so the remaining statements fail.
     return batch === undefined ? withFailure(statements, results, outcome) : [outcome]
   }
 
-  /** `results`: those of the request so far. */
+  /** `results`: the request's results so far. */
   #readerOf(
     session: SqliteSession,
     reading: Reading,
@@ -215,7 +215,7 @@ export class DatabaseReads {
         )
       })
       if (result !== undefined) results.push(result)
-      if (reshapes) this.#database.session?.reopen(this.#database.sticky) // it was refused or explained, but compiled
+      if (reshapes) this.#database.session?.reopen(this.#database.sticky) // compiled, even if rejected or only explained
     }
     return results
   }

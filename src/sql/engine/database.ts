@@ -1,4 +1,4 @@
-/** One namespace: applies commands to it, and loads what replaces or adds to it. */
+/** The database of one namespace: applies commands and imports to it. */
 import {
   detailsOf,
   FAILURES_LEVEL,
@@ -46,7 +46,7 @@ export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
   return result?.kind === 'error' && detailsOf(result).reason === 'database-full'
 }
 
-/** In place of the results of a trial that needs more than its budget. Compared by identity. */
+/** A sentinel result for a trial that exceeds its budget. Compared by identity. */
 export const TRIAL_STOPPED: SqlResult[] = []
 
 /** The state of a running command. */
@@ -77,7 +77,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const { refusal, writesRules, reshapes, usesSession, inspectsConnection } = this.#traitsOf(command)
     if (refusal !== undefined) return [errorResult(refusal, 'refused')]
-    // These read the whole schema again, which no budget bounds.
+    // Commands that reopen the connection reread the whole schema, which no budget covers.
     const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
     const reopens = writesRules || reshapes || usesSession || (inspectsConnection && !isLegacy)
     if (command.isTrial === true && reopens) return TRIAL_STOPPED
@@ -141,8 +141,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Tries the cheapest way first. Each way runs the same code, and has the result of the last one or none. So what this
-   * replica has cached only decides how many attempts are thrown away.
+   * Tries the cheapest strategy first. Each strategy runs the same code, and yields either the same result as the
+   * last-resort strategy or no result. So this replica's caches only affect how many attempts are discarded.
    */
   #attempt(command: SqlCommand, keeper: RowKeeper, recorder: ChangeRecorder | undefined): SqlResult[] {
     const before = this.sticky
@@ -171,7 +171,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     if (results !== undefined) return results
     throwAway(undefined)
-    return this.#applyCarefully(command, keeper, recorder)
+    return this.#applyInFreshInstance(command, keeper, recorder)
   }
 
   /** The current session, unless its memory could affect a result. */
@@ -188,7 +188,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
 
   /**
    * Applies the command on the existing session, as fast as possible. Returns undefined if only {@link
-   * #applyCarefully} can determine the result.
+   * #applyInFreshInstance} can determine the result.
    */
   #applyOnce(
     command: SqlCommand,
@@ -226,12 +226,13 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * Applies the command so that the result depends only on the database and the command. A statement that
    * needs too much memory fails.
    */
-  #applyCarefully(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
+  #applyInFreshInstance(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
     const isLimited = countsWork === true || command.databaseBytesMax !== undefined
-    // The counters of a restricted caller last for one run.
-    const isApart = command.caller !== undefined && this.components.analyses.featureLevel >= FAILURES_LEVEL
-    const isSession = isApart || command.batch !== undefined || this.#traitsOf(command).usesSession
+    // A restricted caller's counters last for only one `#run`, so its statements must run together.
+    const hasOwnCounters =
+      command.caller !== undefined && this.components.analyses.featureLevel >= FAILURES_LEVEL
+    const isSession = hasOwnCounters || command.batch !== undefined || this.#traitsOf(command).usesSession
     const isWhole = isLimited || command.transaction || isSession
     const budget = new ResultBudget()
     let stepsLeft = stepsMax
@@ -239,7 +240,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       const before = this.sticky
       const mark = recorder?.mark ?? 0
       this.file.begin()
-      const session = this.session ?? this.#openToBlame(command.timeMs, accessOf(command))
+      const session = this.session ?? this.#openFreshInstance(command.timeMs, accessOf(command))
       const guard = stepsMax > 0 ? session.guard : undefined
       guard?.begin({ kind: 'steps', steps: stepsLeft, countsWork, valueBytesMax })
       const results = this.#run(session, command, { keeper, recorder, guard, budget }, part)
@@ -265,7 +266,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /** In a new instance, running out of memory is the statements' own fault. */
-  #openToBlame(timeMs: number, access?: SessionAccess): SqliteSession {
+  #openFreshInstance(timeMs: number, access?: SessionAccess): SqliteSession {
     const session = this.open({ isNew: true, access })
     session.vfs.begin(timeMs, 'write')
     session.connection.blameStatements()
@@ -283,8 +284,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const texts = caller === undefined ? analyses : session.limit(caller, command.statements, analyses)
     const { connection } = session
     const { sticky } = connection
-    const isApart = caller !== undefined || command.deviceSeed !== undefined
-    if (isApart) connection.sticky = NOTHING_STICKY
+    const hasOwnCounters = caller !== undefined || command.deviceSeed !== undefined
+    if (hasOwnCounters) connection.sticky = NOTHING_STICKY
     const { reshapes, usesSession, usesTransactions } = this.#traitsOf(command)
     if (recorder !== undefined && mayReplace(command)) session.expectReplace()
     const changes = recorder && new ChangeKeeping(recorder, session)
@@ -326,7 +327,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const results = explained(session, () => session.recording(recorder, run))
     // The counters of other callers must not leak to this one, nor the other way round.
-    if (isApart) connection.sticky = sticky
+    if (hasOwnCounters) connection.sticky = sticky
     return results
   }
 
@@ -355,8 +356,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Runs a text of SQL as a whole or not at all. It gets its own session, because it may change the schema
-   * all the time and take more memory than anything else.
+   * Runs an SQL script atomically. It gets its own session, because it may change the schema often and use far more
+   * memory than other commands.
    */
   load(
     content: BlockFile,
@@ -368,7 +369,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const mark = recorder?.mark ?? 0
     const bytesMax = Math.max(databaseBytesMax, usedBytes(this.file))
     this.file.begin()
-    const session = this.#openToBlame(timeMs)
+    const session = this.#openFreshInstance(timeMs)
     if (recorder !== undefined) session.expectReplace()
     let results = explained(session, () =>
       session.recording(recorder, () =>

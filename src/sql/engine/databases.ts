@@ -1,4 +1,4 @@
-/** The databases of a replica by their namespaces, and which of them have changes that other threads do not know yet. */
+/** A replica's databases by namespace. Tracks which ones have changes not yet published to other threads. */
 import { assert } from '../../base/index.ts'
 import { EngineFailure } from '../errors.ts'
 import { BlockFile } from '../pages/block-file.ts'
@@ -36,7 +36,7 @@ export class Databases {
   #scrub = scrubSteps(this.#databases)
   /** Namespaces whose databases may differ from the published version. */
   readonly #unpublished = new Set<string>()
-  /** For the next publication. */
+  /** Database growth caused by restricted callers, reported with the next publication. */
   readonly growth: NonNullable<Publication['growth']> = []
   #wasReplaced = false
   #publishedForeignKeys = false
@@ -54,7 +54,7 @@ export class Databases {
     return store
   }
 
-  /** Forgets all databases, and what is on disk. */
+  /** Discards all databases, including their pages on disk. */
   clear(): void {
     for (const database of this.#databases.values()) database.dropSession()
     this.#databases.clear()
@@ -146,7 +146,10 @@ export class Databases {
     return { version: this.#store.versions.publish(), index, foreignKeys, isReset, pages, databases, growth }
   }
 
-  /** `storeId`: names the file with the pages, which begins now at the latest, so that it becomes durable with them. */
+  /**
+   * `storeId` identifies the page file. The file is initialized now if necessary, so its id becomes durable with the
+   * pages.
+   */
   checkpoint(): { readonly checkpoint: Checkpoint; readonly storeId: Uint8Array } {
     const disk = this.#init.disk?.file
     assert(disk !== undefined, 'checkpoints need a disk')
@@ -182,7 +185,7 @@ export class Databases {
     return this.#scrub.next().value
   }
 
-  /** The namespaces whose databases contain a damaged page. Undefined if nobody has found one. */
+  /** The namespaces whose databases contain a corrupt page. Undefined if nobody has found one. */
   get damaged(): readonly string[] | undefined {
     const slot = this.#init.disk?.file.damagedSlot
     if (slot === undefined) return undefined

@@ -41,7 +41,10 @@ import { areDrawsAlike, Sharing } from './sharing.ts'
 import { CHUNK_BYTES } from './snapshot-format.ts'
 
 export interface SqlEngineComponents {
-  /** See `compileSqlite`. Several engines can share one. A function returns the same object for levels with the same build. */
+  /**
+   * See `compileSqlite`. Several engines can share one. If this is a function, it must return the same object for
+   * levels with the same build.
+   */
   readonly binary: SqliteBinary | ((featureLevel: number) => SqliteBinary)
   /** Milliseconds since the epoch, as seen by reads. @default Date.now */
   readonly now?: () => number
@@ -61,7 +64,7 @@ export interface SqlEngineComponents {
 export interface SqlEngineInit {
   /** Enforce foreign keys, until `useFeatureLevel` says otherwise. @default false */
   readonly foreignKeys?: boolean
-  /** How many outcomes of requests to remember. Must be the same on every replica. @default OUTCOME_LIMITS */
+  /** The limits of request deduplication. Must be the same on every replica. @default OUTCOME_LIMITS */
   readonly outcomeLimits?: OutcomeLimits | undefined
   /** How many databases have an instance of SQLite at one time. @default SQL_SESSIONS_MAX */
   readonly sessionsMax?: number | undefined
@@ -71,7 +74,7 @@ export class SqlEngine implements SqlOperations {
   readonly #state: SqlState
   readonly #applier: SqlApplier
   /** An empty database, which serves namespaces without data. */
-  readonly #nowhere: Database
+  readonly #emptyDatabase: Database
   /** The build of SQLite depends on the feature level, so that all replicas switch at the same entry. */
   readonly #binaryFor: (featureLevel: number) => SqliteBinary
   #sessions: {
@@ -102,7 +105,7 @@ export class SqlEngine implements SqlOperations {
         new Sharing(this.#analyses, this.sharesTransactions),
         components.onEntry,
       )
-      this.#nowhere = new Database(shared, new BlockFile())
+      this.#emptyDatabase = new Database(shared, new BlockFile())
     } catch (error) {
       throw engineFailed('the SQL engine cannot start', error)
     }
@@ -119,7 +122,7 @@ export class SqlEngine implements SqlOperations {
     return this.#applier.apply(items, timesMs)
   }
 
-  /** Throws `SQL_TIMEOUT` if the deadline is over, and `CALL_ABORTED` if nobody waits for it. */
+  /** Throws `SQL_TIMEOUT` if the deadline has passed, and `CALL_ABORTED` if the caller has cancelled. */
   query(
     namespace: string,
     statements: readonly SqlStatement[],
@@ -154,7 +157,7 @@ export class SqlEngine implements SqlOperations {
     )
   }
 
-  /** Returns whether each statement changes nothing. One that does not compile counts as a write. */
+  /** Returns whether each statement is read-only. One that does not compile counts as a write. */
   classify(namespace: string, statements: readonly SqlStatement[]): boolean[] {
     return this.#database(namespace).reads.classify(statements)
   }
@@ -170,8 +173,8 @@ export class SqlEngine implements SqlOperations {
     if (binary === this.#sessions.binary && foreignKeys === this.#sessions.foreignKeys) return
     this.#sessions = sessionsOf(binary, foreignKeys)
     this.dropSessions()
-    this.#nowhere.dropSession()
-    describeBuild(this.#nowhere) // its first statements are slow
+    this.#emptyDatabase.dropSession()
+    describeBuild(this.#emptyDatabase) // its first statements are slow
   }
 
   configureChanges(settings: ChangeSettings | undefined, index: number): void {
@@ -264,14 +267,14 @@ export class SqlEngine implements SqlOperations {
   }
 
   get build(): SqlBuild {
-    return describeBuild(this.#nowhere)
+    return describeBuild(this.#emptyDatabase)
   }
 
   stats(): SqlStats {
     return { namespaces: this.#state.check().databases.sizes(), ...this.build }
   }
 
-  /** Forgets everything, as if this were another process. Returns false if the engine has failed. */
+  /** Resets all state, as in a new process. Returns false if the engine has failed. */
   clear(): boolean {
     return this.#state.clear()
   }
@@ -284,14 +287,14 @@ export class SqlEngine implements SqlOperations {
     this.#state.databases.dropSessions()
   }
 
-  /** Why every call fails. */
+  /** The fatal error, if any, that every call now throws. */
   get failure(): Error | undefined {
     return this.#state.failure
   }
 
   /** For reading: does not create the namespace. */
   #database(namespace: string): Database {
-    return this.#state.check().databases.get(namespace) ?? this.#nowhere
+    return this.#state.check().databases.get(namespace) ?? this.#emptyDatabase
   }
 
   /** Runs work that has no caller to report to. An error fails the engine, and then nothing is run or returned. */

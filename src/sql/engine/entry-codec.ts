@@ -127,7 +127,7 @@ function putStatement({ sql, positional, named }: SqlStatement, before: string):
     writer.byte(STATEMENT.named)
     const namedFrom = writer.open()
     if (name !== '') putText(NAMED.name, name)
-    writeParameter(writer, NAMED.value, named[name] as SqlParameter) // it is one of its own names
+    writeParameter(writer, NAMED.value, named[name] as SqlParameter) // `name` is a key of `named`
     writer.close(namedFrom)
   }
   putCount(STATEMENT.sameSql, Number(isSame))
@@ -179,7 +179,7 @@ export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
         const end = messageEnd(reader)
         const isSystem = reader.skipIf(SYSTEM_FIELD)
         const mode = readMode(reader, end)
-        // Only the id of a read is needed.
+        // The request id is only needed for reads.
         const requestId = mode === 'query' ? readId(new ByteReader(bytes, idAt)) : ''
         return { timeMs, mode, requestId, isSystem }
       }
@@ -222,10 +222,10 @@ type Decoding = { -readonly [Field in keyof SqlCommand]: SqlCommand[Field] }
 export class SqlEntryDecoder {
   readonly #isLazy: boolean
   #sql = ''
-  /** The last text, with its length in front. 0 means no text. */
+  /** The last SQL text, length-prefixed. Initially the empty string. */
   #sqlBytes: Uint8Array = Uint8Array.of(0)
 
-  /** `isLazy`: decode parameters when they are asked for. The entry must not change until then. @default false */
+  /** `isLazy`: decode parameters on demand. The entry must not change until then. @default false */
   constructor({ isLazy = false }: { readonly isLazy?: boolean } = {}) {
     this.#isLazy = isLazy
   }
@@ -346,7 +346,9 @@ export class SqlEntryDecoder {
     return (this.#isLazy ? this.#packed(reader, before) : undefined) ?? this.#statement(reader, before)
   }
 
-  /** Undefined, and nothing read, if the statement has more than a text and positional parameters. */
+  /**
+   * Returns undefined without advancing the reader if the statement has anything besides SQL and positional parameters.
+   */
   #packed(reader: ByteReader, before: string): SqlStatement | undefined {
     const start = reader.at
     const end = messageEnd(reader)
@@ -400,7 +402,7 @@ export class SqlEntryDecoder {
     return { sql, positional, named: named === undefined ? NO_NAMES : Object.fromEntries(named) }
   }
 
-  /** Texts are keys of maps, and the same string object is found without comparing its characters. */
+  /** Reuses the last string: SQL texts are map keys, and an identical string is found without comparing characters. */
   #text(reader: ByteReader): string {
     if (reader.skipIf(this.#sqlBytes)) return this.#sql
     const from = reader.at

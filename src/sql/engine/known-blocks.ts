@@ -1,8 +1,8 @@
 /**
- * Finds blocks of databases by their SHA-256, in the pages of this node's last checkpoint. So a state of another member that
- * contains the same blocks need not be transferred as a whole.
+ * Finds blocks of databases by their SHA-256, in the pages of this node's last checkpoint. So another member's snapshot
+ * that contains the same blocks need not be transferred as a whole.
  *
- * Only what was read and hashed again is returned: since the checkpoint, a page may have been replaced, or be damaged.
+ * Every block is rehashed before it is returned: since the checkpoint, a page may have been replaced, or be corrupt.
  */
 import { sha256 } from '../pages/block-file.ts'
 import { BLOCK_PAGES, PLACE_BYTES, readPlaces } from '../pages/block-places.ts'
@@ -13,7 +13,7 @@ import { type StateFile, StateReader } from './state-reader.ts'
 export interface WantedBlock {
   /** Up to {@link FILE_BLOCK_BYTES}. */
   readonly length: number
-  /** Of the block, filled up with zeros. */
+  /** The SHA-256 of the zero-padded block. */
   readonly digest: Uint8Array
 }
 
@@ -27,7 +27,7 @@ export class CheckpointBlocks {
   #count = 0
   /** Blocks whose digests the checkpoint does not have. */
   readonly #unhashed: number[] = []
-  /** A hash table. Each place has the number of a block, plus 1. */
+  /** An open-addressing hash table. Each bucket holds a block number plus 1, or 0 if empty. */
   #index = new Int32Array(0)
 
   constructor(disk: Pick<DurableDisk, 'read' | 'adopt'>) {
@@ -35,7 +35,10 @@ export class CheckpointBlocks {
     this.#reader = new StateReader({ newFile: () => this.#newFile(), adopt: (id) => disk.adopt(id) })
   }
 
-  /** The bytes of the checkpoint. Throws `SQL_SNAPSHOT_INVALID`, or if its file of pages is not there. */
+  /**
+   * Adds the next chunk of the checkpoint. Throws if it is invalid (`SQL_SNAPSHOT_INVALID`) or its page file is
+   * missing.
+   */
   push(chunk: Uint8Array): void {
     this.#reader.push(chunk)
   }
@@ -102,7 +105,7 @@ export class CheckpointBlocks {
     }
   }
 
-  /** `pages`: how many there are. The last block may have fewer than it could. */
+  /** `pages`: the total page count. The last block may be partial. */
   #add(places: Uint8Array, pages: number): void {
     this.#reserve(this.#count + places.length / PLACE_BYTES)
     let at = this.#count * BLOCK_PAGES

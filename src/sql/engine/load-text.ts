@@ -1,5 +1,5 @@
 /**
- * Runs SQL text as a whole or not at all. A dump starts and commits a transaction of its own, which is
+ * Runs SQL text atomically. A dump starts and commits a transaction of its own, which is
  * accepted and has no effect inside the one around the whole text. Foreign keys can be switched on or off
  * where SQLite would allow it, before anything else; that setting ends with the text.
  */
@@ -21,12 +21,15 @@ const PART_BYTES = 8 * 1024 * 1024
 interface LoadTextInit {
   /** Returns the random numbers for a statement at this position in the text. */
   readonly seed: (segment: number) => Uint32Array
-  /** For the time it took. */
+  /** The clock for timing statements. */
   readonly elapsedMs: () => number
   /** Where changes are captured. */
   readonly changes?: ChangeKeeping | undefined
   readonly dialect: Dialect
-  /** Whether an error begins with its line. That is part of the result, so it depends on the feature level. */
+  /**
+   * Whether an error message begins with the line number. That is part of the result, so it depends on the feature
+   * level.
+   */
   readonly tellsLines: boolean
 }
 
@@ -75,7 +78,7 @@ class TextLoad {
   readonly #connection: Connection
   readonly #init: LoadTextInit
   #segments = 0
-  /** Whether the transaction around everything is open. */
+  /** Whether the outer transaction is open. */
   isBegun = false
   /** Whether the text is within a transaction of its own. */
   #isInside = false
@@ -144,7 +147,7 @@ class TextLoad {
 }
 
 /**
- * Splits the text into parts, because a string cannot be long enough. Throws a statement's error if it is not
+ * Splits the text into parts, because it may exceed the maximum string length. Throws `StatementError` if it is not
  * UTF-8.
  */
 export function* partsOf(text: BlockFile): Generator<string> {

@@ -13,7 +13,7 @@ import type { SqlErrorResult } from '../types.ts'
 const SESSION_BYTES_MAX = 256 * 1024 * 1024
 
 export interface DatabaseComponents {
-  /** Those of the current build of SQLite. */
+  /** The session factory for the current SQLite build. */
   readonly sessions: () => SessionFactory
   readonly openSessions: OpenSessions
   readonly analyses: AnalysisCache
@@ -21,7 +21,7 @@ export interface DatabaseComponents {
   readonly watch: () => ChangeWatch | undefined
   /** Milliseconds since the epoch, as seen by reads. */
   readonly now: () => number
-  /** For the time a statement took. */
+  /** The clock for timing statements. */
   readonly elapsedMs: () => number
 }
 
@@ -53,9 +53,9 @@ interface DatabaseOptions {
 }
 
 interface SessionUse {
-  /** Not in an instance that has served another database. */
+  /** Require a fresh SQLite instance, not one reused from another database. */
   readonly isNew?: boolean
-  /** What its next statements may do. @default 'all' */
+  /** What the session's next statements may do. @default 'all' */
   readonly access?: SessionAccess | undefined
   /** @default as configured */
   readonly foreignKeys?: boolean | undefined
@@ -123,7 +123,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     }
   }
 
-  /** Another thread has written the file. `reshaped`: the schema may have changed. */
+  /** Call this after another thread has written the file. `reshaped`: the schema may have changed. */
   moved(sticky: Sticky, reshaped: boolean): void {
     if (this.#session === undefined) this.#sticky = sticky
     else if (!reshaped) this.#session.connection.sticky = sticky
@@ -146,14 +146,14 @@ export class OpenDatabase<File extends DatabaseFile> {
     this.discardSession(this.sticky)
   }
 
-  /** Another database reuses its instance of SQLite. */
+  /** Closes the session, so that another database can reuse its SQLite instance. */
   releaseSession(): void {
     const session = this.#session
     this.dropSession()
     if (session !== undefined) this.components.sessions().release(session)
   }
 
-  /** Replaces the session, because its errors cannot be trusted. */
+  /** Drops the session without reading its state, which may be unreliable after an error. */
   discardSession(sticky: Sticky): void {
     this.components.openSessions.dropped(this)
     this.#session = undefined

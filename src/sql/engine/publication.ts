@@ -57,7 +57,7 @@ export class PublishedState {
     return [...this.#files].map(([name, { view }]) => ({ name, sizeBytes: view.size }))
   }
 
-  /** Returns true if something of the previous version is now unused. */
+  /** Returns true if some memory of the previous version can now be freed. */
   apply({ version, index, foreignKeys, isReset, pages, databases }: Publication): boolean {
     let freesMemory = isReset
     if (pages !== undefined) freesMemory = this.#pages.apply(pages) || isReset

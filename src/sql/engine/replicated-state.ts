@@ -13,25 +13,25 @@ import { digestSteps, type EngineState, writeCheckpoint, writeSnapshot } from '.
 import { StagedLoads } from './staged-loads.ts'
 import { StateReader } from './state-reader.ts'
 
-/** A state as bytes. Later calls do not change it. */
+/** A serialized point-in-time copy of the state, unaffected by later writes. */
 export interface EngineSnapshot {
   /** The next chunk, 64 KiB or less; undefined after the last. */
   next(): Uint8Array<ArrayBuffer> | undefined
   release(): void
 }
 
-/** A state that the next process can start from, if it gets these bytes. They only say where the pages are on disk. */
+/** A snapshot from which this node can restart. It holds the pages' locations on disk instead of their contents. */
 export interface EngineCheckpoint extends EngineSnapshot {
   /**
-   * Makes the next pages durable. Resolves with their number of bytes, and with undefined when all are. Call `next` after
-   * that.
+   * Flushes the next group of pages, and resolves with its size in bytes. Resolves with undefined once all pages are
+   * durable. Only then call `next`.
    */
   persist(): Promise<number | undefined>
-  /** Call this when the bytes are durable, too. */
+  /** Call this once the chunks from `next` are durable too. */
   saved(): void
 }
 
-/** The digest of a state. Later calls do not change it. */
+/** An incremental digest of the state at one point in time, unaffected by later writes. */
 export interface EngineDigest {
   /** Works for a millisecond or two. Returns the digest in hex once it is complete, and undefined before. */
   step(): string | undefined
@@ -45,7 +45,7 @@ export interface EngineRestore {
   push(chunk: Uint8Array): void
   /** Replaces the state; throws `SQL_SNAPSHOT_INVALID` if something is missing. */
   finish(): void
-  /** Gives the restore up. Call this after an error, too. */
+  /** Aborts the restore. Must also be called after an error. */
   abort(): void
 }
 
@@ -75,7 +75,7 @@ export class SqlState {
     return this.#failure
   }
 
-  /** Returns the error that {@link check} throws from now on. */
+  /** Marks the state as failed. Returns the error that {@link check} throws from now on. */
   fail(what: string, error: unknown): Error {
     const { damaged } = this.databases
     this.#failure = damaged === undefined ? engineFailed(what, error) : databaseDamaged(damaged, error)
@@ -162,7 +162,7 @@ export class SqlState {
     }
   }
 
-  /** Forgets everything, as if this were another process. Returns false if the engine has failed. */
+  /** Resets all state, as in a new process. Returns false if the engine has failed. */
   clear(): boolean {
     if (this.#failure !== undefined) return false
     this.databases.clear()

@@ -12,7 +12,7 @@ const OVERHEAD_BYTES = 16
 
 /**
  * A request that is too large for a log entry, as one sequence of bytes. It consists of parts, each an entry with some of the
- * statements, because encoding 20 MB in one go would block the main thread for 0.1 s. There is at least one statement.
+ * statements, because encoding 20 MB in one go would block the main thread for 0.1 s. Requires at least one statement.
  */
 export function* encodeSqlParts({ request, command }: SqlEntry): Generator<Uint8Array<ArrayBuffer>> {
   const writer = new ByteWriter()
@@ -20,7 +20,7 @@ export function* encodeSqlParts({ request, command }: SqlEntry): Generator<Uint8
   for (let from = 0; from < statements.length; ) {
     let to = from
     for (let bytes = 0; bytes < PART_BYTES && to < statements.length; to++) {
-      bytes += bytesOf(statements[to] as SqlStatement) // below the length
+      bytes += bytesOf(statements[to] as SqlStatement) // in bounds
     }
     const part = { statements: statements.slice(from, to), batch: from === 0 ? command.batch : undefined }
     writer.bytes(encodeSqlEntry({ request, command: { ...command, ...part } }))
@@ -70,7 +70,7 @@ export function decodeBranch(bytes: Uint8Array): Branch {
     const { from, replace } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Branch> // checked here
     if (typeof from === 'string' && typeof replace === 'boolean') return { from, replace }
   } catch {
-    // The same error as for any other text.
+    // Malformed JSON gets the same error as invalid fields.
   }
   throw new DebrosError('REQUEST_INVALID', 'this does not say which database to copy')
 }

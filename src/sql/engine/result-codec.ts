@@ -1,5 +1,5 @@
 /**
- * Results as bytes, for remembering the outcomes of requests. Equal results produce equal bytes, so the time
+ * Encodes results for request deduplication. Equal results produce equal bytes, so the time
  * that a statement took is left out. For values, texts and counts, see `bytes/values.ts`.
  *
  *    results   count of results, each of them
@@ -7,7 +7,7 @@
  *              empty   nothing
  *              write   two values: lastInsertId, rowsAffected
  *              rows    count of columns, their names, their types, count of rows, the values row by row
- *              batch   count of bytes, those
+ *              batch   count of bytes, then the bytes
  *              error   text
  *              error with details   text, count (extended code), text (reason), 1 byte (whether changes were kept)
  */
@@ -23,8 +23,8 @@ export class ResultEncoder {
   readonly #writer = new ByteWriter()
 
   /**
-   * May stop once the result exceeds `bytesMax` bytes. The returned bytes are then incomplete, but still too
-   * many. They are valid until the next call.
+   * May stop once the result exceeds `bytesMax` bytes. The returned bytes are then incomplete, but still exceed the
+   * limit. They are valid until the next call.
    */
   encode(results: readonly SqlResult[], bytesMax: number): Uint8Array {
     this.#writer.begin()

@@ -13,9 +13,9 @@ import type { HistoryState, RestoredHistory } from './snapshot-format.ts'
 export class ResultHistory {
   readonly outcomes: DedupTable
   readonly #encoder = new ResultEncoder()
-  /** Stands for results that are too large to keep. Only their length matters. */
+  /** A placeholder for results that are too large to store. Only its length matters. */
   readonly #tooLarge: Uint8Array
-  /** The largest results of one request. */
+  /** The maximum stored size of one request's results. */
   readonly bytesMax: number
 
   constructor(limits: OutcomeLimits = OUTCOME_LIMITS) {

@@ -46,7 +46,7 @@ interface SharedTransactionComponents {
   readonly elapsedMs: () => number
   /** Whether the file is within the `databaseBytesMax` of all commands. */
   readonly fits: () => boolean
-  /** Keeps what has changed in the file. */
+  /** Keeps the changes to the file. */
   readonly settle: () => void
   /** Restores the database. `isSessionSound`: whether the session was rolled back and can still be used. */
   readonly revert: (isSessionSound: boolean) => void
@@ -60,7 +60,7 @@ interface Running {
 
 export class SharedTransaction {
   readonly #components: SharedTransactionComponents
-  /** Whether only statements have failed, so that the session can still be used. */
+  /** Whether the session is still usable, which it is after ordinary statement errors. */
   #isSessionSound = true
 
   /** Starts the transaction. */
@@ -77,7 +77,7 @@ export class SharedTransaction {
     const guard = stepsMax > 0 ? session.guard : undefined
     guard?.begin({ kind: 'steps-estimate', steps: stepsMax, countsWork, valueBytesMax })
     const run = (): SqlResult[] | undefined => this.#run(command, { keeper, guard, recorder })
-    const results = this.#certain(() => (recorder === undefined ? run() : session.recording(recorder, run)))
+    const results = this.#tryShared(() => (recorder === undefined ? run() : session.recording(recorder, run)))
     if (guard?.isSpent !== true) return results
     this.#isSessionSound = false
     return undefined
@@ -116,7 +116,7 @@ export class SharedTransaction {
   /** Returns false if something went wrong. Everything has to be undone then. */
   commit(): boolean {
     const { fits, session, settle } = this.#components
-    const isDone = this.#certain(() => {
+    const isDone = this.#tryShared(() => {
       if (session.isLarge) return false
       session.connection.control('COMMIT')
       return !session.isLarge && fits()
@@ -137,13 +137,13 @@ export class SharedTransaction {
   }
 
   /** Returns undefined if the commands might not have had the same results one by one. */
-  #certain<T>(run: () => T): T | undefined {
+  #tryShared<T>(run: () => T): T | undefined {
     try {
       return explained(this.#components.session, run)
     } catch (error) {
-      const mayBeOfSharing =
+      const mayBeDueToSharing =
         error instanceof StatementError || error instanceof OutOfMemory || error instanceof StepsInDoubt
-      if (!mayBeOfSharing) throw error
+      if (!mayBeDueToSharing) throw error
       this.#isSessionSound = false
       return undefined
     }

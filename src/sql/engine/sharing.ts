@@ -11,18 +11,13 @@ import type { SqlCommand } from '../types.ts'
 import type { EngineItem } from './applier.ts'
 
 /**
- * The most statements that share a transaction, not counting the rest of the last command. More would hardly
+ * The maximum number of statements that share a transaction, not counting the rest of the last command. More would hardly
  * save anything.
  */
 const SHARING_MAX = 256
-/**
- * If a command fails, those before it are run twice. Sharing is worth that if this many succeed in between.
- */
-const WORTH_STATEMENTS = 32
-/**
- * After a failure, this many statements run alone. The number doubles with each further one, up to the second
- * value.
- */
+/** If a command fails, those before it run twice. Sharing pays off if this many statements succeed between failures. */
+const BREAK_EVEN_STATEMENTS = 32
+/** Backoff after a failure: the number of statements that run unshared. Doubles with each failure, up to the maximum. */
 const ALONE_MIN = 32
 const ALONE_MAX = 4096
 
@@ -57,8 +52,8 @@ export class Sharing {
     const taken: SharingItem[] = []
     let statements = 0
     for (let at = from; at < items.length && statements < SHARING_MAX; at++) {
-      const item = items[at] as EngineItem // below the length
-      if (!this.#canShare(item) || !isOfOneConnection(taken, item)) break
+      const item = items[at] as EngineItem // in bounds
+      if (!this.#canShare(item) || !usesSameConnection(taken, item)) break
       taken.push(item)
       statements += item.command.statements.length
     }
@@ -75,7 +70,7 @@ export class Sharing {
 
   /** `before`: the items that succeeded before the failure. */
   failed(before: readonly SharingItem[]): void {
-    const isWorthIt = this.#sinceFailure + statementsIn(before) >= WORTH_STATEMENTS
+    const isWorthIt = this.#sinceFailure + statementsIn(before) >= BREAK_EVEN_STATEMENTS
     this.#penalty = isWorthIt ? 0 : Math.min(Math.max(ALONE_MIN, 2 * this.#penalty), ALONE_MAX)
     this.#aloneLeft = this.#penalty
     this.#sinceFailure = 0
@@ -97,7 +92,7 @@ export class Sharing {
   }
 }
 
-function isOfOneConnection([first]: readonly SharingItem[], { command }: SharingItem): boolean {
+function usesSameConnection([first]: readonly SharingItem[], { command }: SharingItem): boolean {
   if (first === undefined) return true
   return (
     first.command.namespace === command.namespace && foreignKeysOf(first.command) === foreignKeysOf(command)
@@ -129,7 +124,7 @@ export function areDrawsAlike(binary: SqliteBinary, sessions: SessionFactory): b
   return alike
 }
 
-/** Compares the numbers with those generated without a write. */
+/** Checks that a write generates the same random bytes as a read with the same seed. */
 function isSame(session: SqliteSession, bytes: number): boolean {
   const { connection } = session
   const draw = `SELECT hex(randomblob(${bytes})) FROM (VALUES (1), (2))`

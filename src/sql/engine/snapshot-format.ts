@@ -1,5 +1,5 @@
 /**
- * All databases, and the remembered requests, as one stream of bytes. Integers are big-endian.
+ * All databases, and the request deduplication table, as one stream of bytes. Integers are big-endian.
  *
  *   8  magic "DBSQ" and the format as four digits
  *   4  number of databases
@@ -11,8 +11,8 @@
  *     8  total_changes()       /
  *     8  size of the file
  *     …  the file, its free pages filled with zeros
- *   8  index through which requests were forgotten
- *   4  number of remembered requests
+ *   8  index through which requests were evicted
+ *   4  number of recorded requests
  *   per request, oldest first:
  *     4  length of the outcome
  *     …  the outcome, see `encodeRecordedOutcome`
@@ -26,7 +26,7 @@
  *             8  number of bytes
  *             …  the bytes received so far
  *     …  or 2 captured changes, see changes-codec.ts
- *     …  or 3 the latest changes of rows in followed namespaces, see changes-codec.ts
+ *     …  or 3 the latest row changes of namespaces with subscribers, see changes-codec.ts
  *   1  0, after the last section
  *   4  CRC-32 of everything before
  *
@@ -114,7 +114,7 @@ export interface RestoredState<File = BlockFile> {
 }
 
 /**
- * Chunks of up to {@link CHUNK_BYTES}. Each file begins and ends with a chunk, so that blocks of it are found again
+ * Chunks of up to {@link CHUNK_BYTES}. Each file begins and ends at a chunk boundary, so that its blocks can be matched
  * wherever they are in the snapshot.
  */
 export function* writeSnapshot(state: EngineState): Generator<Uint8Array<ArrayBuffer>> {
@@ -126,7 +126,7 @@ export function* writeSnapshot(state: EngineState): Generator<Uint8Array<ArrayBu
   yield* packer.end()
 }
 
-/** `storeId`: the name of the file with the pages, which are durable by now. */
+/** `storeId` identifies the page file, which must already be durable. */
 export function* writeCheckpoint(
   state: EngineState,
   storeId: Uint8Array,
@@ -280,11 +280,11 @@ function bytesOf(view: DataView<ArrayBuffer>): Uint8Array<ArrayBuffer> {
 
 const DIGEST_MAGIC = 'DBSD0001'
 
-/** Writes wait for a step, which takes about a millisecond if its pages are on disk. */
+/** Bytes hashed per step. A step blocks writes, and takes about a millisecond if its pages are on disk. */
 const STEP_BYTES = 256 * 1024
-/** The fixed cost of a part in memory, as the number of bytes of a file that are hashed in the same time. */
+/** The fixed cost of hashing an in-memory part, in equivalent file bytes. */
 const PART_BYTES = 1024
-/** The same for each of its bytes, because outcomes are first copied together. */
+/** The cost per byte of an in-memory part, in the same unit. Higher because outcomes are first concatenated. */
 const GATHERED_BYTES = 4
 
 /**
@@ -293,7 +293,7 @@ const GATHERED_BYTES = 4
  *
  *    8  magic "DBSD" and the format as four digits
  *    …  like a snapshot, from its number of databases up to its checksum, but instead of a file's bytes
- *         32  SHA-256 of each block of 32 KiB, free pages as zeros, the last block filled up with zeros
+ *         32  SHA-256 of each block of 32 KiB, free pages as zeros, the last block padded with zeros
  *
  * Equal snapshots have equal digests and, except for collisions, the other way round.
  */

@@ -1,10 +1,10 @@
 /**
- * Loads in progress. A file that is too large for a log entry comes in pieces, which are kept here until the
- * last one arrives. All of this is replicated state: replicas accept, refuse and forget the same pieces at
- * the same log index. If the file went around the log, with only its checksum in it, a restart could not replay the
+ * Imports in progress. A file that is too large for a log entry comes in pieces, which are kept here until the
+ * last one arrives. All of this is replicated state: replicas accept, reject and expire the same pieces at
+ * the same log index. If the file bypassed the log, with only its checksum in it, a restart could not replay the
  * entry; as a snapshot, it would undo acknowledged writes of others.
  *
- * A piece contains its position, so it does no harm if it comes twice. An abandoned load is forgotten after a
+ * Each piece carries its offset, so duplicates are harmless. An abandoned import expires after a
  * while, according to the leaders' clocks.
  */
 import { FIRST_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
@@ -59,7 +59,7 @@ export class StagedLoads {
     this.#bytesMax = bytesMax
   }
 
-  /** Returns undefined if the piece is stored, now or from before; otherwise the reason why not. */
+  /** Returns why the piece was rejected, or undefined if it was stored or is a duplicate. */
   add({ loadId, offset, data, timeMs, featureLevel = FIRST_LEVEL }: LoadPiece): string | undefined {
     let load = this.#loads.get(loadId)
     if (load === undefined) {
@@ -108,7 +108,7 @@ export class StagedLoads {
     }
   }
 
-  /** Its node may have stopped. */
+  /** Evicts the longest-idle import if it has stalled, since the node that sent it may have stopped. */
   #makeRoom(timeMs: number): void {
     const [oldest] = [...this.#loads].sort(([, a], [, b]) => a.timeMs - b.timeMs)
     if (oldest === undefined) return

@@ -28,7 +28,7 @@ import {
 } from './snapshot-format.ts'
 import { LOAD_ID_BYTES, type RestoredLoad } from './staged-loads.ts'
 
-/** Far above all limits. Prevents a damaged length from causing a huge allocation. */
+/** Far above all limits. Prevents a corrupt length from causing a huge allocation. */
 const OUTCOME_BYTES_MAX = 64 * 1024 * 1024
 
 const SQLITE_MAGIC = new TextEncoder().encode('SQLite format 3\0')
@@ -48,7 +48,7 @@ interface StateReaderInit<File extends StateFile> {
 export class StateReader<File extends StateFile> {
   readonly #newFile: () => File
   readonly #adopt: StateReaderInit<File>['adopt']
-  /** The pages are in the store already. */
+  /** A checkpoint's pages are already in the store. */
   #isCheckpoint = false
   readonly #steps = this.#read()
   readonly #databases = new Map<string, RestoredDatabase<File>>()
@@ -169,14 +169,14 @@ export class StateReader<File extends StateFile> {
     while (this.#outcomes.size < count) {
       this.#use(this.#addCompleteOutcomes(yield, count))
       if (this.#outcomes.size === count) return
-      // The next one ends in a later chunk.
+      // The next outcome spans a chunk boundary.
       const length = viewOf(yield* this.#take(OUTCOME_LENGTH_BYTES)).getUint32(0)
       if (length > OUTCOME_BYTES_MAX) throw snapshotInvalid('a remembered request is too long')
       this.#addOutcome(yield* this.#take(length))
     }
   }
 
-  /** Returns the bytes that they took. There may be 100,000, so a step for each would delay the start. */
+  /** Returns the bytes consumed. There may be 100,000 outcomes, so one generator step each would slow startup. */
   #addCompleteOutcomes(bytes: Uint8Array, count: number): Uint8Array {
     const view = viewOf(bytes)
     let at = 0
@@ -234,7 +234,7 @@ export class StateReader<File extends StateFile> {
     return this.#use((yield).subarray(0, lengthMax))
   }
 
-  /** Call this with the beginning of the given bytes. The rest is given again. */
+  /** Consumes a prefix of the current chunk. The next `yield` receives the rest. */
   #use(bytes: Uint8Array): Uint8Array {
     this.#consumed = bytes.length
     this.#checksum = crc32(bytes, this.#checksum)
@@ -242,7 +242,9 @@ export class StateReader<File extends StateFile> {
   }
 }
 
-/** The checksum was right, so this would not be a snapshot of databases. */
+/**
+ * The checksum has matched, so a failure here means that the snapshot was written with something other than a database.
+ */
 function checkFile(name: string, file: StateFile): void {
   if (file.size === 0) return
   const start = new Uint8Array(18)

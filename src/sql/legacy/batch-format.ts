@@ -38,7 +38,7 @@ export function encodeLegacyOutcome({ state, results, openAt }: AppliedBatch): U
   return writer.take()
 }
 
-/** The SQL service may have added to `last` which limit was exceeded. */
+/** `last`: the final error result, to which the SQL service may have appended the name of the exceeded limit. */
 export function decodeLegacyOutcome(bytes: Uint8Array, last: SqlResult | undefined): AppliedBatch {
   const reader = new ByteReader(bytes)
   const isOpen = reader.byte() === 1

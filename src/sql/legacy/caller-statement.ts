@@ -17,7 +17,7 @@ interface CallerStatement {
   /** All names in it, in lower case. Every table that it uses is among them. */
   readonly names: ReadonlySet<string>
   readonly write: Write | undefined
-  /** The rules must come first, see `leakproof.ts`. */
+  /** A condition can raise an error, so the rules must be evaluated first, see `leakproof.ts`. */
   readonly isFallible: boolean
 }
 
@@ -25,9 +25,9 @@ export interface Write {
   readonly verb: 'insert' | 'update' | 'delete'
   /** The table as the statement names it. */
   readonly table: string
-  /** That name in `words`. */
+  /** The position of the table name in `words`. */
   readonly at: number
-  /** It may change or remove existing rows in place of adding one. */
+  /** Whether an insert may update or replace existing rows. */
   readonly mayOverwrite: boolean
   /** It has a RETURNING clause. */
   readonly returns: boolean
@@ -36,8 +36,8 @@ export interface Write {
 /** The filters between the caller and the tables. */
 export interface Barriers {
   /**
-   * Definitions for a WITH clause. Under the names of these tables, they have the rows that the caller may read, and are
-   * computed before anything else of the statement.
+   * CTEs that shadow these tables with the rows that the caller may read. They are evaluated before the rest of the
+   * statement.
    */
   first(names: ReadonlySet<string>): readonly string[]
   /** Conditions for the rows that the caller may change. `row`: the quoted name of the table in the statement. */
@@ -45,9 +45,9 @@ export interface Barriers {
 }
 
 export interface Changeable {
-  /** Decides about one row. */
+  /** Tests whether one row may be changed. */
   readonly condition: string
-  /** Finds all of them. */
+  /** Selects all rows that may be changed. */
   readonly search: string
 }
 
@@ -97,7 +97,7 @@ function writeOf(sql: string, words: readonly SqlWord[]): Write | undefined {
     throw new CallerRefusal('cannot tell which table this statement writes')
   }
   return {
-    verb: verb === 'replace' ? 'insert' : (verb as Write['verb']), // one of the others
+    verb: verb === 'replace' ? 'insert' : (verb as Write['verb']), // the remaining verbs of WRITES
     table: nameOf(sql, target),
     at,
     mayOverwrite: verb === 'replace' || conflict === 'replace' || hasUpsert(words),
@@ -108,7 +108,7 @@ function writeOf(sql: string, words: readonly SqlWord[]): Write | undefined {
 /** The position of the first keyword after `WITH a AS (…), b AS (…)`. */
 function verbAt(words: readonly SqlWord[]): number {
   if (words[0]?.word !== 'with') return 0
-  // A table of the clause can have such a name, too, but is not behind a parenthesis.
+  // A CTE can be named like a verb, but its name never follows a closing parenthesis.
   return outermost(
     words,
     1,
@@ -116,7 +116,7 @@ function verbAt(words: readonly SqlWord[]): number {
   )
 }
 
-/** Matches ON CONFLICT … DO UPDATE, and maybe more. */
+/** Matches ON CONFLICT … DO UPDATE, with false positives. */
 function hasUpsert(words: readonly SqlWord[]): boolean {
   return words.some(({ word }, i) => word === 'do' && words[i + 1]?.word === 'update')
 }
@@ -126,7 +126,7 @@ function nameOf(sql: string, { kind, start, end }: SqlWord): string {
   return kind === 'word' ? text : unquote(text)
 }
 
-/** The statement as SQLite gets it. */
+/** The rewritten statement that is passed to SQLite. */
 export function limited(statement: CallerStatement, barriers: Barriers): string {
   const { sql, words, names, write, isFallible } = statement
   let text = sql
@@ -155,7 +155,7 @@ function ownTables(words: readonly SqlWord[]): Set<string> {
   return names
 }
 
-/** Adds tables to the statement's WITH clause. `words`: those of the text, at least at its beginning. */
+/** Adds tables to the statement's WITH clause. `words`: the tokens of `sql`, of which only the first few must match. */
 export function withTables(sql: string, words: readonly SqlWord[], tables: readonly string[]): string {
   if (tables.length === 0) return sql
   const list = tables.join(', ')
@@ -172,7 +172,7 @@ function changing({ sql, words, isFallible }: CallerStatement, write: Write, bar
   const alias = words[write.at + 1]?.word === 'as' ? words[write.at + 2] : undefined
   const row = quoteIdentifier(alias === undefined ? write.table : nameOf(sql, alias))
   const { condition, search } = barriers.changeable(write, row)
-  // Up to a word, because an open comment could follow it.
+  // Cut at the end of a token, because an unterminated comment could follow.
   const next = Math.min(
     outermost(words, write.at, (word) => word === 'returning'),
     lengthOf(words),
@@ -183,7 +183,7 @@ function changing({ sql, words, isFallible }: CallerStatement, write: Write, bar
   const after = sql.slice(end)
   if (where === undefined) return `${before} WHERE ${condition} ${after}`
   const given = `(${sql.slice(where.end, end)}\n)`
-  // Unlike AND, CASE has an order.
+  // Unlike AND, CASE guarantees the evaluation order.
   if (isFallible) return `${before} WHERE ${search} AND CASE WHEN ${condition} THEN ${given} END ${after}`
   return `${before} WHERE ${given} AND ${condition} ${after}`
 }
@@ -204,7 +204,7 @@ function outermost(
   return words.length
 }
 
-/** Without the semicolon. */
+/** The token count, excluding a trailing semicolon. */
 function lengthOf(words: readonly SqlWord[]): number {
   return words.at(-1)?.symbol === ';' ? words.length - 1 : words.length
 }

@@ -1,11 +1,11 @@
 /**
- * Records changed rows for entries of the rules before 4, whose build of SQLite has no preupdate hook. Their history is
- * replicated, so it must stay what it was, with what triggers miss and the instructions they take. `ChangeHook` does this
- * for all later entries.
+ * Records changed rows for entries before feature level 4, whose build of SQLite has no preupdate hook. Their history
+ * is replicated, so this behaviour must not change, including the rows it misses and its instruction counts.
+ * `ChangeHook` does this for all later entries.
  *
- * There is one AFTER trigger for each kind of change of each table, in the connection's temporary schema, which passes the
- * row to a function. Temporary triggers run before all others, so nothing that those do to the statement can hide a change
- * that stays. A SELECT in a trigger does not affect last_insert_rowid(), changes() or total_changes().
+ * There is one AFTER trigger for each kind of change of each table, in the connection's temporary schema, which passes
+ * the row to a function. Temporary triggers run before all others, so other triggers cannot hide a change that
+ * persists. A SELECT in a trigger does not affect last_insert_rowid(), changes() or total_changes().
  *
  * Triggers do not see rows that REPLACE removes to make room for another one. Those are looked up first, if there can be any
  * (trigger-inputs.ts). What remains unseen: rows replaced because of a unique index that is partial or on an expression, or
@@ -38,11 +38,11 @@ const TRIGGER_KINDS = ['insert', 'update', 'delete', 'before_insert', 'before_up
 /** SQLite allows at least this many arguments for a function. Four of them are not values. */
 const VALUES_MAX = 96
 
-/** For candidates of rows that a statement leaves out (IGNORE). They are kept until it ends. */
+/** Bounds the candidates of rows that a statement skips (IGNORE), which are kept until the statement ends. */
 const REPLACED_SIZE_MAX = 4 * CHANGE_MESSAGE_BYTES_MAX
 
 /**
- * The most values that are passed on to find replaced rows. With more, the triggers of a table would take
+ * The maximum number of values that are passed on to find replaced rows. With more, the triggers of a table would take
  * more memory and time than everything else. A table with 100 unique columns is within the limit.
  */
 const SEARCH_VALUES_MAX = 10_000
@@ -54,7 +54,7 @@ const SCHEMA_IS_STRICT = "SELECT 1 FROM main.sqlite_schema WHERE sql LIKE '%stri
 
 const OPERATIONS = ['INSERT', 'UPDATE', 'DELETE'] as const
 type Operation = (typeof OPERATIONS)[number]
-/** The kinds under which they are recorded. */
+/** The event kind recorded for each operation. */
 const EVENTS = [EVENT.insert, EVENT.update, EVENT.delete, EVENT.copied] as const
 
 const POINTER_BYTES = 4
@@ -80,7 +80,7 @@ const KINDS = {
   /** A row is about to be inserted or updated. */
   insertComing: 11,
   updateComing: 12,
-  /** Rows that it may replace: the one with its rowid, or those with the same value in a unique index. */
+  /** Rows that the new row may replace: the one with its rowid, or those with the same value in a unique index. */
   inTheWay: 13,
   inTheWayByRowId: 14,
 } as const
@@ -93,14 +93,14 @@ export class ChangeTriggers implements ChangeSource {
   /** The tables, by the number that their triggers pass. */
   readonly #tables = new Map<number, TriggerTable>()
   #lastNumber = 0
-  /** The same tables, by their description. */
+  /** The index names of each table, to detect index changes. */
   #indexes: ReadonlyMap<string, string> = new Map()
   #rowIdsOnly = false
   /** Values of a row that is too wide for one call. */
   #pending: Uint8Array[] = []
-  /** The same as JSON, if rows may be replaced. */
+  /** The pending values as JSON, if rows may be replaced. */
   #pendingTexts: string[] = []
-  /** Length of its texts and blobs. */
+  /** The total size of the current row's strings and blobs. */
   #rowBytes = 0
   #failure: Error | undefined
 
@@ -127,8 +127,8 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /**
-   * Whether the error reported for a row with several errors may depend on earlier statements, because these may
-   * replace rows. Any trigger that runs before an insert makes SQLite check strict types first.
+   * Whether the error reported for a row with several errors may depend on earlier statements, which may have installed
+   * triggers in order to replace rows. Any trigger that runs before an insert makes SQLite check strict types first.
    */
   get misreports(): boolean {
     return this.#isStrict && this.#looksForReplaced && !this.#schemaReplaces
@@ -149,7 +149,7 @@ export class ChangeTriggers implements ChangeSource {
     this.#rowBytes = 0
   }
 
-  /** Watches the tables that exist for a new connection. */
+  /** Starts watching the existing tables on a new connection. */
   install(connection: Connection, watch: ChangeWatch): void {
     connection.define(CHANGE_FUNCTION, this.#callback)
     this.#tables.clear()
@@ -214,7 +214,7 @@ export class ChangeTriggers implements ChangeSource {
     }
   }
 
-  /** Removes the triggers before a table is altered, so that they do not affect that. */
+  /** Removes the triggers before a table is altered, so that they do not interfere. */
   beforeSchema(connection: Connection, verb: string): void {
     if (verb !== 'alter') return
     const { sticky } = connection
@@ -294,13 +294,13 @@ export class ChangeTriggers implements ChangeSource {
   #guard(context: number, count: number, values: number): void {
     if (this.recorder === undefined) return
     try {
-      this.#tell(this.recorder, context, count, values)
+      this.#onCall(this.recorder, context, count, values)
     } catch (error) {
       this.#failure ??= toError(error)
     }
   }
 
-  #tell(recorder: ChangeRecorder, context: number, count: number, values: number): void {
+  #onCall(recorder: ChangeRecorder, context: number, count: number, values: number): void {
     if (recorder.isOverflown) return
     const { api, memory } = this.#instance
     const number = api._sqlite3_value_double(memory.getUint32(values))
@@ -312,7 +312,7 @@ export class ChangeTriggers implements ChangeSource {
     }
     const operation = EVENTS[kind]
     if (this.mayReplace || operation === undefined || this.#pending.length > 0) {
-      this.#tellAll(recorder, { number, kind, count, values })
+      this.#onCallSlowPath(recorder, { number, kind, count, values })
       if (kind !== KINDS.more) this.#rowBytes = 0
       return
     }
@@ -322,7 +322,7 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /** Handles statements that may have replaced rows, and rows that are too wide for one call. */
-  #tellAll(recorder: ChangeRecorder, { number, kind, count, values }: Call): void {
+  #onCallSlowPath(recorder: ChangeRecorder, { number, kind, count, values }: Call): void {
     const from = recorder.position
     if (kind === KINDS.more) {
       if (!this.#copy(recorder, values, FIRST_VALUE, count)) return
@@ -372,7 +372,7 @@ export class ChangeTriggers implements ChangeSource {
     const { memory } = this.#instance
     for (let i = from; i < to; i++) {
       this.#rowBytes += copyValue(recorder, this.#instance, memory.getUint32(values + i * POINTER_BYTES))
-      // As JSON, it is at least as long, and may be longer than a string can be.
+      // The row's JSON would be at least as long, and could exceed the maximum string length.
       if (this.#rowBytes <= CHANGE_MESSAGE_BYTES_MAX) continue
       recorder.overflow()
       return false

@@ -61,13 +61,13 @@ export class ColumnOrigins {
 interface ShadowTable {
   readonly columns: string[]
   readonly key: string[]
-  /** By index. */
+  /** The columns of each unique index, by index name. */
   readonly unique: Map<string, string[]>
 }
 
 /**
- * Uses PRAGMAs, and not their tables (`pragma_table_xinfo`), because a client can create a table with that
- * name. This must not fail only on replicas that have a caller waiting for the columns.
+ * Uses PRAGMAs, and not their table-valued functions (`pragma_table_xinfo`), because a client can create a table with that
+ * name. A failure would affect only replicas where a caller is waiting, and make them diverge.
  */
 function shadowOf(connection: Connection, table: string): ShadowTable {
   const shadow: ShadowTable = { columns: [], key: [], unique: new Map() }

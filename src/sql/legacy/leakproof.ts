@@ -51,19 +51,19 @@ const FALLIBLE = new Set(['match', 'regexp', 'escape', 'over', 'raise'])
 const PATTERNS = new Set(['like', 'glob'])
 /** A character takes at most four bytes. */
 export const PATTERN_LENGTH_MAX = SQL_PATTERN_BYTES_MAX / 4
-/** In longer statements, texts could be so long that they matter. */
+/** Longer statements count as fallible, because their strings could reach SQLite's limits. */
 const WORDS_MAX = 5_000
 const QUERIES = new Set(['select', 'values', 'with'])
-/** Clauses of the outermost query that only see rows that were found. */
+/** Clauses of the outermost query that only see rows that passed the filters. */
 const LATE = new Set(['select', 'group', 'order', 'limit', 'returning'])
 
 /**
- * Whether a condition can fail. `isView`: a query can add conditions to any part of a view. If a statement changes rows,
- * what it sets does not count, because it only changes those that were found.
+ * Whether a condition can fail. `isView`: a query can add conditions to any part of a view. SET expressions do not
+ * count, because they are only evaluated for matching rows.
  */
 export function hasFallibleCondition(words: readonly SqlWord[], { isView = false } = {}): boolean {
   if (words.length > WORDS_MAX) return true
-  /** By parentheses, from the outermost: whether SQLite may compute what is there for hidden rows. */
+  /** For each nesting level, outermost first: whether SQLite may evaluate its expressions on hidden rows. */
   const early: boolean[] = [isView]
   let returnsFallible = false
   const conditions = new Set<string>()
@@ -82,20 +82,20 @@ export function hasFallibleCondition(words: readonly SqlWord[], { isView = false
     if (word.symbol === '(') early.push(isEarly || QUERIES.has(next.word))
     if (word.symbol === ')') early.pop()
   }
-  // A condition can name what is returned: SELECT a || b AS c FROM t WHERE c = 'x'.
+  // A condition can refer to a result alias: SELECT a || b AS c FROM t WHERE c = 'x'.
   conditions.delete('')
   return returnsFallible && [...aliases].some((name) => conditions.has(name))
 }
 
-/** Whether a name stands at the end of an expression that is returned. */
+/** Whether the name between these two tokens is the alias of a result column. */
 function isAlias(before: SqlWord = NOTHING, next: SqlWord): boolean {
   const isAlone = before.symbol === ',' || before.symbol === '.' || before.word === 'select'
   return !isAlone && (next.symbol === ',' || next.word === 'from')
 }
 
-/** Whether hidden rows count from this word of the outermost query on. */
+/** Whether the outermost query may see hidden rows from this token on. */
 function isEarlyFrom({ word }: SqlWord, next: SqlWord, before: boolean): boolean {
-  // SQLite turns conditions for groups into conditions for rows where it can.
+  // SQLite pushes HAVING conditions down into WHERE where it can.
   if (word === 'from' || word === 'where' || word === 'having') return true
   // Conflict clauses only act on rows that the caller may read.
   return before && !LATE.has(word) && !(word === 'on' && next.word === 'conflict')

@@ -2,15 +2,15 @@
  * Row-level security of feature level 4. This code only exists to replay such entries as they were first applied. It has
  * known holes, and nothing in it may change, not even a message.
  *
- * A temporary view stands before every table that a statement names, because SQLite looks for temporary names first. It
+ * A temporary view shadows every table that a statement names, because SQLite looks for temporary names first. It
  * has the rows that the caller may read, and lookups by key stay on their index. A table without such a rule has a view
- * that cannot be read, and the database's own views have temporary twins, whose names lead to these views.
+ * that cannot be read, and the database's own views have temporary copies that read from the shadowing views.
  *
  * Statements that write go to the table itself. Temporary triggers check each row that they add, change or delete. What
  * the database's own triggers and foreign keys do is not checked: they belong to the owner of the database.
  *
  * A condition of the caller that can fail must not be computed for hidden rows (`leakproof.ts`). A statement with such a
- * condition gets the rows from a WITH clause, which finds them first.
+ * condition gets the rows from a WITH clause, which is evaluated first.
  */
 import { namesIn, quoteIdentifier, type RowCaller, wordsOf } from '../portable/index.ts'
 import type { CallerFunctions } from '../row-security/caller-functions.ts'
@@ -61,13 +61,13 @@ interface Examined {
 export class Level4Access implements RowPolicy, Barriers {
   readonly #init: RowAccessInit
   readonly #covered = new Map<string, Covered[]>()
-  /** The ways of writing, and the tables, for which rows are checked. */
+  /** The pairs of write action and table whose guard triggers exist. */
   readonly #guarded = new Set<string>()
   readonly #examined = new Recent<Examined>(TEXTS)
   #current: Examined | undefined
   write: Write | undefined
 
-  /** The connection is new, and only used through this. */
+  /** The connection must be new, and used only through this object. */
   constructor(init: RowAccessInit) {
     this.#init = init
     const { connection, authorizer, functions } = init
@@ -88,8 +88,8 @@ export class Level4Access implements RowPolicy, Barriers {
   }
 
   /**
-   * Call this before a request. Everything that its statements need is created now, because later, that would use up
-   * random numbers of theirs.
+   * Call this before a request. Creates all views and triggers up front, because doing so later would consume the
+   * statements' random numbers.
    */
   begin(caller: RowCaller, statements: readonly SqlStatement[], analyses: Texts): void {
     this.#init.functions.current = caller
@@ -99,7 +99,7 @@ export class Level4Access implements RowPolicy, Barriers {
 
   #analyses: Texts | undefined
 
-  /** The text as callers may use it. Call this before its statements run. */
+  /** The SQL rewritten for restricted callers. Call this before its statements run. */
   get(sql: string): SqlText {
     const known = this.#examined.get(sql)
     this.#current = known ?? this.#examine(sql)
@@ -159,7 +159,7 @@ export class Level4Access implements RowPolicy, Barriers {
     return { name, table, first: table?.first }
   }
 
-  /** Creates a twin whose names lead to the views of tables. */
+  /** Creates a temporary copy of a view, in which table names resolve to the shadowing views. */
   #coverView({ name, sql: given }: SchemaObject): Covered {
     const sql = withoutSchema(given)
     const names = namesIn(sql)
@@ -222,7 +222,7 @@ export class Level4Access implements RowPolicy, Barriers {
   }
 }
 
-/** Removes `main.` in front of names, which would lead past the views. */
+/** Removes `main.` in front of names, which would bypass the views. */
 function withoutSchema(sql: string): string {
   const words = wordsOf(sql)
   let text = ''
@@ -246,7 +246,7 @@ interface SchemaObject {
 /** The schema and rules needed to restrict callers. It outlives the connections that use it. */
 export class RowPlan extends RuleSet {
   /**
-   * Tables and views by their names in lower case. Several can have the same, because SQLite only ignores the case of
+   * Tables and views by their names in lower case. Several can share a key, because SQLite only ignores the case of
    * ASCII letters.
    */
   readonly #objects = new Map<string, SchemaObject[]>()
@@ -277,7 +277,7 @@ export class RowPlan extends RuleSet {
     return this.#objects.get(name) ?? []
   }
 
-  /** Undefined for tables that are closed. */
+  /** Undefined for tables that restricted callers cannot access. */
   table(connection: Connection, object: SchemaObject): RuledTable | undefined {
     if (!this.#tables.has(object)) this.#tables.set(object, this.#open(connection, object))
     return this.#tables.get(object)

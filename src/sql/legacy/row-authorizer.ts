@@ -19,7 +19,7 @@ const VERBS: ReadonlyMap<number, Write['verb']> = new Map([
 ])
 
 const NO_MORE = 'callers whom rules limit can only read and write rows'
-/** Tables that take their rows from their arguments. */
+/** Table-valued functions whose rows come only from their arguments. */
 const VALUE_TABLES = new Set(['json_each', 'json_tree'])
 const REFUSED_FUNCTIONS = new Set(['fts3_tokenizer', 'load_extension', 'sqlite_offset'])
 
@@ -29,13 +29,13 @@ export interface RowPolicy {
   readonly write: Write | undefined
   /** The triggers of the database, which belong to its owner, and may do everything. */
   readonly triggers: ReadonlySet<string>
-  /** Tables that SQLite reads and writes by itself: those of virtual tables, and those that foreign keys connect. */
+  /** Tables that SQLite accesses implicitly: shadow tables, and tables linked by foreign keys. */
   readonly inner: ReadonlySet<string>
-  /** Whether the current statement may name a table to read it, or does not name it at all. */
+  /** True if the table is readable, or if the current statement does not name it. */
   isOpen(table: string): boolean
   /** Why a table cannot be read. */
   whyClosed(table: string): string
-  /** Why a caller may not write to a table. Undefined: it may, as far as the rules allow each row. */
+  /** Why a caller may not write to a table. Undefined if it may, subject to the per-row rules. */
   whyNot(verb: Write['verb'], table: string): string | undefined
 }
 
@@ -53,10 +53,10 @@ export class RowAuthorizer implements StatementJudge {
   readonly #judge: number
   reason = ''
   readonly verdict = 'denied'
-  /** Whether a statement of ours is running. */
+  /** Whether an internal statement is running. */
   isTrusting = false
   policy: RowPolicy | undefined
-  /** By their names. */
+  /** Function pointers by SQL function name. */
   #functions: Readonly<Record<string, number>> | undefined
 
   constructor(instance: SqliteInstance) {
@@ -79,7 +79,7 @@ export class RowAuthorizer implements StatementJudge {
     this.#instance.api._sqlite3_set_authorizer(handle, this.#judge, 0)
   }
 
-  /** Those that the triggers of `RuledTable` use. */
+  /** Registers the SQL functions that the triggers of `RuledTable` use. */
   defineFunctions(connection: Connection): void {
     const { api } = this.#instance
     const flag = (is: (write: Write) => boolean): number =>
@@ -91,7 +91,7 @@ export class RowAuthorizer implements StatementJudge {
     this.#functions ??= {
       [RETURNS]: flag(({ returns }) => returns),
       [OVERWRITES]: flag(({ mayOverwrite }) => mayOverwrite),
-      [CLOSED]: flag(() => false), // which is never called, because the authorizer refuses it
+      [CLOSED]: flag(() => false), // never called: the authorizer denies it
       [IS_DIRECT]: api.addFunction(api._debros_is_direct as WasmCallback, 'viii'),
     }
     for (const [name, call] of Object.entries(this.#functions))
@@ -116,7 +116,7 @@ export class RowAuthorizer implements StatementJudge {
           ? `the function ${b}() is not allowed for callers whom rules limit`
           : undefined
       case AUTH_ACTION.pragma:
-        // FTS5 asks for it. Callers cannot send a PRAGMA.
+        // FTS5 reads `data_version` internally. Callers cannot send a PRAGMA.
         return request.a === 'data_version' ? undefined : NO_MORE
       case AUTH_ACTION.read:
         return this.#refusalOfRead(request)
@@ -137,9 +137,9 @@ export class RowAuthorizer implements StatementJudge {
     }
     const { policy } = this
     if (policy === undefined) return 'no rule allows this'
-    // Without a schema, it is a view or a table of a WITH clause, of which no column is read.
+    // An empty schema name means a view or CTE from which no column is read.
     if (database === '' || VALUE_TABLES.has(table) || isOwn(by) || policy.triggers.has(by)) return undefined
-    // SQLite asks once more about tables of which no column is needed, and does not say which view or rule names them.
+    // For a table whose columns are unused, SQLite makes an extra authorizer call that omits the view or rule.
     if (column === '' && policy.isOpen(table)) return undefined
     if (by !== '') return `${by} reads main.${table}, which is closed to callers whom rules limit`
     const isKnown = policy.write?.table.toLowerCase() === table || policy.inner.has(table)

@@ -1,7 +1,7 @@
 /**
  * The text of a rule: one SQL expression about a row. It sees all rows of other tables, not only those that the caller
- * may read. But for such a caller, a temporary view stands before each table. So the names of tables in a rule get
- * `main.` in front of them, which leads past the views.
+ * may read. But for such a caller, a temporary view shadows each table. So the names of tables in a rule are prefixed
+ * with `main.`, which bypasses the views.
  */
 import { primaryKeyOf, rowIdAlias } from '../changes/watched-schema.ts'
 import { StatementError } from '../errors.ts'
@@ -29,13 +29,13 @@ export type RuleCondition = { readonly sql: string } | { readonly problem: strin
 
 /** The parser's state within a pair of parentheses. */
 interface Scope {
-  /** After FROM. */
+  /** Whether the parser is inside a FROM list. */
   isList: boolean
   /** The next name is that of a table. */
   expectsTable: boolean
 }
 
-/** The condition in a form that can stand anywhere, or why the rule is wrong. */
+/** The rule as a self-contained expression, or why it is invalid. */
 export function checkedRule(connection: Connection, { table, action, allow }: Rule): RuleCondition {
   const wrong = (problem: string) => ({ problem: `the rule for ${action} on ${table} is wrong: ${problem}` })
   const described = describeTable(connection, table)
@@ -88,7 +88,7 @@ function problemOf({ kind, start, end, word, symbol }: SqlWord, text: string): s
   return word === 'with' ? 'WITH is not supported in a rule' : undefined
 }
 
-/** Also notes where a list of tables begins and ends. */
+/** Whether the token is a table name. Also tracks in `scope` where a FROM list begins and ends. */
 function isTable({ word, symbol, name }: SqlWord, scope: Scope, before: SqlWord = NOTHING): boolean {
   const isExpected = scope.expectsTable || before.word === 'in'
   if (symbol === '(') return false // tables may follow in it
@@ -115,7 +115,7 @@ interface UniqueColumn {
   readonly collation: string
 }
 
-/** Rules are for ordinary tables. */
+/** Only ordinary tables can have rules. */
 export function describeTable(
   connection: Connection,
   name: string,

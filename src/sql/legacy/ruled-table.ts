@@ -5,15 +5,15 @@ import type { Connection } from '../sqlite/connection.ts'
 import { type Changeable, OWN_PREFIX, type Write } from './caller-statement.ts'
 import { checkedRule, describeTable, type RuleCondition, type TableDescription } from './rule-text.ts'
 
-/** With one of these, a statement could remove rows that it does not name, or keep a part of what it did. */
+/** These conflict clauses would let a statement delete rows that it does not name, or keep partial changes. */
 const CONFLICT = /\bon\s+conflict\s+(?:replace|fail|rollback)\b/i
 
-/** Functions of the current statement, see {@link Write}. */
+/** SQL functions that report properties of the current statement, see {@link Write}. */
 export const RETURNS = `${OWN_PREFIX}returns`
 export const OVERWRITES = `${OWN_PREFIX}overwrites`
 /** Whether the statement itself fires the trigger: see packaging/sqlite/helpers.c. */
 export const IS_DIRECT = `${OWN_PREFIX}is_direct`
-/** Closes a view. */
+/** An SQL function that the authorizer denies, which makes a view unreadable. */
 export const CLOSED = `${OWN_PREFIX}closed`
 
 export class RuledTable {
@@ -45,11 +45,11 @@ export class RuledTable {
     return new RuledTable(table, conditions)
   }
 
-  /** Why nobody may do this with any row. */
+  /** Why this action is denied for all rows. */
   problemOf(action: RuleAction): string | undefined {
     const rule = this.#rules.get(action)
     if (rule === undefined || 'problem' in rule) return rule?.problem ?? 'there is no such action'
-    // Whoever changes rows also learns which ones there are.
+    // Updates and deletes reveal which rows exist, so they also need read access.
     return action === 'update' || action === 'delete' ? this.problemOf('read') : undefined
   }
 
@@ -76,7 +76,7 @@ export class RuledTable {
     return this.#table.columns.map(quoteIdentifier).join(', ')
   }
 
-  /** The view under the table's name, and the one that it reads, by whose name the authorizer knows it. */
+  /** The view that shadows the table, and the inner view that it reads, whose name the authorizer trusts. */
   get views(): readonly string[] {
     if (this.problemOf('read') !== undefined) return [closedView(this.#table.name)]
     const rows = this.#view('rows')
@@ -86,10 +86,7 @@ export class RuledTable {
     ]
   }
 
-  /**
-   * For a WITH clause: the same rows, found before anything else of the statement is computed, because the view has a
-   * LIMIT.
-   */
+  /** A CTE with the readable rows. Its LIMIT makes SQLite evaluate it before the rest of the statement. */
   get first(): string | undefined {
     if (this.problemOf('read') !== undefined) return undefined
     return `${this.#name} AS (SELECT ${this.#columns} FROM ${this.#view('rows')} LIMIT -1 OFFSET 0)`
@@ -149,12 +146,12 @@ export class RuledTable {
     return `NOT EXISTS (SELECT 1 FROM main.${this.#name} WHERE ${isSame} AND ${condition})`
   }
 
-  /** Whether the new row has the key of another, for which the condition does not hold. */
+  /** SQL that tests whether the new row's key conflicts with an existing row that fails `condition`. */
   #isInTheWay(condition: string): string {
     const keys = [this.#table.key.map((name) => ({ name, collation: '' })), ...this.#table.unique]
     const conflicts = keys.map((columns) => {
       const isSame = columns.map(({ name, collation }) => {
-        if (name === undefined) return '1' // an expression: perhaps
+        if (name === undefined) return '1' // an expression index may conflict
         const as = collation === '' ? '' : ` COLLATE ${quoteIdentifier(collation)}`
         return `${keyName(name)} = NEW.${keyName(name)}${as}`
       })
@@ -164,12 +161,12 @@ export class RuledTable {
   }
 }
 
-/** A view that cannot be read, because the authorizer refuses its function. */
+/** A view that cannot be read, because the authorizer rejects its function. */
 export function closedView(name: string): string {
   return `CREATE TEMP VIEW ${quoteIdentifier(name)} AS SELECT ${CLOSED}() AS closed`
 }
 
-/** Quoted, names of the rowid could be taken for texts. */
+/** Rowid aliases stay unquoted, because SQLite could otherwise read them as string literals. */
 function keyName(name: string): string {
   return /^(?:rowid|_rowid_|oid)$/i.test(name) ? name : quoteIdentifier(name)
 }

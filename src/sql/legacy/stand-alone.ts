@@ -1,8 +1,8 @@
 /**
  * Before feature level 6, SQLite could be interrupted after it had committed. So a statement whose budget was counted
- * exactly ran in a transaction of its own. That is not what SQLite does without one: a failed statement that has no
+ * exactly ran in a transaction of its own. That differs from autocommit: a failed statement that has no
  * statement journal keeps its earlier rows, and deferred foreign keys give other counters and errors. Later entries build on
- * those results, so they stay.
+ * those results, so this behaviour must stay.
  */
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
 import type { Connection } from '../sqlite/connection.ts'

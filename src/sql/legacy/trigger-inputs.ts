@@ -23,7 +23,7 @@ export interface TriggerTable {
   readonly uniques: readonly (readonly { readonly column: string; readonly collation: string }[])[]
 }
 
-/** The query for each table's indexes, if it has any. */
+/** The concatenated index names of each table that has indexes. */
 export function indexesByTable(connection: Connection): Map<string, string> {
   const indexes = new Map<string, string>()
   const sql = "SELECT tbl_name, name FROM main.sqlite_schema WHERE type = 'index' ORDER BY rowid"
@@ -92,7 +92,7 @@ export function jsonOf({ api, memory }: SqliteInstance, value: number): string {
 export function copyValue(recorder: ChangeRecorder, { api, memory }: SqliteInstance, value: number): number {
   const type = api._sqlite3_value_type(value)
   if (type === TYPE.text || type === TYPE.blob) {
-    const length = api._sqlite3_value_bytes(value) // in UTF-8, also if the database is not
+    const length = api._sqlite3_value_bytes(value) // in UTF-8, even if the database is not
     if (length > CHANGE_MESSAGE_BYTES_MAX) return length // the value will not be used
     const from = api._sqlite3_value_blob(value)
     recorder.putBytes(type, memory.bytes, from, length)
@@ -105,17 +105,17 @@ export function copyValue(recorder: ChangeRecorder, { api, memory }: SqliteInsta
 }
 
 interface Candidate {
-  /** As JSON. `null` if the table has no rowids. */
+  /** The rowid as JSON. `null` if the table has no rowids. */
   readonly rowId: string
   /** Values of the columns, as JSON. */
   readonly values: readonly string[]
-  /** It is only replaced if the new row gets its rowid, which is not known in advance. */
+  /** The candidate is replaced only if the new row gets the same rowid, which is not known in advance. */
   readonly byRowId: boolean
   /** Its rowid and values as they are recorded, see `captured-changes.ts`. */
   readonly raw: Uint8Array
 }
 
-interface Coming {
+interface IncomingRow {
   readonly table: number
   readonly operation: string
   /** Values of the new row. One of them may become its rowid, which is not known yet. */
@@ -130,17 +130,17 @@ const ROW_SIZE = 100
 
 /**
  * Finds the rows that REPLACE removes to make room for another one, which SQLite does not report. Before a
- * row is inserted or updated, the rows in its way are candidates. Afterwards, none of them can be left. A
+ * row is inserted or updated, the conflicting rows are candidates. Afterwards, none of them can be left. A
  * candidate was replaced unless a trigger reported in between that it was changed or deleted.
  *
  * Triggers can change rows while another row is being inserted, so candidates are kept on a stack. If a row
- * was left out (IGNORE), its candidates stay on it, and are removed with those below.
+ * was skipped (IGNORE), its candidates stay on it, and are removed with those below.
  */
 export class ReplacedRows {
-  #stack: Coming[] = []
+  #stack: IncomingRow[] = []
   #size = 0
 
-  /** The approximate limit in characters for everything that is kept. */
+  /** The approximate size of everything on the stack, in characters. */
   get size(): number {
     return this.#size
   }
@@ -157,7 +157,7 @@ export class ReplacedRows {
     this.#size += size
   }
 
-  /** Adds a row that the coming one may replace. */
+  /** Adds a row that the incoming row may replace. */
   found(candidate: Candidate): void {
     const coming = this.#stack.at(-1)
     if (coming === undefined) return
@@ -187,7 +187,7 @@ export class ReplacedRows {
         coming.values.every((value, i) => value === values[i] || values[i] === rowId),
     )
     if (at < 0) return []
-    const { candidates } = this.#stack[at] as Coming // it was found
+    const { candidates } = this.#stack[at] as IncomingRow // it was found
     for (const { size } of this.#stack.splice(at)) this.#size -= size
     return [...candidates.values()].filter((candidate) => !candidate.byRowId || candidate.rowId === rowId)
   }

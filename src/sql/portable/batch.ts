@@ -20,7 +20,7 @@ export interface BatchStep extends SqlStatement {
   readonly wantsRows?: boolean | undefined
 }
 
-/** What a connection remembers outside of transactions. It comes from the caller, so it is untrusted. */
+/** The connection state that persists between transactions. It comes from the caller, so it is untrusted. */
 export interface SessionState {
   readonly lastInsertId: bigint
   readonly changes: bigint
@@ -64,7 +64,7 @@ export interface StepError {
    */
   readonly code: string
   readonly message: string
-  /** Absent if the error is not about SQL. Until the cluster is at feature level 6, it may be absent in any case. */
+  /** Absent if the error is not about SQL. Before feature level 6, it may be absent for SQL errors too. */
   readonly details?: SqlErrorDetails | undefined
 }
 
@@ -75,7 +75,7 @@ export type StepResult =
       readonly kind: 'done'
       readonly columns: readonly ResultColumn[]
       readonly values: readonly (readonly TypedValue[])[]
-      /** By this statement, so 0 for reads and schema changes. */
+      /** Rows changed by this statement: 0 for reads and schema changes. */
       readonly rowsAffected: number
       /** Undefined for statements that only read. */
       readonly lastInsertId: bigint | undefined
@@ -89,7 +89,7 @@ export interface BatchOutcome {
 
 export interface StatementDescription {
   readonly kind: 'description'
-  /** With their prefixes. Undefined for `?`. */
+  /** Parameter names, including their prefixes. Undefined for `?`. */
   readonly parameters: readonly (string | undefined)[]
   readonly columns: readonly ResultColumn[]
   readonly isExplain: boolean
@@ -104,7 +104,7 @@ export function parseDescription(json: string): StatementDescription | StepError
   return { ...found, columns, parameters: found.parameters.map((name) => name ?? undefined) }
 }
 
-/** `results`: those of the steps before. */
+/** `results`: the results of the preceding steps. */
 export function isMet(
   condition: StepCondition | undefined,
   results: readonly Pick<StepResult, 'kind'>[],

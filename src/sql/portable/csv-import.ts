@@ -1,21 +1,21 @@
 /**
- * Decides what the rows of a CSV file mean for a table, as `.import` of SQLite's shell does: a new table gets its columns
+ * Maps the rows of a CSV file to a table, as `.import` of SQLite's shell does: a new table gets its columns
  * from the first row, and all values are text, which the columns of the table then convert.
  *
- * Spreadsheets add titles, empty rows and empty columns, and leave out values at the end of a row. What cannot be
- * understood in two ways is understood. For anything else, an error names the line, and nothing is imported.
+ * Spreadsheets add titles, empty rows and empty columns, and leave out values at the end of a row. Unambiguous input is
+ * accepted. For anything else, an error names the line, and nothing is imported.
  */
 import { DebrosError } from '../../base/index.ts'
 import { quoteIdentifier, quoteString } from './quote.ts'
 
-/** The most characters of a row. A longer one has a quote without an end. */
+/** The maximum row length. A longer row is assumed to have an unterminated quote. */
 const ROW_CHARS_MAX = 64 * 1024 * 1024
 
-/** Options of `csv-parse`, with which the shell and the console read files, besides the separator. */
+/** The `csv-parse` options that the shell and the console use, except for the separator. */
 export const CSV_OPTIONS = {
   info: true,
   relax_column_count: true,
-  /** 5" is five inches. */
+  /** Allows a quote inside an unquoted field, as in 5" for five inches. */
   relax_quotes: true,
   max_record_size: ROW_CHARS_MAX,
   record_delimiter: ['\r\n', '\n', '\r'],
@@ -35,7 +35,7 @@ const SEPARATOR_LINE = /^sep=(.)[\r\n]/i
 
 export interface CsvSeparator {
   readonly separator: string
-  /** Whether the first row only names it. */
+  /** Whether the first row is a `sep=` line. */
   readonly isNamed: boolean
 }
 
@@ -55,9 +55,7 @@ export function separatorOf(sample: string, columns?: readonly string[]): CsvSep
 const SEPARATORS = [',', ';', '\t', '|'] as const
 const SAMPLE_LINES = 20
 
-/**
- * A comma, or what spreadsheets use where the comma is for decimals. The separator occurs equally often in most lines.
- */
+/** Picks the separator whose count is the same in the most lines. Locales with a decimal comma use other separators. */
 function guessed(lines: readonly string[]): string {
   let best = { separator: ',', lines: 0, columns: 0 }
   for (const separator of SEPARATORS) {
@@ -83,14 +81,14 @@ function fitted(guess: string, lines: readonly string[], columns: readonly strin
   )
   if (byName !== undefined) return byName
   const fits = (one: string): boolean =>
-    lines.every((line) => withoutEnd(line.split(one)).length <= columns.length)
+    lines.every((line) => withoutTrailingEmpty(line.split(one)).length <= columns.length)
   const fills = (one: string): boolean => lines.every((line) => line.split(one).length >= columns.length)
   if (fits(guess)) return guess
   // Any separator that does not occur would fit a single column.
   return (columns.length === 1 ? [','] : SEPARATORS).find((one) => fits(one) && fills(one)) ?? guess
 }
 
-/** The encoding of a file, by its first bytes. Notepad and PowerShell write UTF-16, not always with a mark. */
+/** The encoding of a file, by its first bytes. Notepad and PowerShell write UTF-16, not always with a BOM. */
 export function encodingOf([a, b]: Uint8Array): string {
   if (a === 0xfe && b === 0xff) return 'utf-16be'
   if (a === 0xff && b === 0xfe) return 'utf-16le'
@@ -106,14 +104,14 @@ export function csvFailure(line: number, cause: Error & { readonly code?: string
 }
 
 export interface CsvRow {
-  /** Where it begins, counted from 1. */
+  /** The 1-based line on which the row begins. */
   readonly line: number
   readonly fields: readonly string[]
   readonly quoted: readonly boolean[]
 }
 
 export interface ImportTarget {
-  /** Those that can be written. Undefined: the table does not exist. */
+  /** The writable columns. Undefined if the table does not exist. */
   readonly columns: readonly string[] | undefined
   /** Their declared types, in the same order. @default none */
   readonly types?: readonly string[] | undefined
@@ -123,7 +121,7 @@ export interface ImportTarget {
   readonly nullText?: string | undefined
   /** Whether the shell's `.mode csv` wrote the file. @default false */
   readonly isExport?: boolean | undefined
-  /** Rows at the beginning that are neither names nor values. @default found out */
+  /** The number of leading rows that are neither header nor data. @default detected */
   readonly skip?: number | undefined
 }
 
@@ -144,7 +142,7 @@ interface ImportedRow {
   readonly values: readonly ImportedValue[]
 }
 
-/** How many rows before the names of an existing table's columns can be titles. */
+/** The maximum number of title rows above the header, when importing into an existing table. */
 const TITLE_ROWS_MAX = 10
 
 /** Declared types that are meant for numbers. Dates and booleans have numeric affinity, too, but are often text. */
@@ -155,7 +153,7 @@ const NUMBER = /^[ \t-\r]*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?[ \t-\r]*$/i
 /** `before`: how many rows precede it, which is what `--skip` counts. */
 type NumberedRow = CsvRow & { readonly before: number }
 
-/** Rejects with `CSV_INVALID`, also while the rows are read. */
+/** Rejects with `CSV_INVALID`, as may iterating over the rows. */
 export async function readImport(source: AsyncIterable<CsvRow>, target: ImportTarget): Promise<CsvImport> {
   const { columns: existing, skip } = target
   const notes: string[] = []
@@ -179,7 +177,7 @@ export async function readImport(source: AsyncIterable<CsvRow>, target: ImportTa
     const columns = columnsOf(top)
     return { isNew: true, columns, notes, rows: valuesOf(columns, target, first.slice(1), rows, notes) }
   }
-  const at = skip === 0 ? -1 : first.findIndex((row) => areNames(row, existing))
+  const at = skip === 0 ? -1 : first.findIndex((row) => isHeader(row, existing))
   const names = first[at]
   if (names !== undefined) {
     for (const row of first.slice(0, at)) {
@@ -235,11 +233,11 @@ async function* valuesOf(
     return { name, type, isNumeric: NUMERIC_TYPE.test(type), isNullable: !target.required?.[at] }
   })
   /** For each kind of suspicious row: their count, and the first example. */
-  const doubts = new Map<string, { count: number; readonly line: number; readonly example: string }>()
-  const doubt = (what: string, line: number, value = ''): void => {
-    const known = doubts.get(what) ?? { count: 0, line, example: value && ` (${shown(value)})` }
+  const warnings = new Map<string, { count: number; readonly line: number; readonly example: string }>()
+  const warn = (what: string, line: number, value = ''): void => {
+    const known = warnings.get(what) ?? { count: 0, line, example: value && ` (${shown(value)})` }
     known.count++
-    doubts.set(what, known)
+    warnings.set(what, known)
   }
   const valuesIn = ({ line, fields, quoted }: CsvRow): ImportedRow => {
     if (fields.slice(length).some((value) => value !== '')) {
@@ -247,11 +245,11 @@ async function* valuesOf(
         `line ${line} has ${fields.length} values for ${length} ${length === 1 ? 'column' : 'columns'}`,
       )
     }
-    if (fields.length < length) doubt(`fewer than ${length} values: the rest is NULL`, line)
+    if (fields.length < length) warn(`fewer than ${length} values: the rest is NULL`, line)
     if (columns.every((name, i) => fields[i]?.trim().toLowerCase() === name.toLowerCase()))
-      doubt('the names of the columns, which were imported as values', line)
+      warn('the names of the columns, which were imported as values', line)
     if (fields.length > 1 && fields.slice(1).every((value) => value.startsWith(' ')))
-      doubt('a space after each separator, which stays part of a text', line)
+      warn('a space after each separator, which stays part of a text', line)
     const values = declared.map(({ name, type, isNumeric, isNullable }, i) => {
       const text = fields[i]
       if (text === undefined) return null
@@ -259,22 +257,22 @@ async function* valuesOf(
         if (text === nullText && (isNullable || text !== '')) return null
         if (isNumeric && isNullable && (text === '' || text === 'NULL')) return null
         if (text === 'NULL' && nullText === undefined)
-          doubt('the word NULL, which was stored as text: see --null and --exported', line)
+          warn('the word NULL, which was stored as text: see --null and --exported', line)
       }
       const value = isExport ? fromExport(text, type) : text
       if (!isNumeric || value !== text) return value
       const column = `the ${type} column ${name}`
-      if (text === '') doubt(`no value for ${column}: it was stored as empty text, not as NULL`, line)
+      if (text === '') warn(`no value for ${column}: it was stored as empty text, not as NULL`, line)
       else if (!NUMBER.test(text))
-        doubt(`a value that is not a number in ${column}: it was stored as text`, line, text)
-      else if (/INT/i.test(type) && Number(text) % 1 !== 0) doubt(`a fraction in ${column}`, line, text)
+        warn(`a value that is not a number in ${column}: it was stored as text`, line, text)
+      else if (/INT/i.test(type) && Number(text) % 1 !== 0) warn(`a fraction in ${column}`, line, text)
       return text
     })
     return { line, values }
   }
   for (const row of first) yield valuesIn(row)
   for await (const row of rest) yield valuesIn(row)
-  for (const [what, { count, line, example }] of doubts)
+  for (const [what, { count, line, example }] of warnings)
     notes.push(
       `${count === 1 ? `line ${line} has` : `${count} rows (the first in line ${line}) have`} ${what}${example}`,
     )
@@ -305,21 +303,24 @@ function filled({ fields }: CsvRow): number {
   return fields.filter((value) => value.trim() !== '').length
 }
 
-/** Titles begin at the left, and leave most columns empty. Names may be missing, mostly the first. */
+/**
+ * A title starts in the first column and leaves most others empty. A header may have gaps too, but usually in the first
+ * column.
+ */
 function mayBeTitle(top: CsvRow, next: CsvRow): boolean {
   return top.fields[0] !== '' && filled(top) * 2 <= filled(next)
 }
 
 /** Whether a row has the names of an existing table's columns, in any order, and nothing else. */
-function areNames(row: CsvRow, columns: readonly string[]): boolean {
+function isHeader(row: CsvRow, columns: readonly string[]): boolean {
   const known = new Set(columns.map((name) => name.toLowerCase()))
-  const names = withoutEnd(row.fields).map((name) => name.trim().toLowerCase())
+  const names = withoutTrailingEmpty(row.fields).map((name) => name.trim().toLowerCase())
   return names.every((name) => known.delete(name))
 }
 
-/** Names a new table's columns. Those without a name of their own get their position. */
+/** Names a new table's columns. Empty and duplicate names get their position as a suffix. */
 function columnsOf({ fields }: CsvRow): string[] {
-  const names = withoutEnd(fields).map((name) => name.trim())
+  const names = withoutTrailingEmpty(fields).map((name) => name.trim())
   const counts = new Map<string, number>()
   for (const name of names) counts.set(name.toLowerCase(), (counts.get(name.toLowerCase()) ?? 0) + 1)
   return names.map((name, i) =>
@@ -327,8 +328,8 @@ function columnsOf({ fields }: CsvRow): string[] {
   )
 }
 
-/** Spreadsheets save empty columns beside the table. */
-function withoutEnd(fields: readonly string[]): readonly string[] {
+/** Drops trailing empty fields, which spreadsheets often save. */
+function withoutTrailingEmpty(fields: readonly string[]): readonly string[] {
   return fields.slice(0, fields.findLastIndex((value) => value.trim() !== '') + 1)
 }
 
@@ -338,11 +339,11 @@ function invalid(message: string): DebrosError {
 
 export interface ImportStatement {
   readonly sql: string
-  /** Of the file. Undefined for the statement that creates the table. */
+  /** The line in the CSV file. Undefined for the statement that creates the table. */
   readonly line: number | undefined
 }
 
-/** One for each row. */
+/** Yields one INSERT per row, preceded by CREATE TABLE if the table is new. */
 export async function* importStatements(
   table: string,
   { isNew, columns, rows }: CsvImport,

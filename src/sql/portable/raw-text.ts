@@ -27,7 +27,7 @@ export function exactText(text: string, bytesOf: () => Uint8Array): string {
   return escaped
 }
 
-/** Undefined for any value but an escaped text. */
+/** Undefined unless the value is a string with escaped bytes. */
 export function rawTextOf(value: unknown): RawText | undefined {
   if (typeof value !== 'string' || value.isWellFormed() || /[\x80-\udc7f\udd00-\uffff]/.test(value))
     return undefined

@@ -1,4 +1,4 @@
-/** The cost of a read in memory. */
+/** Estimates the memory that a read's results use. */
 
 /** Roughly the memory that a value takes besides its text or bytes. */
 const VALUE_BYTES = 8

@@ -1,5 +1,5 @@
 /**
- * Rows as bytes, which keep what SQLite distinguishes. They are hashed, and sent to local replicas.
+ * A row encoding that preserves SQLite's storage classes. Encoded rows are hashed, and sent to local replicas.
  *
  *   per value:  1  SQLite's type   8  an integer or a real, big-endian | 4  length   …  text in UTF-8, or blob
  */
@@ -12,14 +12,14 @@ export type RowValue = null | number | bigint | string | Uint8Array | { readonly
 const TYPE = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const
 const NUMBER_BYTES = 1 + 8
 const LENGTH_BYTES = 1 + 4
-/** A character of a string takes at most so many bytes in UTF-8. */
+/** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const CHARACTER_BYTES_MAX = 3
 /** Up to this length, a loop is faster than the native encoder. */
 const SHORT = 24
 
 const UTF8 = new TextEncoder()
 
-/** Its memory is used again after `clear`. */
+/** Reuses its buffer after `clear`. */
 export class RowEncoder {
   bytes = new Uint8Array(1024)
   length = 0
@@ -30,7 +30,7 @@ export class RowEncoder {
   }
 
   addRow(row: readonly RowValue[]): void {
-    for (let column = 0; column < row.length; column++) this.add(row[column] as RowValue) // below the length
+    for (let column = 0; column < row.length; column++) this.add(row[column] as RowValue) // in bounds
   }
 
   /** A copy of everything. */
@@ -85,7 +85,7 @@ export class RowEncoder {
     this.length = from + written
   }
 
-  /** Undefined if the text is long, or has other characters. */
+  /** Undefined if the text is long, or is not ASCII. */
   #ascii(text: string, from: number): number | undefined {
     const { length } = text
     if (length > SHORT) return undefined
@@ -112,7 +112,7 @@ export class RowEncoder {
 
 const FROM_UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** The rows that an encoder has taken. Throws a `RangeError` if the bytes end too early. */
+/** Decodes the output of a `RowEncoder`. Throws a `RangeError` if the bytes end too early. */
 export function decodeRows(bytes: Uint8Array, columns: number): RowValue[][] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   let at = 0

@@ -8,7 +8,7 @@ export interface RowCaller {
   readonly claims?: Readonly<Record<string, string | number | boolean>>
 }
 
-/** Feeds have no option `caller`. Ignoring it would show every row to a program that asks for those of one user. */
+/** Feeds have no option `caller`. Ignoring it would show every row to an application that asked for one user's rows. */
 export function rejectCaller(options: object): void {
   if (!('caller' in options) || options.caller === undefined) return
   throw new DebrosError(
@@ -23,7 +23,7 @@ interface WireCaller {
   readonly claims: string
 }
 
-/** The claims of a visitor. An empty id cannot say that, because earlier entries may have one. */
+/** The `claims` value that marks an anonymous visitor. An empty id cannot, because older entries may have empty ids. */
 const NOBODY = 'null'
 
 /** The grantee that stands for callers who have not logged in. */

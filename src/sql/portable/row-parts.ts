@@ -21,7 +21,7 @@ interface RowHash {
 }
 
 export interface RowPartsInit {
-  /** How many there are, at most {@link PARTS_MAX}. */
+  /** The number of parts, at most {@link PARTS_MAX}. */
   readonly parts: number
   /** The positions of the key's columns in each row. */
   readonly key: readonly number[]
@@ -29,12 +29,12 @@ export interface RowPartsInit {
   readonly createHash?: () => RowHash
 }
 
-/** Rows are collected before they are hashed, because each call of the hash costs as much as some hundred bytes. */
+/** Rows are buffered before hashing, because each hash call costs as much as hashing a few hundred bytes. */
 const COLLECTED_BYTES_MAX = 2 * 1024
-/** For all parts together. */
+/** The buffer limit for all parts together. */
 const ALL_COLLECTED_BYTES_MAX = 8 * 1024 * 1024
 
-/** How many parts a table with so many rows should have. A power of two, so that it seldom changes. */
+/** How many parts a table with this many rows should have. A power of two, so that it seldom changes. */
 export function partsFor(rows: number): number {
   let parts = 1
   while (parts < PARTS_MAX && parts * ROWS_PER_PART < rows) parts *= 2
@@ -135,7 +135,7 @@ export class RowParts {
   }
 }
 
-/** The parts whose digests differ, in order. Throws a `RangeError` if the digests are for other numbers of parts. */
+/** The parts whose digests differ, in order. Throws a `RangeError` if the digests are for different numbers of parts. */
 export function differingParts(a: Uint8Array, b: Uint8Array): number[] {
   if (a.length !== b.length) throw new RangeError('the digests are for different numbers of parts')
   const differing: number[] = []

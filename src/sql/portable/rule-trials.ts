@@ -13,11 +13,11 @@ const TOPICS = 'debros_topics'
 const RULES = `SELECT name, action, allow FROM debros_rules
   JOIN (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') UNION SELECT '${TOPICS}') ON name = on_table COLLATE NOCASE ORDER BY name`
 
-/** The statements for writing are only compiled, because queries must not write. */
+/** The write statements are compiled but never run, because they are sent as queries. */
 const TRIALS = {
   read: (table: string) => `SELECT 1 FROM ${table} LIMIT 0`,
   insert: (table: string) => `INSERT INTO ${table} DEFAULT VALUES`,
-  // All columns, because the trigger of a view may be for only some.
+  // Sets all columns, because a view's trigger may cover only some of them.
   update: (table: string, columns: readonly string[]) =>
     `UPDATE ${table} SET ${columns.map((column) => `${column} = ${column}`).join()}`,
   delete: (table: string) => `DELETE FROM ${table}`,
@@ -33,7 +33,7 @@ interface TriedRules {
   readonly problems: readonly string[]
 }
 
-/** `query` reads as the owner, or as the caller that it is given. Returns only what has rules. */
+/** `query` reads as the owner, or as the caller that it is given. Returns only tables and views that have rules. */
 export async function tryRules(
   query: (statements: readonly string[], caller?: RowCaller) => Promise<readonly SqlResult[]>,
   caller: RowCaller,
@@ -45,7 +45,7 @@ export async function tryRules(
     const columns = described
       .filter((column) => column[6] === 0)
       .map(([, name]) => quoteIdentifier(String(name)))
-    // A view without columns is broken, which reading it reports.
+    // A view without columns is broken, and a read reports why.
     const actions = columns.length === 0 ? (['read'] as const) : ACTIONS.filter((action) => action in rules)
     const results = await query(
       actions.map((action) =>

@@ -15,7 +15,7 @@ export type TokenKind =
   | 'value'
   /** One character of an operator, a parenthesis, a comma, … */
   | 'symbol'
-  /** SQLite refuses it: an unfinished quote, or a character without a meaning. */
+  /** SQLite rejects it: an unfinished quote, or a character without a meaning. */
   | 'illegal'
 
 const TAB = 9
@@ -130,7 +130,7 @@ export class SqlTokens {
   }
 }
 
-/** Everything in a text that can be the name of a table, in lower case: also keywords, aliases and strings. */
+/** Everything in a text that can be the name of a table, in lower case, including keywords, aliases and strings. */
 export function namesIn(sql: string): Set<string> {
   const names = new Set<string>()
   const tokens = new SqlTokens(sql)
@@ -158,8 +158,8 @@ export function commentCloser(sql: string, at: number): string | undefined {
 const DOLLAR_QUOTE = /\$(?:[A-Za-z_]\w*)?\$/y
 
 /**
- * The `$tag$` at this position, with which PostgreSQL opens and closes the body of a function. That is not SQLite's SQL,
- * and where each statement is sent by itself, no part of it may run.
+ * The `$tag$` at this position, with which PostgreSQL opens and closes the body of a function. SQLite has no such
+ * syntax, and the body must not be split into statements that then run separately.
  */
 export function dollarQuote(sql: string, at: number): string | undefined {
   if (sql.charCodeAt(at) !== DOLLAR) return undefined
@@ -255,7 +255,7 @@ export interface SqlWord {
   readonly isNumber: boolean
 }
 
-/** In place of a token that is not there. */
+/** A placeholder for a missing token. */
 export const NOTHING: SqlWord = Object.freeze({
   kind: 'symbol',
   start: 0,

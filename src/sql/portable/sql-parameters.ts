@@ -28,7 +28,7 @@ export interface SqlStatement {
 
 const ALLOWED = 'null, a boolean, a number, a bigint of 64 bits, a string, a Uint8Array, or { real: number }'
 
-/** The accepted types, for error messages. */
+/** A statement's parameters before validation. */
 interface Given {
   readonly positional: unknown
   readonly named: Readonly<Record<string, unknown>>

@@ -18,7 +18,7 @@ import {
 type State = 'start' | 'normal' | 'explain' | 'create' | 'trigger' | 'semicolon' | 'end'
 type Kind = 'semicolon' | 'other' | 'explain' | 'create' | 'temp' | 'trigger' | 'end'
 
-/** The next state for tokens that the table does not list. */
+/** The next state by token kind. `other` applies to kinds that are not listed. */
 type Transitions = Readonly<Partial<Record<Kind, State>> & { other: State }>
 
 /** The body of a trigger ends with `; END;` and contains other semicolons. */
@@ -50,7 +50,7 @@ const KEYWORDS: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 ])
 const KEYWORD_LENGTH_MAX = 'temporary'.length
 
-/** Ends a comment after two hyphens, as the end of the text does. */
+/** Ends a `--` comment, as does the end of the text. */
 const LINE_END = '\n'
 /** Whitespace for SQLite's parser, but not for `sqlite3_complete`. */
 const VERTICAL_TAB = 11
@@ -60,7 +60,7 @@ const PLAIN = /[^;()'"`[/-]+/y
 export class StatementEnd {
   readonly #holdsFunctions: boolean
   #state: State = 'start'
-  /** The end of the open quote or comment. '' if there is none. */
+  /** The delimiter that closes the open quote or comment. '' if there is none. */
   #closer = ''
   #depth = 0
   #isEmpty = true
@@ -101,8 +101,8 @@ export class StatementEnd {
   }
 
   /**
-   * Returns the position behind the next semicolon that ends a statement, even an empty one. -1 if the text ends before:
-   * call this with what follows, from its beginning. A word, or the beginning of a comment, must not be cut in two.
+   * Returns the position after the next semicolon that ends a statement, even an empty one. Returns -1 if there is
+   * none: call again with the next chunk, from position 0. Chunks must not split a word or a comment opener.
    */
   find(text: string, from: number): number {
     for (let at = from; at < text.length; ) {
@@ -134,7 +134,7 @@ export class StatementEnd {
     return -1
   }
 
-  /** Returns the end of the token or comment, or of what opens it. */
+  /** Returns the position after the token, or after the opening delimiter of a quote or comment. */
   #skip(text: string, at: number, code: number): number {
     const quote = quoteCloser(code) ?? (this.#holdsFunctions ? dollarQuote(text, at) : undefined)
     const closer = quote ?? commentCloser(text, at)
@@ -180,7 +180,7 @@ export class StatementCollector {
   #text = ''
   /** A statement that is too long is not kept. Only its end matters. */
   #isTooLong = false
-  /** The line of its first word. 0 before there is one. */
+  /** The line of the current statement's first word. 0 until there is one. */
   #begunAt = 0
   readonly #end = new StatementEnd({ holdsFunctions: true })
 

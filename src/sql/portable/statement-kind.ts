@@ -10,7 +10,7 @@ const PLAIN_PIECE = /\s+|[\p{L}_][\p{L}\p{M}\p{N}_$]*|./suy
 const BLANK = /^(?:\s|--|\/\*)/
 const QUOTED = /^(?:['"`[]|\$.*\$)/s
 
-/** All pieces of the text, which together are the text. Quoted text and comments are one piece. */
+/** Splits the text losslessly into pieces. Each quoted string or comment is one piece. */
 export function* piecesOf(sql: string): Generator<string, void, undefined> {
   for (let at = 0; at < sql.length; ) {
     const closer = quoteCloser(sql.charCodeAt(at)) ?? commentCloser(sql, at) ?? dollarQuote(sql, at)
@@ -55,7 +55,7 @@ export function tokenName(token = ''): string {
 /** Verbs of statements that change rows. `WITH` can begin such a statement, too. */
 export const WRITES = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE'])
 
-/** Whether a statement changes rows. For others, SQLite returns the number of the last one that did. */
+/** Whether a statement changes rows. For others, SQLite returns the row count of the last one that did. */
 export function countsRows(sql: string): boolean {
   const [verb = ''] = headOf(sql, 1)
   return WRITES.has(verb) || verb === 'WITH'

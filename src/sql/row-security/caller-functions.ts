@@ -1,6 +1,6 @@
 /**
- * The SQL functions `caller()` and `claim(name)`, which say for whom a request is made. Both are NULL if no rules limit
- * it. Every connection has them, because triggers can use them, too.
+ * The SQL functions `caller()` and `claim(name)`, which identify a request's caller. Both return NULL for unrestricted
+ * callers. Every connection has them, because triggers can use them, too.
  */
 import { OutOfMemory } from '../errors.ts'
 import type { RowCaller } from '../portable/index.ts'
@@ -25,11 +25,11 @@ export class CallerFunctions {
     this.#instance = instance
     const { api } = instance
     this.#caller = api.addFunction((context: number) => {
-      this.#answer(context, this.current?.id)
+      this.#setResult(context, this.current?.id)
       return undefined
     }, 'viii')
     this.#claim = api.addFunction((context: number, count: number, values: number) => {
-      this.#answer(context, count === 1 ? this.#valueOf(instance.memory.getUint32(values)) : undefined)
+      this.#setResult(context, count === 1 ? this.#valueOf(instance.memory.getUint32(values)) : undefined)
       return undefined
     }, 'viii')
   }
@@ -54,7 +54,7 @@ export class CallerFunctions {
 
   /**
    * `isConstant`: SQLite calls them once for each statement, and can look their results up in an index. Only for restricted
-   * connections, where nobody can put them into one.
+   * connections, where nobody can use them in an index definition.
    */
   define(connection: Connection, { isConstant }: { readonly isConstant: boolean }): void {
     if (!isConstant) this.#current = undefined
@@ -71,7 +71,7 @@ export class CallerFunctions {
     return Object.hasOwn(claims, key) ? claims[key] : undefined
   }
 
-  #answer(context: number, value: string | number | boolean | undefined): void {
+  #setResult(context: number, value: string | number | boolean | undefined): void {
     const { api, memory } = this.#instance
     if (value === undefined) api._sqlite3_result_null(context)
     else if (typeof value === 'string') {

@@ -12,7 +12,7 @@ export interface CallerInspection {
 
 const ALLOWED = new Set(['select', 'values', 'with', 'insert', 'replace', 'update', 'delete'])
 /** Reserved words, so they cannot be names. INSERT and REPLACE are followed by INTO. */
-const OF_WRITES = new Set(['into', 'update', 'delete'])
+const WRITE_KEYWORDS = new Set(['into', 'update', 'delete'])
 
 const analyses = new AnalysisCache()
 
@@ -37,6 +37,6 @@ export function callerRefusal({ refusal, segments }: SqlText): string | undefine
 }
 
 function writes({ verb, sql }: SqlSegment): boolean {
-  if (verb === 'with') return wordsOf(sql).some(({ word }) => OF_WRITES.has(word))
+  if (verb === 'with') return wordsOf(sql).some(({ word }) => WRITE_KEYWORDS.has(word))
   return verb !== 'select' && verb !== 'values'
 }

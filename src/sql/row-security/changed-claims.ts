@@ -1,6 +1,7 @@
 /**
- * Finds out whether an offline write could mean something else under the caller's present claims. This goes by the texts
- * that name a claim: whether a rule really evaluates it depends on hidden rows, which a rejection would then reveal.
+ * Finds out whether an offline write could mean something else under the caller's present claims. Any mention of a
+ * claim in the SQL counts: whether a rule really evaluates it depends on hidden rows, which a rejection would then
+ * reveal.
  */
 import { namesIn, type RowCaller, wordsOf } from '../portable/index.ts'
 
@@ -19,7 +20,10 @@ interface Definition {
   readonly names: ReadonlySet<string>
 }
 
-/** The claims in the statements, and in all that they can run. Undefined stands for a computed name, and so for any. */
+/**
+ * The claims named in the statements, or in any view, rule, trigger or table that they can reach. Undefined stands for
+ * a computed name, which could be any claim.
+ */
 export function claimsReached(
   texts: readonly string[],
   all: readonly Definition[],
@@ -35,7 +39,7 @@ export function claimsReached(
       if (type !== 'table') for (const name of names) tables.add(name)
     }
   }
-  // Iterating over a set also visits what is added meanwhile. Rules apply through views, but not to rules or triggers.
+  // Iterating over a set also visits items added during the loop. Rules apply through views, but not to rules or triggers.
   for (const table of tables) visit(table, ['view'])
   for (const table of [...tables]) visit(table, ['rule'])
   for (const table of tables) {

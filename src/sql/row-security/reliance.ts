@@ -41,7 +41,7 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')
   const randomIn = new Set(random.map(({ table }) => table))
-  // Also visits what is added meanwhile.
+  // Also visits names added during the loop.
   for (const name of randomIn) {
     for (const { table, names } of triggers) if (names.has(name)) randomIn.add(table)
     // The action of a foreign key fires the child's triggers, or sets its default.

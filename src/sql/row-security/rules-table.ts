@@ -15,7 +15,7 @@ const NO_MEMORY = 7
 export const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
 export type RuleAction = (typeof ACTIONS)[number]
 
-/** Made by the first INSERT into it. */
+/** The table is created on the first INSERT into it. */
 export const CREATE_RULES_TABLE = `CREATE TABLE IF NOT EXISTS ${RULES_TABLE} (
   on_table TEXT NOT NULL COLLATE NOCASE,
   action TEXT NOT NULL CHECK (action IN ('read', 'insert', 'update', 'delete')),
@@ -32,7 +32,7 @@ export interface Rule {
   readonly allow: string
 }
 
-/** Empty if there is no such table, or it has other columns. */
+/** Empty if there is no such table, or it has unexpected columns. */
 export function rulesIn(connection: Connection): readonly Rule[] {
   if (connection.texts(HAS_RULES).length === 0) return []
   try {
@@ -59,9 +59,9 @@ export function passRule<T>(
 }
 
 export interface Pinned {
-  /** The rule with a table in front of each column in a subquery. */
+  /** The rule with each column in a subquery qualified by its table. */
   readonly pinned: string
-  /** Where its names bind. Contains a `?` if the pinned text cannot fix all of that. */
+  /** What the rule's names resolve to. Contains a `?` if `pinned` cannot preserve every binding. */
   readonly bindings: string
 }
 
@@ -81,12 +81,15 @@ export function pinnedRule(connection: Connection, rule: Rule): Pinned | { reado
   return { bindings: text.slice(1, end), pinned: text.slice(end + 1) }
 }
 
-/** As SQLite compares names. */
+/** Compares names as SQLite does. */
 export function isSameName(a: string, b: string): boolean {
   return foldCase(a) === foldCase(b)
 }
 
-/** Whether a request may add the first rule. The table is created before it, unless the request does that. */
+/**
+ * Whether a request may add the first rule. The rules table is then created first, unless the request creates it
+ * itself.
+ */
 export function addsRules({ statements }: Pick<SqlCommand, 'statements'>, texts: Texts): boolean {
   const verbs = statements
     .map(({ sql }) => texts.get(sql))
@@ -127,7 +130,7 @@ export class RuleSet {
   }
 }
 
-/** It changes with every change of the schema. */
+/** The schema version, which changes with every schema change. */
 function versionOf(connection: Connection): string {
   return connection.texts('PRAGMA main.schema_version')[0]?.[0] ?? ''
 }

@@ -1,7 +1,7 @@
 /**
  * Keeps the meaning of rules when the schema changes. A bare column name in a subquery binds to the outer table once its own
  * table lacks the column, which can turn a rule into one that is always true. So a rule whose names would bind differently
- * is rewritten with their tables in front of them: it then means what it meant, or fails closed. Where that is not enough, as
+ * is rewritten with qualified column names: it then keeps its meaning, or fails closed. Where that is not enough, as
  * with NATURAL JOIN, it is made invalid. For renames, each rule
  * becomes a temporary view, which SQLite rewrites like any other.
  */
@@ -11,10 +11,10 @@ import type { Connection } from '../sqlite/connection.ts'
 import { RULES_TABLE, type SqlSegment } from '../text/sql-filter.ts'
 import { isSameName, type Pinned, pinnedRule, type Rule, rulesIn } from './rules-table.ts'
 
-/** Around a rule in the text of a view. */
+/** Delimits a rule within a view's SQL. */
 const MARK = '\n/* debros_rule */'
 
-/** There is no such column, so the rule's error says this. */
+/** A nonexistent column, whose name then appears in the rule's error message. */
 const INVALID = '[a schema change has altered the meaning of this rule: rewrite it]'
 
 type PinnedRule = Rule & Pinned
@@ -25,7 +25,7 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   const rules = compiled.filter((rule) => 'pinned' in rule)
   const oldName = verb === 'alter' ? renamedBy(sql) : undefined
   const isRename = oldName !== undefined
-  // SQLite cannot rewrite what does not compile, and the old name may be given to something else.
+  // SQLite cannot rewrite a rule that does not compile, and the old name may later be reused.
   const outdated = compiled.filter(
     (rule) =>
       isRename && 'problem' in rule && namesIn(`${quoteIdentifier(rule.table)} ${rule.allow}`).has(oldName),
@@ -60,7 +60,7 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   }
 }
 
-/** The old name of the table or column, in lower case. Undefined if the statement is no rename. */
+/** The old name of the table or column, in lower case. Undefined if the statement is not a rename. */
 function renamedBy(sql: string): string | undefined {
   const words = wordsOf(sql)
   const to = words.findLastIndex(({ word }) => word === 'to')
@@ -94,7 +94,7 @@ function readView(connection: Connection, i: number, rule: PinnedRule): PinnedRu
   return { ...rule, table: name.slice(1, -1).replaceAll('""', '"'), allow, pinned }
 }
 
-/** The first text that means what the rule meant, or else one that fails closed. */
+/** The original or the pinned text, whichever first preserves the rule's meaning. Otherwise a text that fails closed. */
 function textAfter(connection: Connection, rule: PinnedRule): string {
   // SQLite quotes a new name only in some places.
   const meaningOf = ({ bindings, pinned }: Pinned): string => bindings + pinned.replaceAll('"', '')

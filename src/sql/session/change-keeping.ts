@@ -7,7 +7,7 @@ import type { Connection } from '../sqlite/connection.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqliteSession } from './session.ts'
 
-/** Matches every CREATE TABLE AS, and maybe others, whose tables are empty. */
+/** Matches every CREATE TABLE AS. False positives are harmless, because their tables are empty. */
 const AS_SELECT = /^\s*create\b.*\bas\b/is
 
 export class ChangeKeeping {
@@ -60,7 +60,7 @@ export class ChangeKeeping {
     return result
   }
 
-  /** Runs the rebuild of a table, inside {@link around}. It returns whether rows are different afterwards. */
+  /** Runs the rebuild of a table, inside {@link around}. `run` returns whether any row has changed. */
   rebuilding(run: () => boolean): void {
     this.#session.beforeSchema('drop') // the copied rows are not changes
     if (run() && this.#session.watchesSchema)
@@ -125,7 +125,7 @@ export class TransactionChanges {
       else this.#goBackTo(at)
     }
     if (isInTransaction) this.#begin ??= mark
-    // Only these statements commit it. Some errors end a transaction, too.
+    // Only these statements commit a transaction. Some errors end a transaction, too.
     else if (isDone && (verb === 'commit' || verb === 'end' || verb === 'release')) this.#ended()
     else this.rolledBack()
   }

@@ -33,9 +33,9 @@ import { hasStoredSetting } from './stored-settings.ts'
  * An entry that succeeds in an instance with less memory than this also succeeds in a new one. An instance
  * can have 2 GiB, and rows that only some replicas read take no more than two values of the largest size.
  */
-const SESSION_BYTES_SURE = 1024 * 1024 * 1024
+const SESSION_BYTES_DETERMINISTIC = 1024 * 1024 * 1024
 
-/** An instance with more memory does not serve another database, because it cannot give memory back. */
+/** A larger instance is not reused for another database, because its memory cannot shrink. */
 const REUSED_BYTES_MAX = 64 * 1024 * 1024
 
 /** Creates sessions for one build of SQLite. */
@@ -43,7 +43,7 @@ export class SessionFactory {
   readonly #binary: SqliteBinary
   readonly #options: SessionOptions
   readonly origins: ColumnOrigins
-  /** Its connection is closed. */
+  /** A session kept for reuse, with its connection closed. */
   #released: SqliteSession | undefined
 
   constructor(binary: SqliteBinary, foreignKeys: boolean, locking: Locking = 'exclusive', recurses = false) {
@@ -52,7 +52,7 @@ export class SessionFactory {
     this.origins = new ColumnOrigins(binary)
   }
 
-  /** `isNew`: in a new instance of SQLite, which takes many times as long as using one again. */
+  /** `isNew`: create a fresh SQLite instance, which is many times slower than reusing one. */
   open(file: DatabaseFile, sticky: Sticky, { isNew = false } = {}): SqliteSession {
     const released = this.#released
     if (released !== undefined && !isNew) {
@@ -133,7 +133,7 @@ export class SqliteSession {
 
   /** Whether the results may depend on what the instance has done before. */
   get isLarge(): boolean {
-    return this.memoryBytes > SESSION_BYTES_SURE
+    return this.memoryBytes > SESSION_BYTES_DETERMINISTIC
   }
 
   /** Whether foreign keys are enforced by default: in this namespace, or in the whole cluster. */
@@ -145,7 +145,7 @@ export class SqliteSession {
     return this.#instance.api._debros_safe_drops !== undefined && hasStoredSetting(this.#file, name)
   }
 
-  /** Call this before each request, with what its caller has chosen. `safeDrops`: see packaging/sqlite/safe-drops.c. */
+  /** Call this before each request, with the caller's setting. `safeDrops`: see packaging/sqlite/safe-drops.c. */
   useForeignKeys(isOn: boolean | undefined, safeDrops = false): void {
     const isStored = this.hasSetting('debros_foreign_keys')
     this.#connection.enforceForeignKeys(isOn ?? (isStored || this.#options.foreignKeys))
@@ -157,7 +157,7 @@ export class SqliteSession {
     return this.#instance.memory.canGrowToMaximum()
   }
 
-  /** Changes what the statements from here on may do. */
+  /** Sets the access mode for subsequent statements. */
   admit(access: SessionAccess): void {
     if (access === this.#access) return
     this.#access = access
@@ -179,7 +179,7 @@ export class SqliteSession {
     return this.#rows instanceof RowSecurity ? this.#rows : undefined
   }
 
-  /** For the next statements of a sync client, from feature level 5 on. */
+  /** Binds a scope for the next statements of a sync client, from feature level 5 on. */
   scoped(scope: DeviceScope): BoundScope {
     assert(this.#functions !== undefined, 'this build has the functions of callers')
     this.#deviceHooks ??= new DeviceHooks(this.#instance, this.#functions)
@@ -259,7 +259,7 @@ export class SqliteSession {
     return this.#changes?.isHook === true
   }
 
-  /** Whether changes of tables themselves are recorded, too. */
+  /** Whether schema changes are recorded, too. */
   get watchesSchema(): boolean {
     return this.#watch?.withSchema === true
   }
@@ -280,7 +280,8 @@ export class SqliteSession {
   }
 
   #connect(sticky: Sticky): Connection {
-    // Extensions draw numbers when a connection opens. FTS5 marks values with them (`fts5_locale`), which can be stored.
+    // Extensions generate random numbers when a connection opens. FTS5 marks values with them (`fts5_locale`), which
+    // can be stored.
     this.#generator.seed(statementSeed(0, 0, 0))
     const isLimited = this.#access !== 'all'
     if (isLimited) this.#restriction ??= this.#newRestriction()
@@ -329,7 +330,7 @@ function changeSourceOf(instance: SqliteInstance): ChangeSource {
   return instance.api._debros_watch === undefined ? new ChangeTriggers(instance) : new ChangeHook(instance)
 }
 
-/** If its files fail, SQLite only reports an I/O error. The VFS knows the reason. */
+/** Rethrows with the underlying error from the VFS, because SQLite reports only a generic I/O error. */
 export function explained<T>(session: Pick<SqliteSession, 'vfs'>, run: () => T): T {
   try {
     return run()

@@ -24,13 +24,13 @@ export const AUTH_ACTION = {
   savepoint: 32,
   recursive: 33,
 } as const
-/** Used by FTS5 and by dumps. The text of a request must not contain them. */
+/** PRAGMAs used by FTS5 and by dumps. The text of a request must not contain them. */
 const INTERNAL = new Set(['data_version', 'module_list'])
 const PRAGMA_TABLE = /^pragma_/i
 
 /** Decides whether a statement may run, while SQLite compiles it. */
 export interface StatementJudge {
-  /** Why the last statement was refused. */
+  /** Why the last statement was rejected. */
   readonly reason: string
   /** The `SqlReason` of its errors. */
   readonly verdict: 'refused' | 'denied'

@@ -30,7 +30,7 @@ export interface Sticky {
   readonly totalChanges: bigint
 }
 
-/** The part of these values that callers see. */
+/** The counters that are reported to callers. */
 interface LastWrite {
   readonly lastInsertId: number | bigint
   readonly rowsAffected: number
@@ -61,7 +61,7 @@ const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VI
 const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE sql LIKE '%DEFERRED%'"
 
 const INTEGER_BYTES = 8
-/** last_insert_rowid(), changes(), total_changes(): where SQLite's helper writes them. */
+/** The positions at which the C helper writes last_insert_rowid(), changes() and total_changes(). */
 const COUNTERS = [0, 1, 2] as const
 
 /** Indexes of SQLite's limits. */
@@ -76,7 +76,7 @@ const STATEMENT_LENGTH_MAX = 4096
  * - The database is in memory: no syncing. Nobody else writes while it is open here: the VFS has no locks.
  * - The journal is a file, which is in the worker's memory, too, but outside of the 2 GiB that an instance
  *   can have. With `journal_mode` MEMORY, which is 15 % faster for single rows, a transaction too large for
- *   that would end every replica. For the same reason sorts and VACUUM use files (`temp_store`).
+ *   that would stop every replica. For the same reason sorts and VACUUM use files (`temp_store`).
  * - `secure_delete` overwrites deleted data with zeros. Without it, free space within pages would keep old
  *   data, and replicas with equal contents would not be equal byte for byte.
  * - Pages of 4 KiB (the default): a commit copies every page it touched into the file, most touch one row in
@@ -96,7 +96,9 @@ const SETTINGS: readonly string[] = [
 export class Connection extends RawConnection {
   readonly #generator: RandomGenerator
   readonly #statements = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
-  /** Set while SQLite compiles statements differently, for a sync client. They are cached apart, under this prefix. */
+  /**
+   * Set while SQLite compiles statements differently, for a sync client. They are cached separately, under this prefix.
+   */
   variant: string | undefined
   readonly #variants = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
   /** Whether the database has virtual tables. The connection is closed when the schema changes. */
@@ -161,7 +163,7 @@ export class Connection extends RawConnection {
   enforceForeignKeys(isOn: boolean): void {
     if (isOn === this.#foreignKeys || this.isInTransaction) return
     this.#foreignKeys = isOn
-    // SQLite would compile them again when they run, so which error comes first would depend on what was kept.
+    // SQLite would recompile cached statements when they run, so the first error reported would depend on the cache.
     for (const cache of [this.#statements, this.#variants]) cache.clear()
     this.run(`PRAGMA foreign_keys = ${Number(isOn)}`)
   }
@@ -220,7 +222,7 @@ export class Connection extends RawConnection {
     this.use(sql, (statement) => statement.step(meter))
   }
 
-  /** The same, but returns the error if SQLite rejects it. */
+  /** Like `control`, but returns the error if SQLite rejects it. */
   tryControl(sql: 'COMMIT' | 'ROLLBACK', meter?: ExecutionGuard): StatementError | undefined {
     try {
       this.control(sql, meter)
@@ -231,7 +233,7 @@ export class Connection extends RawConnection {
     }
   }
 
-  /** Nothing was changed, so no changes may be reported. The transaction may be over. */
+  /** Rolls back and resets `changes()`, since no changes remain. The transaction may already have ended. */
   rollBack(): void {
     this.tryControl('ROLLBACK')
     this.sticky = { ...this.sticky, changes: 0n }
@@ -239,12 +241,12 @@ export class Connection extends RawConnection {
 
   /** Passes a cached statement to `run`. Undefined if the text contains none. */
   use<T>(sql: string, run: (statement: Statement) => T): T | undefined {
-    return lent(this.prepareToKeep(sql), run)
+    return useAndRelease(this.prepareToKeep(sql), run)
   }
 
   /** Like {@link use}, without caching. */
   useOnce<T>(sql: string, run: (statement: Statement) => T): T | undefined {
-    return lent(this.prepare(sql), run)
+    return useAndRelease(this.prepare(sql), run)
   }
 
   /** Called with each text before it is compiled or reused. */
@@ -274,7 +276,7 @@ export class Connection extends RawConnection {
     return statement
   }
 
-  /** Their implementations keep state in memory that SQLite does not know about. */
+  /** Virtual tables keep state in memory that SQLite does not know about. */
   hasVirtualTables(): boolean {
     this.#virtualTables ??= this.column(VIRTUAL_TABLES).length > 0
     return this.#virtualTables
@@ -321,7 +323,7 @@ export class Connection extends RawConnection {
   }
 }
 
-function lent<T>(statement: Statement | undefined, run: (statement: Statement) => T): T | undefined {
+function useAndRelease<T>(statement: Statement | undefined, run: (statement: Statement) => T): T | undefined {
   if (statement === undefined) return undefined
   try {
     return run(statement)

@@ -2,11 +2,11 @@
  * Stops statements that run for too long. SQLite calls a callback every so many instructions of its virtual
  * machine (VDBE) to ask whether to continue.
  *
- * - Reads are limited by the clock, and stop when their caller has left. The callback checks the clock and a
+ * - Reads are limited by the clock, and stop when their caller disconnects. The callback checks the clock and a
  *   flag from time to time.
  * - Log entries are limited to a number of instructions, because replicas have different clocks. Their
  *   callback is written in WebAssembly to be fast. To count exactly, it is called for every instruction: with
- *   larger steps, the result would depend on what a kept statement (in a full-text table, for example) had
+ *   larger steps, the result would depend on what a cached statement (in a full-text table, for example) had
  *   executed before. To estimate, which costs next to nothing, it is called less often. If an estimate is far
  *   below the limit, so is the exact number; otherwise, the instructions have to be counted. Always counting would
  *   make a single insert take 52 µs instead of 4.
@@ -21,9 +21,10 @@
  * of memory or the instance has grown beyond 1 GiB, because what ran before must not matter.
  *
  * One instruction can take seconds. So entries with `countsWork`, and reads, use the meter inside SQLite instead of the
- * callback (packaging/sqlite/meter.h). It also counts bytes, pages, searches and compiling. Its exact count, too, is that of
- * a new connection: virtual tables cache too much to promise the same count on a used one, and replicas that differ by a
- * single unit would diverge. A used connection may spend a quarter of the budget, so a rerun adds at most that.
+ * callback (packaging/sqlite/meter.h). It also counts bytes, pages, searches and compiling. An exact meter count also
+ * needs a new connection: virtual tables cache too much to promise the same count on a used one, and replicas that
+ * differ by a single unit would diverge. A used connection may spend a quarter of the budget, so a rerun adds at most
+ * that.
  */
 import { EngineFailure } from '../errors.ts'
 import type { SqlWriteLimits } from '../types.ts'
@@ -31,16 +32,16 @@ import type { SqliteInstance } from './sqlite-binary.ts'
 import { Wasm } from './wasm.ts'
 
 export type ExecutionLimit =
-  /** Instructions. */
+  /** An instruction budget. */
   ({ readonly kind: 'steps' | 'steps-estimate'; readonly steps: number } & SqlWriteLimits) | Deadline
 
 interface Deadline extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   readonly kind: 'deadline'
-  /** Whether rows are handed over as they are read, so that their total does not matter. */
+  /** Whether rows are streamed, so that their total size is not limited. */
   readonly isStreamed?: boolean
   /** On the clock of {@link monotonicMs}. `Infinity`: never. */
   readonly atMs: number
-  /** Whether the caller has left, which has the same effect as a timeout. */
+  /** Whether the caller has cancelled, which has the same effect as a timeout. */
   readonly isAbandoned?: (() => boolean) | undefined
 }
 
@@ -50,23 +51,23 @@ export function monotonicMs(): number {
 }
 
 /** Instructions between two checks of the clock: about 50 µs. */
-const STEPS_PER_LOOK = 1_000
+const STEPS_PER_CLOCK_CHECK = 1_000
 /** Instructions between two calls for an estimate. */
 const STEPS_PER_ESTIMATE = 16
 /**
- * How much an estimate can miss. Each run of a statement can end just before it is counted. This is added for
- * every run seen here. SQLite's own runs (for full-text tables, and for PRAGMAs that are read like tables)
- * are at most a few for each of these.
+ * The safety factor for estimates. A statement can finish just before the next callback, so one callback is charged for
+ * every run that this guard sees. Each such run causes at most a few internal runs in SQLite (for full-text tables and
+ * table-valued PRAGMAs).
  */
 const ESTIMATE_FACTOR = 4
 const COUNTER_BYTES = 8
 
 /** Lower limits are counted exactly from the start, because an estimate would mean little. */
 const ESTIMATED_STEPS_MIN = 1_000_000
-/** With a limit for values, the results of a read have room for two of the largest, and at least this. */
+/** If value sizes are limited, a read's results may be twice that limit, but at least this many bytes. */
 const RESULT_BYTES_MIN = 16 * 1024 * 1024
 
-/** Whether the limit of a command is estimated as far as possible, or there is none. */
+/** Whether a command's budget is unlimited, or large enough to be checked by an estimate. */
 export function isEstimated({ stepsMax = 0 }: { readonly stepsMax?: number }): boolean {
   return stepsMax === 0 || stepsMax >= ESTIMATED_STEPS_MIN
 }
@@ -77,8 +78,8 @@ export class ExecutionGuard {
   /** Address of the number of instructions left. */
   #counter = 0
   #countDown = 0
-  #lookAtClock = 0
-  /** Runs since `begin`, for an estimate. */
+  #checkClock = 0
+  /** The number of statement runs since `begin`, for estimates. */
   #runs = 0
   #isMetered = false
   #isMeterSpent = false
@@ -87,7 +88,7 @@ export class ExecutionGuard {
     this.#instance = instance
   }
 
-  /** Starts the limit for everything that is guarded together. */
+  /** Starts a limit that all subsequent guarded calls share. */
   begin(limit: ExecutionLimit): void {
     const { api } = this.#instance
     const { valueBytesMax = 0 } = limit
@@ -96,10 +97,10 @@ export class ExecutionGuard {
       api._debros_meter_begin !== undefined && (limit.kind === 'deadline' || !!limit.countsWork)
     this.#isMeterSpent = false
     if (limit.kind === 'deadline') {
-      this.#lookAtClock ||= api.addFunction((): number => Number(this.isSpent), 'ii')
+      this.#checkClock ||= api.addFunction((): number => Number(this.isSpent), 'ii')
       const resultMax =
         valueBytesMax === 0 || limit.isStreamed ? 0 : Math.max(2 * valueBytesMax, RESULT_BYTES_MIN)
-      api._debros_meter_begin?.(0, 0, valueBytesMax, resultMax, this.#lookAtClock)
+      api._debros_meter_begin?.(0, 0, valueBytesMax, resultMax, this.#checkClock)
       return
     }
     const isEstimate = limit.kind === 'steps-estimate'
@@ -114,7 +115,7 @@ export class ExecutionGuard {
     this.#instance.memory.setInt64(this.#counter, BigInt(Math.floor(calls)))
   }
 
-  /** This guard, if it also covers compiling and committing. Counts of instructions never have. */
+  /** This guard if it is metered, and so also covers compiling and committing. Plain instruction counts do not. */
   get meter(): this | undefined {
     return this.#isMetered ? this : undefined
   }
@@ -123,7 +124,7 @@ export class ExecutionGuard {
     return this.#limit?.valueBytesMax
   }
 
-  /** Whether it only detects that a statement may have to be stopped. */
+  /** Whether the count is an estimate, which can only show that the budget may have been exceeded. */
   get isEstimate(): boolean {
     return this.#limit?.kind === 'steps-estimate'
   }
@@ -146,7 +147,7 @@ export class ExecutionGuard {
   enter(handle: number): void {
     const isClock = this.#limit?.kind === 'deadline'
     if (this.isEstimate) this.#runs++
-    const callback = isClock ? this.#lookAtClock : this.#countDown
+    const callback = isClock ? this.#checkClock : this.#countDown
     if (this.#isMetered) this.#instance.api._debros_meter_enter?.(handle)
     else this.#instance.api._sqlite3_progress_handler(handle, this.#stepsPerCall, callback, this.#counter)
   }
@@ -161,7 +162,7 @@ export class ExecutionGuard {
   get #stepsPerCall(): number {
     switch (this.#limit?.kind) {
       case 'deadline':
-        return STEPS_PER_LOOK
+        return STEPS_PER_CLOCK_CHECK
       case 'steps-estimate':
         return STEPS_PER_ESTIMATE
       default:

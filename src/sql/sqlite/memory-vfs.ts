@@ -37,8 +37,8 @@ const VFS = {
 /** See {@link SQL_TEMPORARY_BYTES_MAX}. */
 const TEMPORARY_DATABASES = 2
 /**
- * The limit while several commands share a transaction. Lower than all others: a command that needs more runs
- * alone.
+ * The limit on temporary files while several commands share a transaction. Lower than all others: a command that needs
+ * more runs alone.
  */
 const SHARED_TEMPORARY_BYTES_MAX = 64 * 1024 * 1024
 
@@ -70,7 +70,7 @@ export interface DatabaseFile extends VfsFile {
    * header's change counter, and reloads its cache.
    */
   readonly changeCounter?: number
-  /** A file for what does not fit in SQLite's cache. @default one in memory */
+  /** Creates a file for data that does not fit in SQLite's cache. @default one in memory */
   newTemporary?(): BlockFile
 }
 
@@ -90,8 +90,8 @@ export class MemoryVfs {
   #writes = 0
   #journal: BlockFile | undefined
   /**
-   * Where the journal of the current transaction ends. Its file keeps the pages of longer ones before it, for which
-   * SQLite relies on random numbers in their checksums. Ours repeat if two log entries have the same seed.
+   * The end of the current transaction's journal. Beyond it, the file holds stale pages from earlier transactions.
+   * SQLite detects those by a random checksum nonce, but our nonces repeat if two log entries have the same seed.
    */
   #journalEnd = 0
   /**
@@ -130,7 +130,7 @@ export class MemoryVfs {
     this.#temporaryBytesMax = Math.max(SQL_TEMPORARY_BYTES_MAX, TEMPORARY_DATABASES * this.#database.size)
   }
 
-  /** After its connection was closed: whether something in the instance still uses it. */
+  /** Whether the instance has any file open, which can happen even after its connection was closed. */
   get hasOpenFiles(): boolean {
     return this.#files.some((file) => file !== undefined)
   }
@@ -177,7 +177,7 @@ export class MemoryVfs {
       add('iii', (file: number, out: number) => this.#fileSize(file, out)),
       ok2, // lock
       ok2, // unlock
-      add('iii', (_file: number, out: number) => this.#answer(out, 0)), // is it locked by another?
+      add('iii', (_file: number, out: number) => this.#setOutput(out, 0)), // is it locked by another?
       api.addFunction(() => NOTFOUND, 'iiii'), // file control
       api.addFunction(() => SECTOR_BYTES, 'ii'),
       api.addFunction(() => 0, 'ii'), // device characteristics
@@ -195,13 +195,13 @@ export class MemoryVfs {
     set(VFS.delete, 'iiii', () => OK)
     // Only open files exist, so there is never a journal to roll back.
     set(VFS.access, 'iiiii', (_vfs: number, _name: number, _flags: number, out: number) =>
-      this.#answer(out, 0),
+      this.#setOutput(out, 0),
     )
     set(VFS.fullPathname, 'iiiii', (_vfs: number, name: number, size: number, out: number) =>
       this.#copyName(name, size, out),
     )
     // Only used to seed the generator, whose state is set before every use.
-    set(VFS.randomness, 'iiii', (_vfs: number, count: number, out: number) => this.#noise(count, out))
+    set(VFS.randomness, 'iiii', (_vfs: number, count: number, out: number) => this.#entropy(count, out))
     set(VFS.currentTimeInt64, 'iii', (_vfs: number, out: number) => this.#time(out))
   }
 
@@ -263,13 +263,14 @@ export class MemoryVfs {
     const target = this.#instance.memory.bytes.subarray(to, to + count)
     const source = this.#file(file)
     const found = source.read(target, Number(at))
-    if (source === this.#database && at <= CHANGE_COUNTER) this.#presentChanges(target.subarray(0, found), at)
+    if (source === this.#database && at <= CHANGE_COUNTER)
+      this.#injectChangeCounter(target.subarray(0, found), at)
     if (found === count) return OK
     target.fill(0, found)
     return IOERR_SHORT_READ
   }
 
-  #presentChanges(bytes: Buffer, at: bigint): void {
+  #injectChangeCounter(bytes: Buffer, at: bigint): void {
     const { changeCounter } = this.#database
     const counter = CHANGE_COUNTER - Number(at)
     if (changeCounter !== undefined && counter + 4 <= bytes.length)
@@ -332,7 +333,7 @@ export class MemoryVfs {
     return OK
   }
 
-  #answer(out: number, value: number): number {
+  #setOutput(out: number, value: number): number {
     this.#instance.memory.setUint32(out, value)
     return OK
   }
@@ -345,7 +346,7 @@ export class MemoryVfs {
     return OK
   }
 
-  #noise(count: number, out: number): number {
+  #entropy(count: number, out: number): number {
     this.#instance.memory.bytes.fill(SEED_BYTE, out, out + count)
     return count
   }

@@ -13,7 +13,7 @@ const words = new Uint32Array(SEED_WORDS)
 const deviceWords = new Uint32Array(SEED_WORDS)
 export const DEVICE_SEED_BYTES = 16
 
-/** See `SqlCommand`. */
+/** The salt currently in `words`, see `SqlCommand.salt`. */
 let salted = ''
 const SALT_WORDS = 4
 
@@ -34,7 +34,7 @@ export function statementSeed(seed: number, statement: number, segment: number, 
 function setSalt(salt: string): void {
   for (let i = 0; i < SALT_WORDS; i++) {
     let word = 0
-    for (let byte = 3; byte >= 0; byte--) word = (word << 8) | salt.charCodeAt(4 * i + byte) // 0 behind the end
+    for (let byte = 3; byte >= 0; byte--) word = (word << 8) | salt.charCodeAt(4 * i + byte) // 0 past the end
     words[1 + i] = word
   }
   salted = salt
@@ -83,7 +83,10 @@ export class RandomGenerator {
     this.#instance.api._debros_seed(this.#words)
   }
 
-  /** Until the next {@link seed}, rows that are added without their INTEGER PRIMARY KEY get one that comes from these words. */
+  /**
+   * Until the next {@link seed}, rows that are added without their INTEGER PRIMARY KEY get a key generated from this
+   * seed.
+   */
   drawKeys(words: Uint32Array): void {
     const { _debros_draw_keys: drawKeys } = this.#instance.api
     assert(drawKeys !== undefined, 'this build draws keys')
@@ -97,7 +100,7 @@ export class RandomGenerator {
       view.setUint32(this.#words + i * WORD_BYTES, words[i] as number, true)
   }
 
-  /** Reverts the last draw, which returned this word, as if it had not happened. */
+  /** Rewinds the generator by its last output, which was `word`. */
   takeBack(word: number): void {
     this.#instance.api._debros_take_back(word)
   }

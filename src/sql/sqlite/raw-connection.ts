@@ -57,7 +57,7 @@ const FIRST_REASON = 128
 /** ERROR, CONSTRAINT and CONSTRAINT_TRIGGER. */
 const GENERIC = new Set([ERROR, CONSTRAINT, 1811])
 
-/** The maximum number of arguments, and their encoding. */
+/** Arguments for registering a function: any number of parameters, and UTF-8 encoding. */
 const ANY_NUMBER = -1
 const UTF8 = 1
 
@@ -68,7 +68,7 @@ interface FunctionTraits {
   readonly flags?: number
 }
 
-/** Memory kept for texts and parameters that are passed to SQLite. */
+/** Memory kept for strings and parameters that are passed to SQLite. */
 const SCRATCH_BYTES = 16 * 1024
 const POINTER_BYTES = 4
 
@@ -83,7 +83,7 @@ export class RawConnection {
   #ranOutOfMemory = false
   #scratch = 0
   #scratchBytes = 0
-  /** The bytes of which a part is in the scratch memory, and which part. */
+  /** The buffer that is partly copied into scratch memory, and the copied range. */
   #staged: Uint8Array | undefined
   #stagedFrom = 0
   #stagedTo = 0
@@ -146,14 +146,17 @@ export class RawConnection {
     try {
       const code = call(argument)
       const isSpent = guard?.leave(this.handle) === true
-      return isSpent && this.#mayBeOfMeter(code) ? INTERRUPT : code
+      return isSpent && this.#mayBeDueToMeter(code) ? INTERRUPT : code
     } catch (error) {
       throw this.#trapped(error)
     }
   }
 
-  /** SQLite may report a spent meter as almost any error. But a violated constraint is real, and OR FAIL has committed. */
-  #mayBeOfMeter(code: number): boolean {
+  /**
+   * SQLite may report an exhausted budget as almost any error. But a violated constraint is real, and OR FAIL has
+   * committed.
+   */
+  #mayBeDueToMeter(code: number): boolean {
     return code !== OK && code < ROW && !FATAL.has(code) && !(code === CONSTRAINT && this.tracksChanges)
   }
 
@@ -162,12 +165,15 @@ export class RawConnection {
     return this.instance.api._debros_change_clock !== undefined
   }
 
-  /** The present, for {@link hasChangedSince}. */
+  /** The current logical time, to pass to {@link hasChangedSince}. */
   get changeClock(): number {
     return this.instance.api._debros_change_clock?.() ?? 0
   }
 
-  /** Whether a later change of the database remains, or a later commit has made one durable. Needs {@link tracksChanges}. */
+  /**
+   * Whether a change made after `clock` is still in effect or, with `committed`, whether a commit after `clock` has
+   * made a change durable. Needs {@link tracksChanges}.
+   */
   hasChangedSince(clock: number, what: 'remains' | 'committed' = 'remains'): boolean {
     return (this.instance.api._debros_changed_at?.(this.handle, Number(what === 'committed')) ?? 0) > clock
   }
@@ -219,7 +225,7 @@ export class RawConnection {
     const message = instance.memory.string(instance.api._sqlite3_errmsg(handle))
     const found = instance.api._sqlite3_extended_errcode(handle)
     const ownReason = code === ERROR ? REASONS[(found >> 8) - FIRST_REASON] : undefined
-    // Older builds have no reasons, and generic codes for refused functions and for some constraints.
+    // Older builds have no reasons, and generic codes for rejected functions and for some constraints.
     const guessed = this.tracksChanges ? undefined : legacyDetails(message)
     const reason = guessed?.reason ?? ownReason
     if (authorizer && (code === AUTH || reason === 'refused')) {
@@ -265,9 +271,8 @@ export class RawConnection {
   }
 
   /**
-   * Copies a part of `source` into the instance, and what follows it, which is probably next. Returns the distance
-   * from a position in `source` to its address, valid until the next call of `reserve`. Undefined if the part is too
-   * large.
+   * Copies a range of `source` into the instance, with read-ahead. Returns the offset that converts a position in
+   * `source` to an address, valid until the next call of `reserve`. Undefined if the range is too large.
    */
   stage(source: Uint8Array, from: number, to: number): number | undefined {
     if (source !== this.#staged || from < this.#stagedFrom || to > this.#stagedTo) {
@@ -298,7 +303,7 @@ export class RawConnection {
     return this.#scratch
   }
 
-  /** For empty values, which SQLite returns as a null pointer. */
+  /** Records a failed allocation and throws. */
   noMemory(): never {
     this.#ranOutOfMemory = true
     if (!this.#blamesStatements) throw new OutOfMemory('out of memory')

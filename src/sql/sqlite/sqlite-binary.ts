@@ -23,7 +23,7 @@ type Pointer = number
 type Handle = number
 
 /**
- * The functions used here of SQLite's C interface and of packaging/sqlite/helpers.c. 64-bit integers are bigints,
+ * The functions that we use from SQLite's C API and from packaging/sqlite/helpers.c. 64-bit integers are bigints,
  * and texts are pointers.
  */
 export interface SqliteApi {
@@ -105,7 +105,7 @@ export interface SqliteApi {
   _sqlite3_value_text(value: Pointer): Pointer
   _sqlite3_value_blob(value: Pointer): Pointer
   _sqlite3_value_bytes(value: Pointer): number
-  /** Those from here on are in packaging/sqlite/helpers.c. */
+  /** The following functions are in packaging/sqlite/helpers.c. */
   _debros_seed(words: Pointer): void
   _debros_take_back(word: number): void
   /** Points to three 64-bit integers: last_insert_rowid, changes, total_changes. */
@@ -165,13 +165,11 @@ export interface SqliteInstance {
 /** Creates instances. */
 export interface SqliteBinary {
   instantiate(): SqliteInstance
-  /** Without them, the build is examined before it is used. */
+  /** Known properties of the build. If absent, the build is probed before use. */
   readonly facts?: BuildFacts | undefined
 }
 
-/**
- * Compiles SQLite when it is first needed. That and its first statements take a tenth of a second, which threads share.
- */
+/** Compiles SQLite lazily. Compilation and the first statements take about 0.1 s, a cost that threads share. */
 export function compileSqlite({ build, wasm }: SqliteCode = sqliteCode()): SqliteBinary {
   let module: WasmModule | undefined
   return {

@@ -25,7 +25,7 @@ const INT64_MIN = -0x8000_0000_0000_0000n
 const VALUE_BYTES = 8
 
 export class Statement {
-  /** For EXPLAIN, which shows where virtual tables are in this replica's memory. */
+  /** Set for EXPLAIN, whose output contains replica-specific memory addresses of virtual tables. */
   hidesAddresses = false
   readonly #connection: RawConnection
   readonly #pointer: number
@@ -44,7 +44,7 @@ export class Statement {
     return this.#parameterCount
   }
 
-  /** With their prefixes. Undefined for `?`. */
+  /** The names include their prefixes. Undefined for `?`. */
   parameterNames(): (string | undefined)[] {
     const { api, memory } = this.#connection.instance
     return Array.from({ length: this.parameterCount }, (_, i) => {
@@ -75,20 +75,20 @@ export class Statement {
     let next = from
     for (let index = 1; index <= count && next < positional.length; index++) {
       if (taken.has(index)) continue
-      this.#bindOne(index, positional[next++] as SqlParameter) // below the length
+      this.#bindOne(index, positional[next++] as SqlParameter) // in bounds
     }
     return next - from
   }
 
   /**
-   * The same for all parameters of a statement that runs and is released before anything else uses the connection. So
-   * texts do not have to be copied again.
+   * Like `bind`, but SQLite does not copy strings. The statement must run and be released before anything else uses the
+   * connection.
    */
   bindBriefly(statement: PackedStatement): void {
     if (!this.#bindPacked(statement, STATIC)) this.bind(statement, 0)
   }
 
-  /** Returns false if that is not possible. Then the values have to be bound one by one. */
+  /** Binds directly from the encoded entry. Returns false if the values must be decoded and bound one by one instead. */
   #bindPacked(statement: PackedStatement, destructor: number): boolean {
     const { from, to, reader } = statement
     const toAddress = this.#connection.stage(reader.source, from, to)
@@ -96,7 +96,7 @@ export class Statement {
     const count = Math.min(this.parameterCount, statement.count)
     const texts = { toAddress, destructor }
     for (let index = 1; index <= count; index++) {
-      reader.skip(1) // the field
+      reader.skip(1) // the field tag
       const code = this.#bindNext(index, reader, texts)
       if (code === undefined) return false
       if (code !== OK) this.#connection.fail(code)
@@ -115,7 +115,7 @@ export class Statement {
     if (kind !== VALUE_FIELD.text && kind !== VALUE_FIELD.blob) {
       reader.back(start)
       const value = readParameter(reader)
-      // After a field of a later version. Binding it would overwrite the others.
+      // The value followed an unknown field from a later version. Binding it would overwrite the staged values.
       if (typeof value === 'string' || value instanceof Uint8Array) return undefined
       return this.#bindValue(index, value)
     }
@@ -131,7 +131,7 @@ export class Statement {
 
   #bindInOrder(positional: SqlStatement['positional'], from: number): number {
     const count = Math.min(this.parameterCount, positional.length - from)
-    for (let i = 0; i < count; i++) this.#bindOne(i + 1, positional[from + i] as SqlParameter) // below the length
+    for (let i = 0; i < count; i++) this.#bindOne(i + 1, positional[from + i] as SqlParameter) // in bounds
     return Math.max(count, 0)
   }
 
@@ -144,7 +144,6 @@ export class Statement {
     return values
   }
 
-  /** Whether it changes nothing. */
   get isReadOnly(): boolean {
     return this.#connection.instance.api._sqlite3_stmt_readonly(this.#pointer) !== 0
   }
@@ -154,7 +153,7 @@ export class Statement {
     return this.#connection.step(this.#pointer, guard)
   }
 
-  /** It will be used again after it is released. */
+  /** Marks the statement as cached, so that `release` resets it instead of finalizing it. */
   keep(): void {
     this.#isKept = true
   }
@@ -206,13 +205,13 @@ export class Statement {
     return memory.bytes.subarray(from, from + length)
   }
 
-  /** Values longer than `bytesMax` are not read, because SQLite would have to create some of them first. */
+  /** Values longer than `bytesMax` are not read, because SQLite would have to materialize some of them first. */
   row(bytesMax = Number.POSITIVE_INFINITY): SqlValue[] {
     this.#rowBytes = 0
     return this.#columns((column) => this.#value(column, bytesMax))
   }
 
-  /** The current row, in which a whole real differs from the same integer. */
+  /** The current row, with whole REALs as `{ real }` to distinguish them from integers. */
   exactRow(): RowValue[] {
     const { api } = this.#connection.instance
     return this.#columns((column) => {
@@ -222,7 +221,7 @@ export class Statement {
     })
   }
 
-  /** The same for a local replica, which also keeps the bytes of invalid UTF-8. */
+  /** Like `exactRow`, but also preserves invalid UTF-8, for local replicas. */
   syncedRow(): RowValue[] {
     return this.exactRow().map((value, column) =>
       typeof value === 'string' ? exactText(value, () => this.textBytes(column)) : value,
@@ -334,7 +333,7 @@ export class Statement {
         return api._sqlite3_bind_text(this.#pointer, index, text, length, TRANSIENT)
       }
     }
-    if (parameter === null) return OK // what is not bound is NULL
+    if (parameter === null) return OK // unbound parameters are NULL
     if (!(parameter instanceof Uint8Array))
       return api._sqlite3_bind_double(this.#pointer, index, parameter.real)
     const blob = this.#connection.reserve(parameter.length)

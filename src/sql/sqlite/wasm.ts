@@ -15,7 +15,7 @@ interface WasmInstance {
   readonly exports: Readonly<Record<string, unknown>>
 }
 
-/** A new buffer after it has grown. */
+/** `buffer` is replaced whenever the memory grows. */
 export interface WasmMemory {
   readonly buffer: ArrayBuffer
   /** Grows by this many pages of 64 KiB. Throws if that exceeds its maximum, or if the system refuses. */
@@ -42,7 +42,7 @@ export type WasmCallback = (...values: never[]) => number | undefined
 const TYPES: Readonly<Record<string, number>> = { i: 0x7f, j: 0x7e }
 const FUNCTION = 0x60
 
-/** They only depend on the signature. */
+/** Wrapper modules, cached by signature. */
 const modules = new Map<Signature, WasmModule>()
 
 /** Adds a function to the table, where it stays while the instance exists, and returns its index. */
@@ -115,19 +115,19 @@ export class InstanceMemory {
     this.#view = new DataView(memory.buffer)
   }
 
-  /** Do not keep it during a call into the instance. */
+  /** Do not hold this view across a call into the instance. */
   get bytes(): Buffer {
     if (this.#bytes.length === 0) this.#renew()
     return this.#bytes
   }
 
-  /** Do not keep it during a call into the instance. WebAssembly is little-endian. */
+  /** Do not hold this view across a call into the instance. WebAssembly is little-endian. */
   get view(): DataView {
     if (this.#bytes.length === 0) this.#renew()
     return this.#view
   }
 
-  /** For another module that shares it. */
+  /** The underlying memory, for sharing with another module. */
   get wasm(): WasmMemory {
     return this.#memory
   }
@@ -137,8 +137,8 @@ export class InstanceMemory {
   }
 
   /**
-   * Whether an instance that ran out of memory had reached its maximum. If not, the system refused more,
-   * which another system may not do.
+   * Whether an instance that ran out of memory had reached its maximum. If not, the system denied an allocation that
+   * may succeed on another machine.
    */
   canGrowToMaximum(): boolean {
     try {

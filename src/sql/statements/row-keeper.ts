@@ -1,8 +1,8 @@
 /**
- * Decides which rows of a request to collect: all if a caller wants them, otherwise those that are remembered
- * with the request. The others are only stepped over.
+ * Decides which rows of a request to collect: all if a caller wants them, otherwise those that are stored for request
+ * deduplication. The others are only stepped over.
  *
- * Whether a request's rows are few enough to be remembered is replicated state, and must not depend on
+ * Whether a request's rows are few enough to be stored is replicated state, and must not depend on
  * whether a caller on this node wants them. So they are counted in the same way in both cases, including the
  * rows of statements that failed later.
  */
@@ -22,10 +22,7 @@ export class RowKeeper {
     this.#bytesLeft = rememberBytesMax
   }
 
-  /**
-   * The request starts again from the beginning. This time, it uses as much memory as it would if a caller
-   * waited for the rows.
-   */
+  /** Resets for a rerun of the request. The rerun reads all rows, to use as much memory as if a caller wanted them. */
   again(): void {
     this.#bytesLeft = this.#rememberBytesMax
     this.#isAgain = true
@@ -41,12 +38,12 @@ export class RowKeeper {
     return this.isWanted || this.canRemember
   }
 
-  /** Whether everything counted so far can be remembered. */
+  /** Whether the rows counted so far are small enough to store for request deduplication. */
   get canRemember(): boolean {
     return this.#bytesLeft >= 0
   }
 
-  /** Everything that `isGathering` accepted has to be counted. */
+  /** Must be called for everything collected while `isGathering` is true. */
   count(bytes: number): void {
     this.#bytesLeft -= bytes
   }

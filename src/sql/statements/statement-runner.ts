@@ -43,10 +43,10 @@ import type { RowKeeper } from './row-keeper.ts'
  */
 const OPTIMIZE = 'PRAGMA optimize = 0x10002'
 
-/** Except `defer_foreign_keys`, which is for transactions. */
+/** Does not match `defer_foreign_keys`, which is meant for use in transactions. */
 const FOREIGN_KEYS = /\bforeign_keys\b/i
 
-/** How many rows are handed over together. Few enough for the receiver to do other work in between. */
+/** The size of a chunk of streamed rows. Small enough for the receiver to do other work between chunks. */
 const HAND_OVER_BYTES = 128 * 1024
 
 export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
@@ -61,19 +61,19 @@ export interface StatementRunnerInit {
    */
   readonly keeper: RowKeeper
   /**
-   * Use statements compiled earlier and keep new ones. Not if the schema changes meanwhile: which error comes
-   * first would then depend on what was kept.
+   * Use the statement cache. Must be false if the schema changes during the request, because the first error reported
+   * would then depend on the cache.
    */
   readonly keepStatements: boolean
-  /** The random numbers for a statement at this position in the request. */
+  /** The random seed for a statement at this position in the request. */
   readonly seed: (statement: number, segment: number) => Uint32Array
-  /** The same for keys that a statement leaves out. @default the next number */
+  /** The seed for primary keys that a statement omits. @default the next rowid */
   readonly keys?: ((statement: number, segment: number) => Uint32Array) | undefined
-  /** For the time a statement took. */
+  /** The clock for timing statements. */
   readonly elapsedMs: () => number
   /** Stops statements that take too long. Already started. @default nothing is stopped */
   readonly guard?: ExecutionGuard | undefined
-  /** Whether statements run in a transaction of the request. @default each stands alone */
+  /** Whether statements run in a transaction of the request. @default autocommit */
   readonly isTransaction?: boolean
   /** How often the database file was written, for builds before feature level 6. Undefined if a failure undoes everything. */
   readonly writes?: (() => number) | undefined
@@ -91,7 +91,7 @@ export interface StatementRunnerInit {
   readonly scope?: BoundScope | undefined
   /** Notified of rollbacks, if changes are captured. */
   readonly changes?: ChangeKeeping | undefined
-  /** The same, if statements may start and end transactions. */
+  /** Tracks rollbacks for change capture, if statements may begin and end transactions. */
   readonly transactionChanges?: TransactionChanges | undefined
   /** For batches: binds and runs a compiled statement, whose result is then empty. */
   readonly execute?: (segment: SqlSegment, compiled: Statement, statement: SqlStatement) => void
@@ -107,7 +107,7 @@ export interface StatementRunnerInit {
 export class ResultBudget {
   #bytesLeft: number
 
-  /** `bytes`: another budget, for rows that are handed over as they are read. */
+  /** `bytes`: overrides the default budget, for streamed rows. */
   constructor(bytes = SQL_RESULT_BYTES_MAX) {
     this.#bytesLeft = bytes
   }
@@ -164,7 +164,7 @@ export class StatementRunner {
     }
   }
 
-  /** Whether anything remains of the last text. Before feature level 6, only what it has written to the file counts. */
+  /** Whether any change of the last SQL text remains. Before feature level 6, only writes to the file count. */
   get keptChanges(): boolean {
     const connection = this.#connection
     if (connection.tracksChanges) return connection.hasChangedSince(this.#textBegun)
@@ -182,7 +182,7 @@ export class StatementRunner {
     return resultOfError(error, keptChanges || mayBePending, isPartial ? error.message + KEPT : error.message)
   }
 
-  /** As in rqlite, depends on what the statement would have done. */
+  /** As in rqlite, the message depends on whether the statement reads or writes. */
   #timeout({ sql }: SqlStatement): SqlResult {
     const { guard, mode } = this.#init
     if (guard?.isEstimate) throw new StepsInDoubt()
@@ -192,8 +192,8 @@ export class StatementRunner {
   }
 
   /**
-   * Does the same as {@link #run} for a row of a large import, with as few steps and objects as possible. Undefined if
-   * nothing was done.
+   * The fast path of {@link #run}, for the rows of a bulk insert. Returns undefined, with no effect, if it does not
+   * apply.
    */
   #runAgain(statement: PackedStatement, at: number): SqlResult | undefined {
     const compiled = this.#connection.prepareToKeep(statement.sql, this.#init.guard?.meter)
@@ -226,7 +226,7 @@ export class StatementRunner {
     return startedMs
   }
 
-  /** Ends a statement. Nobody asks for its time if nobody wants the result. */
+  /** Ends a statement's timing. Skips reading the clock if no caller wants the result. */
   #secondsSince(startedMs: number): number {
     if (!this.#init.keeper.isWanted) return 0
     const endedMs = this.#init.elapsedMs()
@@ -246,7 +246,7 @@ export class StatementRunner {
     let outcome: Outcome & { time?: number } = { kind: 'empty' }
     const parameters = new Parameters(statement)
     for (let i = 0; i <= last; i++) {
-      const place = { segment: segments[i] as SqlSegment, at, i, isLast: i === last } // there are so many
+      const place = { segment: segments[i] as SqlSegment, at, i, isLast: i === last } // in bounds
       const isPlain = this.#init.rowSecurity === undefined && !place.segment.reshapes
       const before = this.#init.scope?.write && this.#connection.sticky.totalChanges
       outcome = isPlain ? this.#runOnce(place, parameters) : this.#runUnderRules(place, parameters)
@@ -257,7 +257,10 @@ export class StatementRunner {
     return outcome as SqlResult // with its time
   }
 
-  /** Ends a segment of a sync client's write. `changes()` is that of an earlier one if the total has not moved. */
+  /**
+   * Ends a segment of a sync client's write. If `total_changes()` is unchanged, `changes()` is left over from an
+   * earlier statement.
+   */
   #check({ segment, at, i }: Place, totalBefore: bigint): void {
     const { guard, scope } = this.#init
     const { changes, totalChanges } = this.#connection.sticky
@@ -344,7 +347,7 @@ export class StatementRunner {
     if (given.session === 'tuning') return { kind: 'empty' }
     this.#checkTransaction(given)
     const segment = given.session === 'optimize' ? { ...given, sql: OPTIMIZE } : given
-    const outcome = this.#isContained(segment)
+    const outcome = this.#needsOwnTransaction(segment)
       ? standAlone(this.#connection, this.#init.guard?.meter, () =>
           this.#runCompiled(segment, parameters, isLast),
         )
@@ -360,13 +363,14 @@ export class StatementRunner {
       alterColumn(this.#connection, change, this.#init)
       return written(this.#connection)
     }
-    // A PRAGMA may take effect while it is compiled. The others are not worth keeping.
+    // A PRAGMA may take effect while it is compiled. EXPLAIN is not worth caching.
     const isRepeatable = keepStatements && !segment.explain && segment.verb !== 'pragma'
     const compiled = isRepeatable
       ? this.#connection.prepareToKeep(segment.sql, guard?.meter)
       : this.#connection.prepare(segment.sql, guard?.meter)
     if (compiled === undefined) return undefined
-    // The results of an entry are replicated state. Before feature level 5, they are kept as they were.
+    // An entry's results are replicated state, so addresses are hidden. Entries before feature level 5 replay
+    // unchanged.
     compiled.hidesAddresses = segment.explain && mode !== 'query' && this.#connection.hasRowSecurity
     try {
       if (mode === 'query' && !isReadOnly(segment, compiled)) throw writeInQuery()
@@ -403,7 +407,7 @@ export class StatementRunner {
   }
 
   /** See `standAlone`. From feature level 6 on, SQLite alone begins, commits and rolls back such a statement. */
-  #isContained(segment: SqlSegment): boolean {
+  #needsOwnTransaction(segment: SqlSegment): boolean {
     const { guard, mode, isTransaction } = this.#init
     if (guard === undefined || guard.isEstimate || isTransaction || mode === 'query') return false
     if (this.#connection.tracksChanges || segment.effect === 'read' || segment.verb === 'vacuum') return false
@@ -468,7 +472,7 @@ export function isReadOnly(segment: SqlSegment, compiled: Statement): boolean {
   return segment.effect === 'ask' ? compiled.isReadOnly : segment.effect === 'read'
 }
 
-/** Whether the statement changes nothing itself. */
+/** Whether the statement affects only the connection or its transaction, and writes no data itself. */
 export function actsOnConnection({ session }: SqlSegment): boolean {
   return session === 'transaction' || session === 'savepoint' || session === 'setting' || session === 'tuning'
 }
@@ -515,12 +519,12 @@ class Parameters {
     this.#given = given
   }
 
-  /** For writes, rqlite reports how many there are; for reads, how many are left. */
-  bind(compiled: Statement, tellAll: boolean): void {
+  /** As in rqlite, the error reports the total number of arguments for writes, and the remaining number for reads. */
+  bind(compiled: Statement, reportsTotal: boolean): void {
     const want = compiled.parameterCount
     const left = this.#given - this.taken
     if (left < want && !this.#areEnough(compiled)) {
-      const got = tellAll ? this.#given : left
+      const got = reportsTotal ? this.#given : left
       throw new StatementError(`not enough args to execute query: want ${want} got ${got}`)
     }
     this.taken += compiled.bind(this.statement, this.taken)

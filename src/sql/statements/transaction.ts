@@ -13,7 +13,7 @@ const LEFT_OPEN =
 /** Statements with their positions in the request. */
 export type Numbered = Iterable<readonly [number, SqlStatement]>
 
-/** Each statement stands alone: SQLite commits it, or undoes what it did. */
+/** Runs each statement in autocommit mode. */
 export function runEach(runner: StatementRunner, statements: Numbered): SqlResult[] {
   const results: SqlResult[] = []
   for (const [at, statement] of statements) {
@@ -24,8 +24,8 @@ export function runEach(runner: StatementRunner, statements: Numbered): SqlResul
 }
 
 /**
- * Like a connection of its own: statements start and end transactions. A transaction that is open at the end
- * is rolled back, and the last result says so.
+ * Runs a request as on a dedicated connection: statements may start and end transactions. A transaction that is open at
+ * the end is rolled back, and the last result says so.
  */
 export function runSession(
   connection: Connection,
@@ -45,7 +45,10 @@ export function runSession(
   return withOpenEnd(results, runner.keptChanges)
 }
 
-/** The results of a request that left a transaction open. `keptChanges`: those of its last text, after the rollback. */
+/**
+ * The results of a request that left a transaction open. `keptChanges`: whether changes of its last SQL text survive
+ * the rollback.
+ */
 export function withOpenEnd(results: readonly SqlResult[], keptChanges: boolean): SqlResult[] {
   const last = results.at(-1)
   const failed = last?.kind === 'error' ? last : errorResult(LEFT_OPEN, 'left-open')
@@ -58,7 +61,7 @@ interface TransactionOptions {
   readonly isSetting?: (statement: SqlStatement) => boolean
   /** Runs at the end of the transaction, and belongs to it. */
   readonly close?: (() => void) | undefined
-  /** For the commit, which writes full-text indexes. */
+  /** Meters the commit, which writes full-text indexes. */
   readonly meter?: ExecutionGuard | undefined
 }
 

@@ -8,7 +8,7 @@ import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/
 /** A table's name, followed by its columns. */
 export type ColumnLayout = readonly string[]
 
-/** Why the statements could now mean other columns. */
+/** Returns a conflict message if the statements could now refer to different columns. */
 export function layoutConflict(
   layouts: readonly ColumnLayout[],
   statements: readonly SqlStatement[],
@@ -45,9 +45,9 @@ function movedColumns(before: readonly string[], now: readonly string[]): Readon
 
 interface ColumnUse {
   readonly names: ReadonlySet<string>
-  /** The names that a new column could capture: no strings or functions. */
+  /** The names that could resolve to a new column. Excludes strings and function names. */
   readonly references: ReadonlySet<string>
-  /** By `SELECT *` or NATURAL JOIN. */
+  /** Whether the statement uses all columns, through `SELECT *` or NATURAL JOIN. */
   readonly expandsAll: boolean
   /** The targets of INSERT without a column list, and the tables of `IN table`. */
   readonly byPosition: ReadonlySet<string>

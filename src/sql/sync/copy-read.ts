@@ -25,7 +25,7 @@ export interface CopyReadTable {
   readonly where?: readonly RowCondition[]
   /** See `CopiedTable.columns`. @default all */
   readonly columns?: readonly string[] | undefined
-  /** The `digest` of the {@link CopyTable} that the reader has. @default none */
+  /** The `digest` of the {@link CopyTable} that the client has. @default none */
   readonly schema?: Uint8Array | undefined
   /** The digests of the rows that the client has. @default none */
   readonly have?: TableDigests | undefined
@@ -45,24 +45,24 @@ export interface CopyTable {
   readonly name: string
   /** The CREATE TABLE statement, and then those of its indexes. */
   readonly sql: readonly string[]
-  /** All but generated ones. */
+  /** Column names, excluding generated columns. */
   readonly columns: readonly string[]
   /** See `CopiedSchema.omitted`. */
   readonly omitted: readonly string[]
   readonly enforcesForeignKeys: boolean
   /** The columns of the primary key. */
   readonly key: readonly string[]
-  /** The first half is about the table, the second about its indexes and foreign keys. */
+  /** The first half covers the table, the second its indexes and foreign keys. */
   readonly digest: Uint8Array
 }
 
-/** In this order for each table, after `schema`, and before `end`. */
+/** `schema` comes first and `end` last. In between, each table's pieces come in the order listed here. */
 export type CopyPiece =
   | {
       readonly type: 'schema'
-      /** All that are not closed. `isNew`: the reader has no rows of this form. */
+      /** The readable tables. `isNew`: the client has no rows with this table definition. */
       readonly tables: readonly (CopyTable & { readonly isNew: boolean })[]
-      /** The requested tables that cannot be read. Pieces follow that empty them. */
+      /** The requested tables that cannot be read. Later pieces empty them on the client. */
       readonly closed: readonly { readonly table: string; readonly reason: string }[]
       /** The table and the text of each read rule. Undefined for unrestricted callers. */
       readonly rules: readonly (readonly string[])[] | undefined
@@ -107,13 +107,13 @@ export interface RefusalRecord {
 /** A sync client's row in `debros_devices`. */
 export interface DeviceRow {
   readonly device: string
-  /** The caller that uses it. */
+  /** The caller that owns the sync client. */
   readonly owner: string
-  /** The number of the last write that was applied or refused. */
+  /** The number of the last write that was applied or rejected. */
   readonly last: number
-  /** The beginning of that write's seed, in hex: a copy of the device with another write of this number differs. */
+  /** A prefix of that write's seed, in hex. Detects a cloned client that sends a different write with the same number. */
   readonly mark: string
-  /** Refused writes of which the device may not know yet. */
+  /** Rejected writes that the client may not know about yet. */
   readonly refused: readonly RefusalRecord[]
   /** See `DeviceState.counts`. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]

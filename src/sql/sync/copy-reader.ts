@@ -33,24 +33,24 @@ import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
 
 export interface CopyReading {
-  /** Receives the pieces. May wait until somebody takes them. */
+  /** Receives the pieces. May block for backpressure. */
   readonly emit: (piece: CopyPiece) => void
   /** Index of the last log entry in the database. */
   readonly index: number
-  /** Whether nobody waits for the result. */
+  /** Whether the caller has cancelled. */
   readonly isAbandoned?: (() => boolean) | undefined
-  /** How long it may take to find some rows. @default without limit */
+  /** The time limit for finding the next group of rows. @default without limit */
   readonly timeBudgetMs?: number
 }
 
-/** Rows that are sent together. Few enough for the receiver to do other work in between. */
+/** The size of a chunk of rows. Small enough for the receiver to do other work between chunks. */
 const PIECE_BYTES = 128 * 1024
 /** The number of rows between two checks of the clock. */
-const ROWS_PER_LOOK = 256
+const ROWS_PER_CLOCK_CHECK = 256
 /** The heartbeat interval. */
-const SIGN_MS = 1_000
+const HEARTBEAT_MS = 1_000
 
-/** Throws `FEED_FILTER_INVALID`, and what `SqlMachine.stream` does. */
+/** Throws `FEED_FILTER_INVALID`, and the same errors as `SqlMachine.stream`. */
 export function readCopy(
   database: OpenDatabase<DatabaseFile>,
   read: CopyRead,
@@ -65,7 +65,7 @@ export function readCopy(
       try {
         reader.run()
       } catch (error) {
-        // These do not harm the session.
+        // These errors leave the session usable.
         if (!(error instanceof DebrosError || error instanceof StatementError)) throw error
         failure = error
       }
@@ -83,7 +83,7 @@ export function readCopy(
   if (crash !== undefined) throw readFailed(crash.message)
 }
 
-/** What remains to be done for a table, once it is known about how many rows it sends. */
+/** The estimated number of rows to send for a table, and the function that sends them. */
 interface TablePlan {
   readonly rows: number
   readonly send: () => void
@@ -100,8 +100,8 @@ class CopyReader {
   #waitedMs = 0
   /** Starts small, so that a link that drops often still completes pieces, after which it can resume. */
   #pieceBytes = PIECE_BYTES / 16
-  #lookedMs: number
-  #toldMs: number
+  #progressMs: number
+  #emittedMs: number
 
   constructor(
     database: OpenDatabase<DatabaseFile>,
@@ -115,19 +115,19 @@ class CopyReader {
     this.#reading = reading
     this.#elapsedMs = database.components.elapsedMs
     this.#beganMs = this.#elapsedMs()
-    this.#lookedMs = this.#beganMs
-    this.#toldMs = this.#beganMs
+    this.#progressMs = this.#beganMs
+    this.#emittedMs = this.#beganMs
     const { isAbandoned, timeBudgetMs } = reading
     session.guard.begin({
       kind: 'deadline',
       atMs: Number.POSITIVE_INFINITY,
-      isAbandoned: () => isAbandoned?.() === true || this.#elapsedMs() > this.#lookedMs + timeBudgetMs,
+      isAbandoned: () => isAbandoned?.() === true || this.#elapsedMs() > this.#progressMs + timeBudgetMs,
     })
   }
 
   run(): void {
     const { caller, device, onlyDescribes = false, acceptsClosed = false } = this.#read
-    if (caller !== undefined) this.#session.connection.sticky = NOTHING_STICKY // others must not show in the counters
+    if (caller !== undefined) this.#session.connection.sticky = NOTHING_STICKY // hide other callers' counters
     this.#limit()
     const tables: (CopyTable & { readonly isNew: boolean })[] = []
     const closed: { readonly table: string; readonly reason: string }[] = []
@@ -173,9 +173,9 @@ class CopyReader {
   #emit(piece: CopyPiece): void {
     const readyMs = this.#elapsedMs()
     this.#reading.emit(piece)
-    this.#lookedMs = this.#elapsedMs()
-    this.#toldMs = this.#lookedMs
-    this.#waitedMs += this.#lookedMs - readyMs
+    this.#progressMs = this.#elapsedMs()
+    this.#emittedMs = this.#progressMs
+    this.#waitedMs += this.#progressMs - readyMs
   }
 
   /** Removes the rows of a closed table from the local replica, unless it is known to have none. */
@@ -258,19 +258,19 @@ class CopyReader {
    * Undefined if the caller has lost access to the table, which empties its local replica. Throws the reason if it
    * never had access.
    */
-  #allowed({ name }: CopyTable, rows: string, couldBefore: boolean): string | undefined {
+  #allowed({ name }: CopyTable, rows: string, hadAccess: boolean): string | undefined {
     if (this.#read.caller === undefined) return rows
     try {
       this.#session.connection.use(this.#textOf(rows), () => {})
       return rows
     } catch (error) {
       if (!(error instanceof StatementError)) throw error
-      if (couldBefore) return undefined
+      if (hadAccess) return undefined
       throw invalidFilter(`${name} cannot be copied: ${error.message}`)
     }
   }
 
-  /** The text as SQLite gets it. */
+  /** The SQL that is passed to SQLite, after any rewriting for row-level security. */
   #textOf(sql: string): string {
     const limited = this.#limit()?.get(sql)
     if (limited === undefined) return sql
@@ -293,19 +293,19 @@ class CopyReader {
     const text = this.#textOf(sql)
     connection.seed(freshSeed())
     connection.use(text, (compiled) => {
-      let left = ROWS_PER_LOOK
+      let left = ROWS_PER_CLOCK_CHECK
       while (compiled.step(guard)) {
         run(compiled.syncedRow())
         if (--left > 0) continue
-        left = ROWS_PER_LOOK
-        this.#look()
+        left = ROWS_PER_CLOCK_CHECK
+        this.#noteProgress()
       }
     })
   }
 
-  #look(): void {
-    this.#lookedMs = this.#elapsedMs()
-    if (this.#lookedMs < this.#toldMs + SIGN_MS) return
+  #noteProgress(): void {
+    this.#progressMs = this.#elapsedMs()
+    if (this.#progressMs < this.#emittedMs + HEARTBEAT_MS) return
     this.#emit({ type: 'rows', table: '', columns: [], bytes: new Uint8Array(0) })
   }
 }
@@ -317,7 +317,7 @@ function readRules(connection: Connection, tables: readonly CopyTable[]): string
     .map(({ table, allow }) => [table, allow])
 }
 
-/** Whether the rows have the same form. The indexes may differ. */
+/** Whether the table definitions match, ignoring indexes. */
 function isSameTable(have: Uint8Array | undefined, digest: Uint8Array): boolean {
   return (
     have?.length === digest.length &&
@@ -397,7 +397,7 @@ export function rowsInOrder(
 ): string {
   // Qualified, because SQLite would take the quoted name of a dropped column for a string.
   const column = (other: string): string => `${quoteIdentifier(name)}.${quoteIdentifier(other)}`
-  const hasKey = key.map((part) => `${column(part)} IS NOT NULL`) // nothing tells other rows apart
+  const hasKey = key.map((part) => `${column(part)} IS NOT NULL`) // NULL keys do not identify a row
   const conditions = [...hasKey, conditionsToSql(where, name)]
   return `SELECT ${columns.map(column).join(', ')} FROM ${quoteIdentifier(name)} WHERE ${conditions.join(' AND ')} ORDER BY ${order.join(', ')}`
 }

@@ -14,9 +14,9 @@ const MODE = { off: 0, query: 1, write: 2, firstWrite: 3 } as const
 export class DeviceHooks {
   readonly #api: Required<SqliteApi>
   readonly #functions: CallerFunctions
-  readonly #tell: number
+  readonly #onRowEvent: number
   #write: WriteRun | undefined
-  /** The parts that SQLite has, as JSON, and how often they have changed. */
+  /** The table parts installed in SQLite, as JSON, and a counter of their changes. */
   #parts = '[]'
   #version = 0
 
@@ -24,7 +24,7 @@ export class DeviceHooks {
     this.#api = api as Required<SqliteApi> // the newest build has all functions
     this.#functions = functions
     const text = (pointer: number): string => (pointer === 0 ? '' : memory.string(pointer))
-    this.#tell = api.addFunction(
+    this.#onRowEvent = api.addFunction(
       (event: number, key: number, row: number, values: number, from: number) =>
         Number(this.#write?.add(event, key, row, [values, from].map(text)) === true),
       'iiiiii',
@@ -39,7 +39,7 @@ export class DeviceHooks {
     const within = <T>(run: () => T): T => {
       if (caller !== undefined) this.#functions.current = caller
       connection.variant = `${write !== undefined} ${this.#version} `
-      this.#api._debros_device_mode(connection.handle, mode, this.#tell)
+      this.#api._debros_device_mode(connection.handle, mode, this.#onRowEvent)
       try {
         return run()
       } finally {

@@ -44,10 +44,10 @@ export interface DeviceTarget {
 
 /**
  * Why a batch ended early. Nothing was done with the rest of it.
- * - `unknown`: the device is not registered;
- * - `taken`: another caller uses its id, or a copy of the device;
+ * - `unknown`: the client is not registered;
+ * - `taken`: another caller uses its id, or a clone of the client does;
  * - `gap`: writes are missing before the next one;
- * - `full`: the device has to learn of earlier refusals first.
+ * - `full`: the client has to acknowledge earlier rejections first.
  */
 export type DeviceProblem = 'unknown' | 'taken' | 'gap' | 'full'
 
@@ -55,8 +55,8 @@ export type DeviceProblem = 'unknown' | 'taken' | 'gap' | 'full'
 interface DeviceAnswer {
   readonly problem: DeviceProblem | undefined
   /**
-   * The number of the device's last write here. Without a problem, the rest of the batch has to be sent again: it would
-   * have taken too long to apply all of it at once.
+   * The number of the client's last processed write. If `problem` is undefined, any later writes must be resent,
+   * because applying them in one entry would have taken too long.
    */
   readonly last: number
 }
@@ -87,9 +87,9 @@ const TOO_SLOW: Problem = {
   details: { reason: 'timeout', keptChanges: false },
 }
 const TOO_BIG = 18
-/** A lower limit would be counted exactly, for which each write needs a new connection. */
+/** The minimum budget per write. A lower one would be counted exactly, which needs a new connection for each write. */
 const SHARE_STEPS_MIN = 1_000_000
-/** The same with `countsWork`, where that is rarely needed. */
+/** The minimum budget per write with `countsWork`, where exact counts are rarely needed. */
 export const SHARE_WORK_MIN = 100_000
 const RAISE = 'see `debros namespace show`, and ask an administrator to raise it'
 
@@ -109,12 +109,12 @@ export function applyDeviceWrites(
   try {
     const writes = new DeviceWrites(target, command, recorder)
     const answer = writes.apply()
-    // A stopped trial must leave no trace, so one that has decided some writes responds.
+    // A stopped trial must leave no trace, so a trial that has already applied or rejected writes returns its result.
     const isUndecided = answer.problem === undefined && answer.last < (command.device.writes[0]?.number ?? 0)
     const rejected = (command.featureLevel ?? 0) >= FAILURES_LEVEL ? writes.rejected : []
     return command.isTrial === true && isUndecided ? undefined : [resultOf(answer, rejected)]
   } catch (error) {
-    // Somebody has changed the table.
+    // A user has altered `debros_devices`.
     if (error instanceof StatementError) return [resultOfError(error)]
     throw error
   }
@@ -125,7 +125,7 @@ class DeviceWrites {
   readonly #command: SqlCommand
   readonly #batch: DeviceBatch
   readonly #recorder: ChangeRecorder | undefined
-  /** Whether the entry's feature level has effects of writes, and writes that a restore undid. */
+  /** Whether the entry's feature level checks write effects, and rejects writes that a restore undid. */
   readonly #isChecked: boolean
   #sharesLeft: number
   readonly rejected: RejectedWrite[] = []
@@ -153,7 +153,7 @@ class DeviceWrites {
       const statements = this.#command.statements.slice(from, from + write.count)
       from += write.count
       if (row === undefined) {
-        // In the whole batch: a device that was removed must not register and repeat something in one step.
+        // The whole batch must be empty, so that an evicted client cannot register and replay a write in one step.
         if (write.number !== 1 || this.#command.statements.length > 0) {
           return { problem: 'unknown', last: 0 }
         }
@@ -187,14 +187,14 @@ class DeviceWrites {
     const { timeMs } = this.#command
     const texts = registration(this.#session.connection, row, timeMs)
     const statements = texts.map((sql) => ({ sql, positional: [], named: {} }))
-    this.#must({ ...this.#command, caller: undefined, statements })
+    this.#runOrThrow({ ...this.#command, caller: undefined, statements })
     return row
   }
 
   /**
    * Applies the write, or records why it was rejected. Only the first of a batch gets the full instruction budget,
    * because the batch blocks other writers. If a later one exceeds its share, nothing changes and this returns
-   * undefined. With `countsWork`, the first also tries its share, and is the last if it needs more.
+   * undefined. With `countsWork`, the first write also starts with its share, and ends the batch if it needs more.
    */
   #write(
     before: StoredDevice,
@@ -230,7 +230,7 @@ class DeviceWrites {
       this.#claimConflict(effects ?? {}, statements) ??
       this.#run({
         ...this.#command,
-        ...this.#chanceOf(write, statements),
+        ...this.#timeAndSeedOf(write, statements),
         statements,
         stepsMax,
         scope: this.#isChecked ? { parts: effects?.parts ?? [], write: run } : undefined,
@@ -244,7 +244,7 @@ class DeviceWrites {
       return isFirst ? this.#write(before, write, { statements, isFirst }) : undefined
     }
     if (isSlow && this.#command.isTrial === true) return undefined
-    const limit = this.#limitBehind(isSlow, problem.details?.extendedCode === TOO_BIG)
+    const limit = this.#limitHint(isSlow, problem.details?.extendedCode === TOO_BIG)
     const { code, details } = problem
     const hasDetails = details && code === 'SQL_FAILED' && (this.#command.featureLevel ?? 0) >= FAILURES_LEVEL
     const why = hasDetails && { extendedCode: details.extendedCode ?? 0, reason: details.reason }
@@ -255,12 +255,12 @@ class DeviceWrites {
       refused: [...done.refused, refusal],
       lost: hadKeys ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
     }
-    this.#must({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
+    this.#runOrThrow({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
     if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...refusal, at: problem.at ?? 0 })
     return refused
   }
 
-  #limitBehind(isSlow: boolean, isTooBig: boolean): string {
+  #limitHint(isSlow: boolean, isTooBig: boolean): string {
     const { stepsMax, countsWork, valueBytesMax } = this.#command
     if (valueBytesMax && isTooBig) return ` (the limit for values; ${RAISE})`
     if (!isSlow) return ''
@@ -339,7 +339,7 @@ class DeviceWrites {
     }
   }
 
-  #must(command: SqlCommand): void {
+  #runOrThrow(command: SqlCommand): void {
     const problem = this.#run({ ...command, stepsMax: 0, databaseBytesMax: undefined })
     if (problem !== undefined) throw new StatementError(problem.message)
   }
@@ -348,7 +348,7 @@ class DeviceWrites {
    * A write uses the client's time and random values, unless those could mislead a rule, trigger or hidden default.
    * Generated primary keys always come from the client's seed, since a caller could choose them anyway.
    */
-  #chanceOf(
+  #timeAndSeedOf(
     { number, timeMs, seed }: Write,
     statements: readonly SqlStatement[],
   ): Pick<SqlCommand, 'timeMs' | 'seed' | 'deviceSeed'> {

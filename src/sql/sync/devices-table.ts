@@ -13,7 +13,7 @@ export const DEVICES_TABLE = 'debros_devices'
 /** See {@link isFull}. */
 const REFUSED_BYTES_MAX = 32 * 1024
 const MESSAGE_LENGTH_MAX = 500
-/** At most this many are removed at once. */
+/** The maximum number of clients that one statement evicts. */
 const REMOVED_MAX = 1_000
 const DAY_MS = 24 * 60 * 60 * 1000
 
@@ -39,7 +39,7 @@ export interface StoredDevice extends DeviceRow {
   readonly lost?: readonly string[]
 }
 
-/** A row as feeds have it. Undefined if it is not in the form above. */
+/** Parses a row from a change feed. Undefined if it does not match the schema above. */
 export function deviceRowOf(values: Readonly<Record<string, SqlValue>>): DeviceRow | undefined {
   const { device, owner, last, mark, refused } = values
   if (typeof device !== 'string' || typeof owner !== 'string' || typeof last !== 'number') return undefined
@@ -47,7 +47,7 @@ export function deviceRowOf(values: Readonly<Record<string, SqlValue>>): DeviceR
   return { device, owner, last, mark, ...outcomesIn(refused) }
 }
 
-/** Undefined if the device is not registered. Throws `StatementError` if the table has other columns than ours. */
+/** Undefined if the device is not registered. Throws `StatementError` if the table has unexpected columns. */
 export function findDevice(connection: Connection, device: string): StoredDevice | undefined {
   if (connection.texts(EXISTS).length === 0) return undefined
   const columns = 'owner, last, mark, refused'
@@ -88,7 +88,7 @@ export function shortened(message: string): string {
   return isLong ? `${message.slice(0, MESSAGE_LENGTH_MAX).toWellFormed()}…` : message
 }
 
-/** Whether the device has to learn of its outcomes first. */
+/** Whether the client must acknowledge its stored outcomes before it can write again. */
 export function isFull({ refused, counts = [] }: DeviceRow): boolean {
   return JSON.stringify([...refused, ...counts]).length > REFUSED_BYTES_MAX
 }
@@ -117,7 +117,7 @@ function isRefusal(value: unknown): value is RefusalRecord {
   return typeof number === 'number' && hasTexts && extendedCode >>> 0 === extendedCode
 }
 
-/** The column only changes once a day, and with it its indexes. */
+/** Storing only the day means that the column and its indexes change at most once a day. */
 function dayOf(timeMs: number): number {
   return Math.floor(timeMs / DAY_MS)
 }

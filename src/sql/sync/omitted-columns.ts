@@ -5,7 +5,7 @@
  */
 import { type SqlWord, wordsOf } from '../portable/index.ts'
 
-/** `columns`: all, in order. The result's `omitted` also has the generated columns that depend on `unsynced`. */
+/** `columns`: all columns, in order. The result's `omitted` also has the generated columns that depend on `unsynced`. */
 export function withoutColumns(
   [table = '', ...indexes]: readonly string[],
   columns: readonly string[],
@@ -18,7 +18,7 @@ export function withoutColumns(
     ...clause,
     column: columns[clause.place]?.toLowerCase() ?? '',
   }))
-  // Iterating a set also visits what is added meanwhile.
+  // Iterating over a set also visits items added during the loop.
   for (const _ of omitted) {
     for (const { keyword, words, column } of clauses)
       if (keyword === 'as' && reads(words)) omitted.add(column)
@@ -35,7 +35,10 @@ export function withoutColumns(
   return { sql: [sql, ...kept], omitted: columns.filter((column) => omitted.has(column.toLowerCase())) }
 }
 
-/** Each `NOT NULL`, and the parenthesis after each CHECK and AS. `place`: of the column or table constraint. */
+/**
+ * Each `NOT NULL`, and the parenthesis after each CHECK and AS. `place`: the position of the column or table
+ * constraint.
+ */
 function clausesOf(table: string): { keyword: string; words: SqlWord[]; place: number }[] {
   const clauses: ReturnType<typeof clausesOf> = []
   const words = wordsOf(table)

@@ -1,7 +1,7 @@
 /**
- * Keeps sync clients from undoing an in-place restore. A client that finds its row of `debros_devices` set back resends
+ * Keeps sync clients from undoing an in-place restore. A client that finds its row of `debros_devices` rewound resends
  * the writes after it, including the DELETE that the operator wanted to undo. So the entry that replaces a database also
- * records how far each client was, and writes up to there are rejected.
+ * records each client's last write number, and writes up to that number are rejected.
  *
  * The record is the rejection of the client's last write, stored in advance in its row. A rejection beyond `last` stands
  * for all writes up to its number. As part of the row, it is in snapshots and backups, and expires with the row.
@@ -18,12 +18,12 @@ const REGISTERED = { last: 1, mark: '0'.repeat(16), refused: [] }
 /** The budget for saving one row. It only stops triggers that came with the restored file. */
 const STEPS_PER_ROW = 100_000
 
-/** The rejection that applies to this write, which the row has not reached, if a restore undid it. */
+/** The rejection for a write beyond the row's `last`, if a restore undid that write. */
 export function undoneRefusal({ refused }: DeviceRow, number: number): RefusalRecord | undefined {
   return refused.find((one) => one.code === UNDONE.code && one.number >= number)
 }
 
-/** All registered clients. There are none if the table is not ours. */
+/** All registered clients. Empty if the table has an unexpected schema. */
 export function devicesIn(connection: Connection): DeviceRow[] {
   try {
     const isTable = `SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = '${DEVICES_TABLE}'`
@@ -42,8 +42,8 @@ export function devicesIn(connection: Connection): DeviceRow[] {
 }
 
 /**
- * The transaction that records in a restored database how far the clients were `before`. `registers`: a client that it
- * lacks is added, so that the client learns which writes are gone, and cannot register again and repeat them.
+ * The transaction that records, in a restored database, each client's last write `before` the restore. `registers`:
+ * also add missing clients, so that they learn which writes were undone, and cannot register again and replay them.
  */
 export function recordingUndone(
   restored: Connection,
@@ -53,7 +53,7 @@ export function recordingUndone(
   const present = new Map(devicesIn(restored).map((row) => [row.device, row]))
   const texts: string[] = []
   for (const { device, owner, last, refused } of before) {
-    // The client may not have come back since an earlier restore.
+    // The client may not have reconnected since an earlier restore.
     const number = refused.reduce((most, one) => Math.max(most, one.number), last)
     const row = present.get(device) ?? { ...REGISTERED, device, owner }
     if (number <= row.last || undoneRefusal(row, number) || !(registers || present.has(device))) continue

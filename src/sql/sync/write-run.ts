@@ -13,28 +13,28 @@ import type { ColumnLayout } from './column-layouts.ts'
 export interface WriteEffects {
   /** The number of rows that each statement changed. */
   readonly counts: readonly number[]
-  /** By statement, and by the statements in its string. */
+  /** Indexed by statement, then by segment within the statement's SQL text. */
   readonly segments?: readonly (readonly SegmentEffects[])[]
-  /** The tables of which the client had only a part. */
+  /** The tables that the client replicated only partially. */
   readonly parts?: readonly TablePart[]
   /** Whether earlier writes were pending. */
   readonly followsPending?: boolean
   /** The end user's claims on the device. Checked from feature level 6. */
   readonly claims?: readonly ClaimEntry[]
-  /** Of the tables that it names. Checked from feature level 6. */
+  /** The column layouts of the tables that the write names. Checked from feature level 6. */
   readonly layouts?: readonly ColumnLayout[]
 }
 
 interface SegmentEffects {
   readonly count?: number
-  /** Hashes of the rows that got a key, or their sum if they are too many. */
+  /** Hashes of the rows that were assigned a key. If there are too many, only `sum` is set. */
   readonly keys?: readonly number[]
   readonly sum?: number
-  /** Hashes of the keys of the rows that it updated or deleted, unless they are too many. */
+  /** Hashes of the keys of updated or deleted rows. Absent if there are too many. */
   readonly found?: readonly number[]
-  /** A FROM clause with those of these rows, or of the deleted rows, that exist. */
+  /** A FROM clause that selects whichever of the new or deleted rows currently exist. */
   readonly probe?: string
-  /** The pending writes that had added the rows that it changed, or their parents. */
+  /** The pending writes that inserted the rows that this segment changed, or their parent rows. */
   readonly needs?: readonly string[]
 }
 
@@ -58,14 +58,17 @@ const CONFLICT_PREFIX = 'write conflict: '
 
 /** In the order of device-writes.c. */
 const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3 } as const
-/** Per statement. Beyond that, the keys of new rows are compared as a whole, and those of deleted rows are a sample. */
+/**
+ * The maximum number of keys recorded per statement. Beyond it, new keys are compared by checksum, and deleted keys are
+ * sampled.
+ */
 const KEYS_MAX = 1_000
-/** For the keys of all statements of a write, in characters. */
+/** The space for the keys of all statements of a write, in characters. */
 const KEY_ROOM = 256 * 1024
-/** Per statement. Statements that pick the wrong rows, for example with LIMIT, usually pick few. */
+/** The maximum size of `found` per statement. Statements that pick the wrong rows, as with LIMIT, usually pick few. */
 const FOUND_MAX = 32
 const HASH_LENGTH = 12
-/** Tables and omitted columns of a write. SQLite's hash tables take quadratic time for many more. */
+/** The maximum number of tables and omitted columns of a write. SQLite's hash tables take quadratic time for many more. */
 const NAMES_MAX = 10_000
 
 interface WriteRunInit {
@@ -73,7 +76,7 @@ interface WriteRunInit {
   readonly expected?: Pick<WriteEffects, 'segments'> | undefined
   /** Only for the first run: the pending write that gave a row its key, by the hash of that key. */
   readonly origins?: ReadonlyMap<number, string>
-  /** See `layoutConflict`. SQLite's own error, such as a missing column, comes first. */
+  /** See `layoutConflict`. SQLite's own error, such as a missing column, takes precedence. */
   readonly conflict?: string | undefined
   /** Recently rejected writes, see {@link tagOf}. */
   readonly lost?: readonly string[] | undefined
@@ -93,7 +96,7 @@ class Rows {
 }
 
 export class WriteRun {
-  /** Hashes of the keys that rows have got. */
+  /** Hashes of the keys assigned to rows. */
   readonly keys: number[] = []
   readonly #init: WriteRunInit
   readonly #segments: SegmentEffects[][] = []
@@ -164,7 +167,7 @@ export class WriteRun {
   #recorded(count: number): SegmentEffects {
     const { found, hashes, keyed, sum, values, from, length, needs } = this.#rows
     const isListed = keyed === 1 || keyed === values.length
-    // One new row is either written or not, so nobody will look for it.
+    // A single new row is either written or not, so it needs no probe.
     const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
     if (isProbed) this.#room -= length
     return {
@@ -211,7 +214,7 @@ const SHAPE_AT_5 = {
 }
 const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']], layouts: [['']] }
 
-/** Undefined if a client has sent anything else. Any field may be missing. */
+/** Undefined if the client's JSON is invalid or has the wrong shape. Any field may be missing. */
 export function parseEffects(json: string, featureLevel: number): Partial<WriteEffects> | undefined {
   try {
     const effects: Partial<WriteEffects> = JSON.parse(json)

@@ -5,10 +5,10 @@ import { analyzeSql, type Dialect, type SqlText } from './sql-filter.ts'
 const TEXTS = 512
 const TEXT_LENGTH_MAX = 4096
 
-/** Analyses texts. */
+/** Provides the analysis of SQL texts. */
 export type Texts = Pick<AnalysisCache, 'get'>
 
-/** Remembers the analysis of frequently used texts. */
+/** Caches the analysis of frequently used texts. */
 export class AnalysisCache {
   #featureLevel = NEWEST_LEVEL
   #texts = new Recent<SqlText>(TEXTS)

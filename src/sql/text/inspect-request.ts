@@ -5,7 +5,7 @@ import { AnalysisCache } from './analysis-cache.ts'
 import { CHANGE_FUNCTION } from './sql-filter.ts'
 
 export interface RequestInspection {
-  /** The PRAGMA that rqlite refuses with `disallowed pragma`. */
+  /** The PRAGMA that rqlite rejects with `disallowed pragma`. */
   readonly disallowedPragma: string | undefined
   /** Why the request may not run. */
   readonly refusal: string | undefined
@@ -14,7 +14,7 @@ export interface RequestInspection {
    * where the request is applied.
    */
   readonly usesSession: boolean | 'perhaps'
-  /** Settings that PRAGMAs would change for the statements after them, if there are no such statements. */
+  /** The settings that the request's PRAGMAs change, if the request has no other statements for them to affect. */
   readonly settings: readonly Setting[]
 }
 
@@ -35,12 +35,12 @@ const PLAIN: RequestInspection = Object.freeze({
  * A text without any of these words is harmless. Searching for them takes a fraction of the time for
  * splitting the text into tokens.
  */
-const TELLING = new RegExp(
+const NOTABLE_WORDS = new RegExp(
   `\\b(?:begin|commit|end|rollback|savepoint|release|attach|detach|vacuum|temp|temporary)\\b|pragma|load_extension|fts3_tokenizer|sqlite_stat|${CHANGE_FUNCTION}|\\0`,
   'i',
 )
 
-/** The most characters to inspect, which takes some milliseconds. */
+/** The maximum number of characters to inspect, which takes some milliseconds. */
 const INSPECTED_MAX = 64 * 1024
 
 const analyses = new AnalysisCache()
@@ -61,7 +61,7 @@ export function inspectRequest(
     before = sql
     left -= sql.length
     if (left < 0) return { ...PLAIN, usesSession: 'perhaps' }
-    if (!TELLING.test(sql)) {
+    if (!NOTABLE_WORDS.test(sql)) {
       plain = sql
       continue
     }
@@ -92,12 +92,12 @@ export function isQuery(sql: string): boolean {
 }
 
 /**
- * Whether a text has several statements that can run as one transaction. A text beyond 64 KiB is not inspected, but
- * cannot prevent that if it is harmless.
+ * Whether a text has several statements that can run as one transaction. A text beyond 64 KiB is not parsed, and
+ * qualifies if it has none of the `NOTABLE_WORDS`.
  */
 export function isScript(sql: string): boolean {
   if (!/;\s*\S/.test(sql)) return false
-  if (sql.length > INSPECTED_MAX) return !TELLING.test(sql)
+  if (sql.length > INSPECTED_MAX) return !NOTABLE_WORDS.test(sql)
   const { segments, usesSession } = analyses.get(sql)
   return segments.length > 1 && !usesSession && !segments.some(({ verb }) => verb === 'vacuum')
 }
@@ -110,7 +110,7 @@ export function onlyDeletes({ sql }: { readonly sql: string }): boolean {
 
 const ROW_WRITE = /^\s*(?:insert|update|delete|replace)\b/i
 
-/** Recognizes most writes quickly, by how they begin. If it returns false, the database has to be asked. */
+/** Recognizes most writes quickly, by how they begin. If it returns false, the database must classify the statement. */
 export function beginsAsWrite(sql: string): boolean {
   return ROW_WRITE.test(sql)
 }
@@ -135,7 +135,7 @@ function settingOf(sql: string): Setting {
   return { name, isOn: /^(?:on|yes|true|0*[1-9]\d*)$/.test(value) }
 }
 
-/** Includes WITH, because one of these words follows it. */
+/** Also matches writes that begin with WITH, since they contain one of these words. */
 const CHANGES = /\b(?:insert|replace|update|delete)\b/i
 
 /**

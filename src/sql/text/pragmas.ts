@@ -1,7 +1,7 @@
 /**
  * Which PRAGMAs clients may use. Most change their connection only, which lasts as long as its request (see
  * `SessionUse` in sql-filter.ts), and their effect must not make replicas differ. So everything that is not listed
- * here is refused.
+ * here is rejected.
  */
 
 type Trait =
@@ -14,8 +14,8 @@ type Trait =
   /** Changes how later statements of the same request behave, on every replica alike. */
   | 'setting'
   /**
-   * Tunes a connection to a shared file on a disk. There is neither here, and replicas with different settings would run
-   * out of memory at different statements. So it is accepted and has no effect.
+   * Tunes a connection to a shared file on a disk. That does not apply here, and replicas with different settings would
+   * run out of memory at different statements. So it is accepted and has no effect.
    */
   | 'tuning'
   /** Its table `pragma_<name>` is the same on every replica, so it may be stored, and no argument changes a setting. */
@@ -132,7 +132,7 @@ export function pragmaSessionUse(
   return is(name, 'tuning') ? 'tuning' : undefined
 }
 
-/** Whether a statement may contain it at all. */
+/** Whether the PRAGMA is allowed in any role. */
 export function isAllowedPragma(name: string, hasValue: boolean): boolean {
   return pragmaUse(name, hasValue) !== 'refused' || pragmaSessionUse(name, hasValue) !== undefined
 }

@@ -1,17 +1,17 @@
 /**
- * A map of recently used entries. A lookup costs only one access, because the order is kept as just two
+ * An approximate LRU cache. A lookup costs only one access, because the order is kept as just two
  * generations: a used entry moves to the younger one, and when that is full, the older one is dropped.
  */
 export class Recent<V> {
   readonly #generationMax: number
-  readonly #onGone: (value: V) => void
+  readonly #onEvict: (value: V) => void
   #young = new Map<string, V>()
   #old = new Map<string, V>()
 
   /** Keeps at least the `generationMax` most recently used entries, and at most twice as many. */
-  constructor(generationMax: number, onGone: (value: V) => void = () => {}) {
+  constructor(generationMax: number, onEvict: (value: V) => void = () => {}) {
     this.#generationMax = generationMax
-    this.#onGone = onGone
+    this.#onEvict = onEvict
   }
 
   get(key: string): V | undefined {
@@ -27,7 +27,7 @@ export class Recent<V> {
   /** The key must not be in the map yet. */
   set(key: string, value: V): void {
     if (this.#young.size >= this.#generationMax) {
-      for (const gone of this.#old.values()) this.#onGone(gone)
+      for (const gone of this.#old.values()) this.#onEvict(gone)
       this.#old = this.#young
       this.#young = new Map()
     }
@@ -35,7 +35,7 @@ export class Recent<V> {
   }
 
   clear(): void {
-    for (const gone of [...this.#young.values(), ...this.#old.values()]) this.#onGone(gone)
+    for (const gone of [...this.#young.values(), ...this.#old.values()]) this.#onEvict(gone)
     this.#young.clear()
     this.#old.clear()
   }

@@ -1,14 +1,14 @@
 /**
- * Inspects SQL text before SQLite sees it: splits it into statements, and refuses what must not run in a
+ * Inspects SQL text before SQLite sees it: splits it into statements, and rejects what must not run in a
  * replicated database. SQLite executes some PRAGMAs while it compiles them (even after EXPLAIN), so every
  * statement has to pass this filter before it is compiled.
  *
- * The filter refuses access to anything outside of the replicated state: files and other databases. What
- * belongs to a connection (transactions, temporary objects, most PRAGMAs) is marked as such, because it lasts
- * as long as its request. Everything else, errors included, is left to SQLite.
+ * The filter rejects access to anything outside of the replicated state: files and other databases. Connection state
+ * (transactions, temporary objects, most PRAGMAs) is marked as such, because it lasts as long as its request.
+ * Everything else, errors included, is left to SQLite.
  *
  * Log entries of feature level 0 had no sessions: a statement that used one was
- * refused by itself, and those after it ran. Such entries are replayed as they were applied.
+ * rejected individually, and those after it ran. Such entries are replayed as they were applied.
  */
 import {
   LEFT_PARENTHESIS,
@@ -21,7 +21,7 @@ import {
 } from '../portable/index.ts'
 import { isDisallowedPragma, pragmaSessionUse, pragmaTableUse, pragmaUse } from './pragmas.ts'
 
-/** The function that triggers call to report a change. Clients cannot call it: the SQL filter refuses that. */
+/** The function that triggers call to report a change. Clients cannot call it: the SQL filter rejects that. */
 export const CHANGE_FUNCTION = 'sys_row_change'
 
 /** One statement of a string that may contain several. */
@@ -58,15 +58,15 @@ export interface SqlText {
   readonly segments: readonly SqlSegment[]
   /** Why the whole request may not run. */
   readonly refusal: string | undefined
-  /** Whether that is only because the caller is restricted. */
+  /** Whether the text is rejected only because the caller is restricted. */
   readonly isDenied?: boolean
   /** Why feature level 0 rejects this text. The other texts of the request still run. */
   readonly refusalAtFirstLevel: string | undefined
   /** Some of its statements use the session. */
   readonly usesSession: boolean
-  /** A PRAGMA for which rqlite refuses a whole request. */
+  /** A PRAGMA for which rqlite rejects a whole request. */
   readonly disallowedPragma: string | undefined
-  /** Contains only INSERT, REPLACE, UPDATE and DELETE, and no tables that SQLite or this program read by themselves. */
+  /** Contains only INSERT, REPLACE, UPDATE and DELETE, and no tables that SQLite or debros read internally. */
   readonly isPlainWrite: boolean
   /** May change `debros_rules`. */
   readonly writesRules: boolean
@@ -82,8 +82,8 @@ export const RULES_TABLE = 'debros_rules'
 const RULES = new RegExp(RULES_TABLE, 'i')
 
 /**
- * What depends on the feature level. Before level 6, there are no PRAGMAs for stored settings. `old`: before level 4,
- * statements also end where the versions of that time decided, and not where `sqlite3_complete` says.
+ * The syntax variant of a feature level. Before level 6, there are no PRAGMAs for stored settings. Before level 4
+ * (`old`), statements are also split by the legacy algorithm instead of by `sqlite3_complete`.
  */
 export type Dialect = 'current' | 'without settings' | 'old'
 
@@ -138,8 +138,8 @@ export function* loadedSegments(parts: Iterable<string>, dialect: Dialect): Gene
   yield* loadedFrom(rest, before, way)
 }
 
-/** Returns the position of the statement that continues after the text. `before`: the characters before the text. */
-function* loadedFrom(text: string, before: number, way: Way): Generator<LoadedSegment, number> {
+/** Returns the position of the unfinished last statement. `before`: the offset of `text` in the whole input. */
+function* loadedFrom(text: string, before: number, way: ScanOptions): Generator<LoadedSegment, number> {
   const judged = judgedSegments(text, way)
   for (;;) {
     const { done, value } = judged.next()
@@ -151,13 +151,13 @@ function* loadedFrom(text: string, before: number, way: Way): Generator<LoadedSe
   }
 }
 
-/** Where statements come from: a request has a session, and a dump that is loaded may name its transaction. */
+/** Where statements come from: a request has a session, and an imported dump may contain its own BEGIN and COMMIT. */
 type Source = 'request' | 'load'
 
-interface Way {
+interface ScanOptions {
   readonly source: Source
   readonly dialect: Dialect
-  /** Whether the last statement cannot continue after the text. @default true */
+  /** Whether this is the final part of the input. @default true */
   readonly isLast?: boolean
 }
 
@@ -169,10 +169,10 @@ interface JudgedSegment {
   readonly at: number
 }
 
-/** Returns the position of the last statement if it may continue. */
+/** Returns the position of the last statement if it may continue in the next part. */
 function* judgedSegments(
   sql: string,
-  { source, dialect, isLast = true }: Way,
+  { source, dialect, isLast = true }: ScanOptions,
 ): Generator<JudgedSegment, number> {
   if (sql.includes('\0')) {
     const refusal = 'SQL text must not contain a NUL character'
@@ -214,7 +214,7 @@ function* judgedSegments(
   return from
 }
 
-/** Statements of a dump about its transaction. The text is rolled back as a whole, never in part. */
+/** The transaction control allowed in a dump. The text is rolled back as a whole, never in part. */
 const LOADABLE_TRANSACTION_VERBS = new Set(['begin', 'commit', 'end'])
 const TRANSACTION_VERBS = new Set(['begin', 'commit', 'end', 'rollback', 'savepoint', 'release'])
 const SCHEMA_VERBS = new Set(['create', 'drop', 'alter', 'analyze', 'reindex', 'vacuum'])
@@ -349,7 +349,7 @@ class SegmentScan {
       refusal: session === undefined ? refusal : undefined,
       refusalAtFirstLevel: refusal,
       disallowedPragma: isDisallowedPragma(name, hasValue) ? name : undefined,
-      // Also after EXPLAIN, because a PRAGMA takes effect while it is compiled.
+      // Applies even after EXPLAIN, because a PRAGMA takes effect while it is compiled.
       traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session, pragma: name },
     }
   }
@@ -394,7 +394,7 @@ class SegmentScan {
 
 const FORBIDDEN_FUNCTIONS = new Set(['load_extension', 'fts3_tokenizer'])
 const STATISTICS_TABLE = /^sqlite_stat\d/
-/** No name in the lists is longer. */
+/** No name that the filter looks for is longer than this. */
 const NAME_LENGTH_MAX = 48
 
 /** A function that must not be called, or a table that must not get an argument. */

@@ -10,8 +10,8 @@ export interface TablesRead {
   /** In lower case. */
   readonly names: ReadonlySet<string>
   /**
-   * It may read something whose changes are not reported: virtual tables, such as those for full-text search, the tables
-   * behind them, and those of SQLite, such as the schema.
+   * Whether the query may read tables whose changes are not reported: virtual tables (such as full-text indexes), their
+   * shadow tables, and SQLite's own tables (such as the schema).
    */
   readonly isSilent: boolean
   /** The rules may allow other rows as time passes, without any commit. */
@@ -38,7 +38,7 @@ const SILENT_TYPES = new Set<unknown>(['virtual', 'shadow'])
 /** Any argument can be 'now', so every call counts. A column with such a name does not. */
 const CLOCK =
   /\bcurrent_(?:date|time|timestamp)\b|\b(?:date|time|datetime|julianday|unixepoch|strftime|timediff)["`\]]?\s*(?:\(|\/\*|--)/i
-/** `debros_topics` can depend on its insert rule, which the questions leave out. */
+/** `debros_topics` can depend on its insert rule, which the queries above do not fetch. */
 const INTERNAL = /^(?:sqlite_|pragma_|debros_topics$)/
 
 export function tablesRead(
@@ -58,7 +58,7 @@ export function tablesRead(
     texts.set(key, [...(texts.get(key) ?? []), String(text)])
   }
   let usesClock = false
-  // Also visits what is added meanwhile.
+  // Also visits names added during the loop.
   for (const name of names) {
     for (const text of texts.get(name) ?? []) {
       usesClock ||= rules !== undefined && CLOCK.test(text)
