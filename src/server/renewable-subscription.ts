@@ -25,10 +25,10 @@ export class RenewableSubscription {
   #source: Source
   /** The read of the source that is in progress. */
   #reading: Promise<readonly ReplayEvent[]> | undefined
-  /** Takes over when the source has nothing more. */
+  /** The new subscription, which takes over once the current source is drained. */
   #next: { readonly source: Source; readonly done: () => void } | undefined
-  /** The events passed on while another subscription takes over, which receives them, too. */
-  #passed: Passed | undefined
+  /** The events delivered during a switch. The new subscription receives them too, so they must be deduplicated. */
+  #delivered: DeliveredEvents | undefined
   #isClosed = false
 
   static async open(
@@ -57,15 +57,15 @@ export class RenewableSubscription {
       const source = this.#source
       const events = await this.#readFrom(source)
       if (events.length === 0 && source === this.#source) return events
-      const passed = this.#passed
-      const unseen = passed === undefined ? events : events.filter((event) => passed.isNew(event))
+      const delivered = this.#delivered
+      const unseen = delivered === undefined ? events : events.filter((event) => delivered.isNew(event))
       if (unseen.length > 0) return unseen
     }
   }
 
   async #readFrom(source: Source): Promise<readonly ReplayEvent[]> {
     this.#reading = source.read()
-    this.#changeIfIdle()
+    this.#switchIfDrained()
     try {
       return await this.#reading
     } catch (error) {
@@ -76,20 +76,20 @@ export class RenewableSubscription {
     }
   }
 
-  /** Resolves when it continues for this caller, which needs a reader. Calls must not overlap. */
+  /** Resolves once the subscription has switched to this caller, which needs a pending `read`. Calls must not overlap. */
   async renew(caller: CallOptions): Promise<void> {
-    this.#passed = new Passed()
+    this.#delivered = new DeliveredEvents()
     const from = this.#source.cursor ?? this.#options.from
     const source = await this.#subscribe({ ...this.#options, ...caller, from })
     if (this.#isClosed) return await source.close()
     await new Promise<void>((done) => {
       this.#next = { source, done }
-      this.#changeIfIdle()
+      this.#switchIfDrained()
     })
   }
 
-  /** If a read still waits after a turn of the event loop, everything that had arrived has been passed on. */
-  #changeIfIdle(): void {
+  /** Switches sources if a read is still pending after a turn of the event loop, which means that the old one is drained. */
+  #switchIfDrained(): void {
     const reading = this.#reading
     if (this.#next === undefined || reading === undefined) return
     setImmediate(() => {
@@ -98,7 +98,7 @@ export class RenewableSubscription {
       const old = this.#source
       this.#source = next.source
       this.#next = undefined
-      this.#passed?.end()
+      this.#delivered?.end()
       void old.close()
       next.done()
     })
@@ -113,9 +113,9 @@ export class RenewableSubscription {
   }
 }
 
-/** The events that one subscription has passed on while another one takes over. */
-class Passed {
-  /** Events of a live topic, because all its subscribers get the same objects. */
+/** Deduplicates events while the old and the new subscription overlap. */
+class DeliveredEvents {
+  /** Events of a non-durable topic, compared by identity, because all its subscribers get the same objects. */
   readonly #events = new WeakSet<ReplayEvent>()
   /** Cursors of a durable topic's messages. */
   #cursors: Set<string> | undefined = new Set()

@@ -3,12 +3,12 @@ import { Worker } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
 import { createIoWorkerPool, type OpenIoWorker, planMemory } from '../base/system/index.ts'
 
-/** Requests are short-lived. V8 gives threads more on large machines, and would hardly ever return it. */
+/** Caps the young generation, since requests are short-lived. V8's default grows with the machine, and rarely shrinks. */
 const YOUNG_MB = 3 * planMemory().semiSpaceMb
 
 /**
- * The I/O workers of one node, which start when they are needed. Their program is read now, because that may be much
- * later, when the node's files were deleted or replaced with another version.
+ * The I/O workers of one node, which start on demand. Their code is read now, because the node's files may have been
+ * deleted or upgraded by the time a worker starts.
  */
 export function openIoWorkers(): OpenIoWorker {
   const options = {

@@ -1,4 +1,4 @@
-/** A client's call, as its method sees it. */
+/** The context that a client protocol method receives for each call. */
 
 import {
   checkRight,
@@ -12,7 +12,7 @@ import { checkNamespace, DEFAULT_NAMESPACE } from '../../base/index.ts'
 import type { IncomingCall } from '../../wire/rpc/index.ts'
 import type { SessionLoad } from './load.ts'
 
-/** Enough for the SQL and key-value services, which authorize calls themselves. */
+/** The subset of the context that SQL and key-value methods need, since those services authorize calls themselves. */
 export interface DataCall {
   readonly principal: Principal
   readonly namespace: string
@@ -20,8 +20,8 @@ export interface DataCall {
   readonly requestId: string | undefined
   readonly signal: AbortSignal
   /**
-   * Counts the memory that the response takes until the client has read it. Returns a function that releases it. Throws
-   * `RPC_BUSY` if the client, or all clients together, hold too much.
+   * Reserves memory for the response until the client has read it. Returns a function that releases it. Throws
+   * `RPC_BUSY` if the per-client or node-wide limit is exceeded.
    */
   hold(bytes: number): () => void
 }

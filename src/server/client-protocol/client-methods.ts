@@ -1,4 +1,4 @@
-/** The methods that clients can call. Those that use no authorizing service check the caller's rights first. */
+/** The methods that clients can call. A method checks the caller's rights itself unless its service does. */
 
 import { z } from 'zod'
 import {
@@ -40,10 +40,10 @@ import { KEY_METHODS, LOGIN_METHODS, WALLET_METHODS } from './identity-methods.t
 import { PUBSUB_METHODS } from './pubsub-methods.ts'
 import { uploadMethod } from './uploads.ts'
 
-/** For a node that does not respond, or has an older version. Missing fields are not sent. */
+/** Placeholder for a node that does not respond, or runs an older version. Missing fields are not sent. */
 const UNREGISTERED = {} as NodeRegistration
 
-/** Findings that older members do not report. */
+/** Defaults for findings that older members do not report. */
 const NO_FINDINGS = {
   leftOut: [],
   certificates: [],
@@ -108,7 +108,7 @@ const CLUSTER_METHODS: ClientMethods = {
     })
     return ClientCheckups.encode({ checkups })
   },
-  // The services authorize these three.
+  // The services authorize the next three methods.
   namespaces: async ({ services: { namespaces } }, bytes, call) => {
     const decode = () => NAMESPACE_CALL.parse(JSON.parse(decodeText(bytes)))
     const [method, name = '', changes = {}] = decodeFrame('call for namespaces', decode)
@@ -123,7 +123,7 @@ const CLUSTER_METHODS: ClientMethods = {
     try {
       return ClientPeer.encode({ peerId: await services.peers.connect(address, optionsOf(call)) })
     } catch (error) {
-      // To the client, these codes would mean that this node has failed, and it would ask others.
+      // The client would take these codes to mean that this node has failed, and would fail over.
       if (!(error instanceof DebrosError) || !/^PEER_(?:UNREACHABLE|CALL_)/.test(error.code)) throw error
       const message = `the node cannot connect to ${address}: ${errorMessage(error.cause ?? error)}`
       throw new DebrosError('PEER_CONNECT_FAILED', message, { cause: error })
@@ -136,16 +136,16 @@ const CLUSTER_METHODS: ClientMethods = {
   },
 }
 
-/** Such calls may take long, and can be retried on another node at any time. */
+/** A long poll, which is safe to retry on another node at any time. */
 export const KV_WAIT = 'kv/wait'
 
 export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
   Object.entries<ClientMethod>({
-    // Clients check that the node is still there.
+    // The client's liveness check.
     ping: async () => NO_RESULT,
     ...DATA_METHODS,
     'sql/rows': readRows,
-    // With an explicit restricted caller.
+    // Like `sql/rows`, on behalf of a restricted caller named in the request.
     'sql/rows-limited': readRows,
     // A stream, because a download may take longer than a call.
     'sql/file': async ({ services }, bytes, call) => {
@@ -184,7 +184,7 @@ const NO_WRITES: Pick<SqlRequest, 'device' | 'statements' | 'caller'> = { statem
 /** Values per message of a stream, so that each is decoded in well under a millisecond. */
 const VALUES_PER_PART = 1_000
 
-/** The rows of a statement that reads. The node reads them as the client takes them. */
+/** Streams the rows of a read-only statement, fetching them only as fast as the client consumes them. */
 async function readRows(
   { services }: MethodComponents,
   bytes: Uint8Array,

@@ -16,12 +16,15 @@ import { localTunnel, RELAY_PROTOCOL, readRelayHeader } from './tunnels.ts'
 
 export const CLIENT_PROTOCOL = '/debros/client/1.0.0'
 
-/** A client uses one. The others allow for broken ones that have not been noticed yet. */
+/** Streams per connection. A client uses one; the rest allow for dead streams that have not been detected yet. */
 const STREAMS_MAX = 4
-/** Clients beyond these are disconnected without an explanation. */
+/** How many rejected clients may wait for their error. Further ones are disconnected without one. */
 const REFUSED_MAX = 64
 
-/** Connections beyond the limit, for other shares while one has reached it. Half of what `clientsMax` leaves free. */
+/**
+ * Extra connections, as a fraction of the limit, so that one fair share at the limit cannot lock out the others. This
+ * is half of what `clientsMax` leaves free.
+ */
 const RESERVE = 1 / 8
 
 const DRAIN_POLL_MS = 10
@@ -33,18 +36,18 @@ interface ClientServerComponents extends ClientSessionComponents {
 interface ClientServerInit {
   readonly version: string
   readonly limits?: Partial<ClientLimits>
-  /** How many I/O workers may answer calls, too. @default 0 */
+  /** How many I/O workers may serve calls, too. @default 0 */
   readonly threads?: number | undefined
   readonly trustedGateways?: readonly string[]
 }
 
-/** Its code makes clients move to another node, including those of earlier versions. */
+/** This error code makes clients fail over to another node, even clients of earlier versions. */
 function tooMany(max: number, how = '(raise node.max_connections)'): DebrosError {
   const message = `the node has too many clients: the limit is ${max} ${how}`
   return new DebrosError('PEER_UNREACHABLE', message, { retryable: true })
 }
 
-function placesFor(max: number): SharedLimit {
+function connectionSlots(max: number): SharedLimit {
   return new SharedLimit(max, () =>
     tooMany(max, 'for a namespace, and half for an end user (raise node.max_connections)'),
   )
@@ -56,10 +59,10 @@ export class ClientServer {
   readonly #components: ClientServerComponents
   readonly #version: string
   #limits: ClientLimits
-  #places: SharedLimit
+  #slots: SharedLimit
   readonly #sessions = new Set<ClientSession>()
   readonly #sessionsByHost = new Map<string, number>()
-  /** These only tell the client why it is rejected. */
+  /** Sessions that stay open only to tell the client why it was rejected. */
   readonly #refused = new Set<ClientSession>()
   readonly #refusals: PacedWarning
   readonly #counts: ClientCounts
@@ -75,8 +78,11 @@ export class ClientServer {
     this.#counts = SharedCounts.create(COUNTED, threads)
     this.#load = new NodeLoad(this.#counts)
     this.#limits = withDefaults<ClientLimits>(CLIENT_LIMITS, limits)
-    this.#places = placesFor(this.#limits.connectionsMax)
-    this.#refusals = new PacedWarning(components.logger, 'a client was refused')
+    this.#slots = connectionSlots(this.#limits.connectionsMax)
+    this.#refusals = new PacedWarning(
+      components.logger,
+      'rejected a client connection: a connection limit was reached; the client can try another node',
+    )
   }
 
   async start(): Promise<void> {
@@ -93,12 +99,12 @@ export class ClientServer {
     this.#timer.unref()
   }
 
-  /** For a client of this node's gateway. */
+  /** Opens a session for a client that connects through this node's gateway. */
   openTunnel({ address, gatewayNamespace }: TunnelCaller): ClientTunnel {
     return localTunnel((stream) => this.#accept(stream, address, gatewayNamespace))
   }
 
-  /** Anybody can pose as a standalone gateway, and could evade the limits per address by making addresses up. */
+  /** Anybody can pose as a standalone gateway, and could spoof client addresses to evade the per-address limits. */
   async #acceptRelayed(stream: Stream, gateway: string): Promise<void> {
     const { address: claimed, gatewayNamespace } = await readRelayHeader(stream)
     const isCredible = this.#isTrustedGateway(gateway) && isIP(claimed) !== 0
@@ -125,7 +131,7 @@ export class ClientServer {
       limits: this.#limits,
       refusal,
       load: this.#load,
-      takePlace: (holder) => this.#places.take(holder),
+      takeSlot: (holder) => this.#slots.take(holder),
       onClosed: (error) => {
         if (sessions.delete(session) && refusal === undefined) this.#count(host, -1)
         if (error !== undefined) logger.debug({ host, error: error.message }, 'a client connection ended')
@@ -167,10 +173,10 @@ export class ClientServer {
     }
   }
 
-  /** Open connections stay open. */
+  /** Changes the connection limit, without closing existing connections. */
   limitConnections(connectionsMax: number): void {
     this.#limits = { ...this.#limits, connectionsMax }
-    this.#places = placesFor(connectionsMax)
+    this.#slots = connectionSlots(connectionsMax)
   }
 
   /** Rejects new calls, so that clients move to other nodes, and gives those in progress a limited time to finish. */

@@ -13,7 +13,7 @@ import { LOGGING_IN, LOGIN_METHODS } from './identity-methods.ts'
 import type { ClientLimits } from './limits.ts'
 import { countCall, type NodeLoad, SessionLoad } from './load.ts'
 
-/** How long a client that is rejected may take to ask why. */
+/** How long a rejected client stays connected, so that its first call can return the reason. */
 const REFUSAL_MS = 2_000
 const STOPPED = new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
 
@@ -30,11 +30,11 @@ interface ClientSessionInit {
   readonly peerId: string
   readonly version: string
   readonly limits: ClientLimits
-  /** The error for every call, until the connection is closed shortly after. @default the client is served */
+  /** If set, every call fails with this error, and the connection closes soon. @default the client is served */
   readonly refusal?: DebrosError | undefined
   readonly load: NodeLoad
-  /** Takes a place in the caller's fair share of the connections, or throws. Returns a function that frees it. */
-  readonly takePlace: (holder: Holder | undefined) => () => void
+  /** Takes a slot in the caller's fair share of the connections, or throws. Returns a function that frees it. */
+  readonly takeSlot: (holder: Holder | undefined) => () => void
   readonly onClosed: (error: Error | undefined) => void
 }
 
@@ -45,22 +45,22 @@ export class ClientSession {
   readonly #load: SessionLoad
   /** The client's identity. Undefined before its first frame. */
   #principal: Promise<Principal> | undefined
-  /** From the last greeting, in case it has to be checked again. */
+  /** The credential from the last greeting, kept in case it has to be verified again. */
   #presented: Presented | undefined
   /** The last check of the credential failed with a retryable error, so the next call checks it again. */
-  #isInDoubt = false
-  #isKnown = false
+  #needsRecheck = false
+  #isAuthenticated = false
   readonly #callers = new SessionCallers({
-    refuse: (error, concerns) => this.#answerer.refuse(error, concerns),
-    isCalling: (concerns) => this.#answerer.has(concerns),
-    onDoubt: () => {
-      this.#isInDoubt = true
+    refuse: (error, matches) => this.#answerer.refuse(error, matches),
+    isCalling: (matches) => this.#answerer.has(matches),
+    onUnverified: () => {
+      this.#needsRecheck = true
     },
   })
   #stopping = false
   #refusal: DebrosError | undefined
-  /** The first caller pays for the connection. Does nothing once it is closed. */
-  #freePlace: (() => void) | undefined
+  /** Releases the connection's slot, which is charged to its first caller. A no-op after the connection closes. */
+  #releaseSlot: (() => void) | undefined
   readonly #openedMs = performance.now()
 
   constructor(components: ClientSessionComponents, init: ClientSessionInit) {
@@ -77,8 +77,8 @@ export class ClientSession {
         hasRoom: (bytes) => this.#load.hasRoom(bytes),
         onClosed: (error) => {
           this.#callers.close()
-          this.#freePlace?.()
-          this.#freePlace = () => {}
+          this.#releaseSlot?.()
+          this.#releaseSlot = () => {}
           init.onClosed(error)
         },
         pauseMsMax: init.limits.readerPauseMs,
@@ -90,7 +90,7 @@ export class ClientSession {
     return this.#answerer.calls > 0
   }
 
-  /** Rejects new calls, so that the client makes them elsewhere. */
+  /** Rejects new calls, so that the client retries them on another node. */
   prepareStop(): void {
     this.#stopping = true
     this.#answerer.refuse(STOPPED, ({ method }) => method === KV_WAIT)
@@ -100,7 +100,7 @@ export class ClientSession {
     this.#answerer.close()
   }
 
-  /** Call this regularly. Ends the session if the client is silent when it should not be. */
+  /** Call this periodically. Enforces the greeting, stall and idle timeouts. */
   checkActivity(): void {
     const { greetingMs, stallMs, idleMs } = this.#init.limits
     const nowMs = performance.now()
@@ -110,7 +110,7 @@ export class ClientSession {
     }
     this.#answerer.reportProgress()
     const silentMs = this.#answerer.silentMs()
-    if (!this.#isKnown && nowMs - this.#openedMs > greetingMs)
+    if (!this.#isAuthenticated && nowMs - this.#openedMs > greetingMs)
       this.#answerer.abort('no valid credential in time')
     else if (this.#answerer.waitsForCaller && silentMs > stallMs)
       this.#answerer.abort('the client neither reads nor sends')
@@ -122,7 +122,7 @@ export class ClientSession {
     if (this.#refusal !== undefined) return this.#refusal
     if (this.#stopping) return STOPPED
     if (name === GREETING) return this.#admitGreeting(sizeBytes)
-    if (this.#isInDoubt && this.#presented) this.#greeted(this.#authenticate(this.#presented))
+    if (this.#needsRecheck && this.#presented) this.#setPrincipal(this.#authenticate(this.#presented))
     const greeted = this.#principal
     if (greeted === undefined) {
       return new DebrosError('AUTH_REQUIRED', `the first call must be "${GREETING}", with a credential`)
@@ -131,7 +131,7 @@ export class ClientSession {
     const method = CLIENT_METHODS.get(name)
     if (method === undefined) return new DebrosError('RPC_METHOD_UNKNOWN', `there is no method ${name}`)
     return (
-      this.#load.refusal(sizeBytes, this.#isKnown) ??
+      this.#load.refusal(sizeBytes, this.#isAuthenticated) ??
       (async (request, signal) => {
         const principal = await greeted
         if (principal === LOGGING_IN && LOGIN_METHODS[name] === undefined) {
@@ -149,7 +149,7 @@ export class ClientSession {
             callOf(call, parts),
           )
         } finally {
-          // These two are not load: one keeps the connection alive, and the other waits on purpose.
+          // Keep-alives and long polls are excluded from the load metrics.
           if (name !== 'ping' && name !== KV_WAIT) countCall(services.counters, beganMs)
         }
       })
@@ -157,12 +157,12 @@ export class ClientSession {
   }
 
   #admitGreeting(sizeBytes: number): CallHandler | DebrosError {
-    const refusal = this.#load.refusal(sizeBytes, this.#isKnown)
+    const refusal = this.#load.refusal(sizeBytes, this.#isAuthenticated)
     if (refusal !== undefined) return refusal
     this.#callers.refusal = undefined
     this.#presented = undefined
     const greeted = Promise.withResolvers<Principal>()
-    this.#greeted(greeted.promise)
+    this.#setPrincipal(greeted.promise)
     return async (request) => {
       greeted.resolve(this.#readGreeting(request))
       await greeted.promise
@@ -171,13 +171,13 @@ export class ClientSession {
     }
   }
 
-  /** Later calls wait for this, even while the greeting is still arriving. */
-  #greeted(principal: Promise<Principal>): void {
+  /** Sets the promise of the principal. Later calls await it, even while the greeting is still arriving. */
+  #setPrincipal(principal: Promise<Principal>): void {
     this.#principal = principal
-    this.#isInDoubt = false
+    this.#needsRecheck = false
     principal.catch((error: unknown) => {
       const mayChange = error instanceof DebrosError && error.retryable
-      if (mayChange && this.#principal === principal) this.#isInDoubt = true
+      if (mayChange && this.#principal === principal) this.#needsRecheck = true
     })
   }
 
@@ -196,15 +196,15 @@ export class ClientSession {
     const { identity } = this.#node
     const principal = await this.#identify(presented)
     try {
-      if (principal !== LOGGING_IN) this.#freePlace ??= this.#init.takePlace(identity.holderOf?.(principal))
+      if (principal !== LOGGING_IN) this.#releaseSlot ??= this.#init.takeSlot(identity.holderOf?.(principal))
     } catch (error) {
       if (error instanceof DebrosError) this.#refusal = error
       throw error
     }
-    // Otherwise the client has presented another credential since, which took less time to check.
+    // Skip this if the client has presented a newer credential while this one was being verified.
     if (this.#presented === presented) {
       this.#callers.present(principal, identity)
-      this.#isKnown = principal !== LOGGING_IN
+      this.#isAuthenticated = principal !== LOGGING_IN
     }
     return principal
   }
@@ -223,34 +223,34 @@ export class ClientSession {
       }
       return await this.#node.identity.authenticate(credential, this.#init.host)
     } catch (error) {
-      const isStranger = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
-      if (wantsLogin && isStranger) return LOGGING_IN
+      const isUnauthenticated = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
+      if (wantsLogin && isUnauthenticated) return LOGGING_IN
       throw error
     }
   }
 }
 
-/** A caller that revokes its own key still gets the response. */
-const FAREWELL_MS = 250
-/** A large request of a local replica arrives as an upload. That may also be a write, whose outcome is then unknown. */
+/** Grace period before a revoked caller's calls fail, so that one that revokes its own key still gets the response. */
+const REVOCATION_GRACE_MS = 250
+/** Includes `upload`, which carries a local replica's large requests. If an upload is a write, its outcome is unknown. */
 const SUBSCRIPTIONS = new Set([...Object.keys(FEED_METHODS), 'pubsub/subscribe', 'upload'])
-/** All released clients subscribe again after this error, and so follow the newest token. */
+/** All released clients resubscribe after this error, and so switch to their newest token. */
 const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented a token with other claims', {
   retryable: true,
   outcome: 'unknown',
 })
 
 interface SessionCallersInit {
-  /** Ends the calls that `concerns` selects. */
-  readonly refuse: (error: DebrosError, concerns: (call: IncomingCall) => boolean) => void
-  readonly isCalling: (concerns: (call: IncomingCall) => boolean) => boolean
+  /** Ends the calls that `matches` selects. */
+  readonly refuse: (error: DebrosError, matches: (call: IncomingCall) => boolean) => void
+  readonly isCalling: (matches: (call: IncomingCall) => boolean) => boolean
   /** The last credential has to be checked again before the next call. */
-  readonly onDoubt: () => void
+  readonly onUnverified: () => void
 }
 
 /**
- * The principals on one connection. Their calls end when their key or access token does, or when the node can no longer
- * tell whether it is valid.
+ * The principals on one connection. Their calls are aborted when their API key or access token expires or is revoked,
+ * or when the node can no longer verify it.
  */
 class SessionCallers {
   readonly #init: SessionCallersInit
@@ -285,7 +285,7 @@ class SessionCallers {
 
   /** Call this before the call is handled. */
   note(call: IncomingCall, principal: Principal, identity: Pick<IdentityService, 'watch'>): void {
-    // Its credential took longer to check than the next one.
+    // A newer credential may have been accepted while this call's credential was being verified.
     if (SUBSCRIPTIONS.has(call.method) && !mayContinue(principal, this.#current ?? principal))
       throw SUPERSEDED
     call.caller = principal
@@ -300,9 +300,9 @@ class SessionCallers {
 
   #end(principal: Principal, reason: Error): void {
     const { message } = reason
-    const doubt = reason instanceof DebrosError && reason.retryable ? reason : undefined
+    const transient = reason instanceof DebrosError && reason.retryable ? reason : undefined
     if (this.#current === principal) {
-      if (doubt !== undefined) this.#init.onDoubt()
+      if (transient !== undefined) this.#init.onUnverified()
       else this.refusal = new DebrosError('AUTH_INVALID', message)
     }
     const timer = setTimeout(() => {
@@ -310,11 +310,11 @@ class SessionCallers {
       this.#watched.delete(principal)
       // A write in progress may have been applied.
       const error =
-        doubt === undefined
+        transient === undefined
           ? new DebrosError('AUTH_INVALID', message, { outcome: 'unknown' })
-          : new DebrosError(doubt.code, message, { outcome: 'unknown', retryable: true })
+          : new DebrosError(transient.code, message, { outcome: 'unknown', retryable: true })
       this.#init.refuse(error, (call) => call.caller === principal)
-    }, FAREWELL_MS)
+    }, REVOCATION_GRACE_MS)
     this.#timers.add(timer)
   }
 

@@ -42,7 +42,7 @@ type DataMethod = (components: DataComponents, request: Uint8Array, call: DataCa
 
 export const DATA_METHODS: Readonly<Record<string, DataMethod>> = {
   'sql/run': runSql,
-  // With an explicit restricted caller.
+  // Like `sql/run`, on behalf of a restricted caller named in the request.
   'sql/run-limited': runSql,
   'batch/run': async ({ services }, bytes, call) => {
     const response = encodeBatchResponse(await services.batches.run(decodeBatchCall(bytes), optionsOf(call)))
@@ -74,7 +74,7 @@ const LEVELS = {
 
 async function runSql({ services }: DataComponents, bytes: Uint8Array, call: DataCall): Promise<Uint8Array> {
   const { results, raftIndex } = await answerSql(services, bytes, call)
-  // Checks that there is room. From here on, the encoded response itself is counted.
+  // Only checks the memory limit. From here on, the encoded response is counted instead.
   call.hold(resultBytes(results))()
   return DatabaseResponse.encode({ results: results.map(sqlResultToWire), raftIndex: raftIndex ?? 0 })
 }

@@ -1,19 +1,19 @@
 /**
- * Writing to many subscribers costs far more than the data itself: sending two messages together takes about as long as
- * sending one. So after each delivery, subscribers wait for a moment, and messages that arrive meanwhile are sent
- * together. While there are few subscribers, each gets every message immediately.
+ * Batches fan-out, because sending two messages together costs about as much as sending one. After each delivery, a
+ * subscriber waits briefly, and messages that arrive meanwhile are sent together. While there are few subscribers, each
+ * gets every message immediately.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const INTERVAL_MS = 2
 const FEW = 2
-/** The approximate duration of a delivery. An interval is long enough for the node to do other work half of the time. */
+/** The approximate cost of one delivery. Intervals are sized to leave half of the node's time for other work. */
 const DELIVERY_MS = 0.05
 
 export class DeliveryPacer {
   /** Subscribers that received something in this interval. */
   #served = new Set<object>()
-  /** How many there were in the previous one. */
+  /** The number of subscribers served in the previous interval. */
   #servedBefore = 0
   #end: Promise<void> | undefined
 
@@ -32,5 +32,5 @@ export class DeliveryPacer {
   }
 }
 
-/** To the clients of this process. */
+/** Paces the deliveries to all clients of this process. */
 export const DELIVERY_PACER = new DeliveryPacer()

@@ -57,7 +57,7 @@ function feedMethod<Item, Change>(
   }
 }
 
-/** Many subscribers can get the same event object. Its frame is cached if `isShared` says that this may be so. */
+/** Subscribers can share an event object, so this caches the frame of each event for which `isShared` is true. */
 function sharedEncoder<Event extends object>(
   toWire: (event: Event) => Uint8Array,
   isShared: (event: Event) => boolean = () => true,
@@ -73,7 +73,7 @@ function sharedEncoder<Event extends object>(
   }
 }
 
-/** Reads on when the client has room, and sends everything that has happened by then in one piece. */
+/** Reads the feed at the client's pace, and sends all pending events as one chunk. */
 async function* framesOf<Event>(
   feed: Pick<Events<Event>, 'read' | 'close'>,
   encoded: (event: Event) => Uint8Array | Promise<Uint8Array>,

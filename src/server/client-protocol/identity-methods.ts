@@ -34,7 +34,7 @@ import {
 } from '../../wire/index.ts'
 import { type ClientCall, type ClientMethods, NO_RESULT, optionsOf } from './client-call.ts'
 
-/** A client that has no credential yet and is here to log in. No wallet has this name, so it has no rights. */
+/** The principal of a client that has connected only to log in. No wallet has this name, so it has no rights. */
 export const LOGGING_IN: WalletPrincipal = Object.freeze({
   kind: 'wallet',
   wallet: '',
@@ -43,7 +43,7 @@ export const LOGGING_IN: WalletPrincipal = Object.freeze({
   expiresMs: undefined,
 })
 
-/** These are open to clients without a credential: what they send proves their identity. */
+/** Methods open to clients without a credential, because the request itself proves their identity. */
 export const LOGIN_METHODS: ClientMethods = {
   'login/challenge': async ({ services }, bytes, call) => {
     const wire = decodeFrame('challenge', () => ClientChallengeRequest.decode(bytes))
@@ -59,7 +59,7 @@ export const LOGIN_METHODS: ClientMethods = {
     const shared = wire.shared && call.may('admin', { kind: 'namespace', namespace })
     if (wire.shared && !shared && !isOpen(services, namespace)) throw notAdmitted(namespace)
     const mayClaim = namespace !== gatewayNamespace
-    // Many wallets log in through an admitted gateway, so its address does not count.
+    // Many wallets log in through an authorized gateway, so per-address limits do not apply to it.
     const options = { ...limitsOf(call), shared, mayClaim, ...(!shared && { address }) }
     return ClientLogin.encode(await services.login.verify(withChain(wire), options))
   },
@@ -130,7 +130,7 @@ function found(isFound: boolean): Uint8Array {
   return Uint8Array.of(isFound ? 1 : 0)
 }
 
-/** The signature proves who logs in, not the connection, because a gateway calls for many wallets. */
+/** Omits the connection's principal: the signature identifies the wallet, since a gateway calls for many wallets. */
 function limitsOf({ namespace, signal, timeoutMs }: ClientCall) {
   return { namespace, signal, timeoutMs }
 }

@@ -7,7 +7,7 @@ import type { ClientLimits } from './limits.ts'
 /** `stopping`: 1 once the main thread rejects new calls. */
 export const COUNTED = ['calls', 'requestBytes', 'responseBytes', 'stopping'] as const
 
-/** The part of the node's limits that a connection may always use, so that others' large calls cannot stop small ones. */
+/** The fraction of the node's limits guaranteed to each connection, so that large calls cannot starve small ones. */
 const GUARANTEED = 1 / 1_024
 
 export type ClientCounts = SharedCounts<(typeof COUNTED)[number]>
@@ -72,7 +72,7 @@ export class SessionLoad {
     return isBusy ? new DebrosError('RPC_BUSY', 'too many calls in progress', { retryable: true }) : undefined
   }
 
-  /** Whether a response of this size may wait to be sent. */
+  /** Whether a response of this size fits in the send queue. */
   hasRoom(bytes: number): boolean {
     return this.#load.responseBytes + bytes <= this.#limits.responsesBytesMax && this.#nodeHasRoom(bytes)
   }

@@ -1,4 +1,4 @@
-/** The methods for topics. The service for topics checks the caller's rights. */
+/** Pub/sub methods. The pub/sub service checks the caller's rights. */
 
 import { ownerName } from '../../api/access/index.ts'
 import {
@@ -38,8 +38,8 @@ import {
 } from './client-call.ts'
 import { DELIVERY_PACER } from './delivery-pacer.ts'
 
-const TOGETHER = { limits: { data: PUBLISHED_TOGETHER_MAX } }
-const readAll = (bytes: Uint8Array): ClientPublishAll => ClientPublishAll.decode(bytes, TOGETHER)
+const BATCH_LIMITS = { limits: { data: PUBLISHED_TOGETHER_MAX } }
+const readAll = (bytes: Uint8Array): ClientPublishAll => ClientPublishAll.decode(bytes, BATCH_LIMITS)
 const readOne = (bytes: Uint8Array): ClientPublishAll => {
   const { topic, data } = ClientPublish.decode(bytes)
   return { topic, data: [data] }
@@ -148,12 +148,12 @@ function nameOf(id: string, { namespace }: ClientCall): string {
   return `${namespace}:${id}`
 }
 
-/** Sends everything that has arrived in one piece. */
+/** Streams the subscription's events, batching those that are pending. */
 async function* eventsOf(
   subscription: AnySubscription,
   { signal, onEnd }: { readonly signal: AbortSignal; readonly onEnd: () => void },
 ): AsyncGenerator<Uint8Array> {
-  // Without this, the end would only be noticed at the next event.
+  // Without this, an abort would only be noticed at the next event.
   const close = (): void => void subscription.close()
   signal.addEventListener('abort', close)
   if (signal.aborted) close()
@@ -163,7 +163,7 @@ async function* eventsOf(
     while (true) {
       const batches = await batchesFrom<ReplayEvent>(subscription)
       if (batches.length === 0) return
-      yield* together(batches.map(encoded))
+      yield* coalesce(batches.map(encoded))
       const pause = DELIVERY_PACER.delivered(subscription)
       if (pause !== undefined) await pause
     }
@@ -185,8 +185,8 @@ function encoded(events: EventBatch<ReplayEvent>): Uint8Array {
   return frames
 }
 
-/** Joins small pieces, because each is sent on its own. */
-function* together(pieces: readonly Uint8Array[]): Generator<Uint8Array> {
+/** Coalesces small chunks, because each chunk costs a write. */
+function* coalesce(pieces: readonly Uint8Array[]): Generator<Uint8Array> {
   let joined: Uint8Array[] = []
   let bytes = 0
   for (const piece of pieces) {

@@ -20,7 +20,7 @@ import { CLIENT_LIMITS } from './limits.ts'
 const STORAGE_PROTOCOL = '/network/storage/1.0.0'
 
 const STREAMS_MAX = 16
-/** For the whole exchange. */
+/** Covers the request and its response. */
 const TIMEOUT_MS = 30_000
 const PAGE_KEYS = 1_000
 
@@ -46,7 +46,7 @@ interface Call {
 }
 
 interface Operation {
-  /** The error message begins with this, as in the original. */
+  /** The prefix of the error message, as in the original network. */
   readonly failure: string
   run(call: Call): Promise<Omit<Reply, 'success'>>
 }

@@ -5,13 +5,13 @@ import { COPY_INFLATED_BYTES_MAX } from '../../api/index.ts'
 import { ClientCopyEvent, framePrefix } from '../../wire/index.ts'
 
 const BYTES_MIN = 4 * 1024
-/** Twice as fast as the default, and nearly as small. */
+/** Twice as fast as the default level, and compresses nearly as well. */
 const LEVEL = 4
 /** Beyond this backlog, CPU time is scarcer than bandwidth. */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024
 
 const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>()
-/** One at a time, because Raft's log writes need the same thread pool. */
+/** Frames are compressed one at a time, because Raft's log writes need the same thread pool. */
 let last: Promise<unknown> = Promise.resolve()
 let queuedBytes = 0
 

@@ -1,6 +1,6 @@
 /**
  * Connects a gateway's client to a node. A node's own gateway passes the bytes in memory. A standalone gateway opens a
- * connection for each client, and names the client's address first. That is a separate protocol, so that a node of an
+ * connection for each client, and sends the client's address first. That is a separate protocol, so that a node of an
  * earlier version rejects it, instead of mistaking the client for the gateway.
  */
 import type { Stream } from '@libp2p/interface'
@@ -26,7 +26,7 @@ export const RELAY_PROTOCOL = '/debros/client-relay/1.0.0'
 const RELAY_OPEN_MS = 3_000
 const HEADER = { maxDataLength: 512 }
 
-/** `serve` gets the node's end. */
+/** Creates an in-memory tunnel, and passes the node's end of it to `serve`. */
 export function localTunnel(serve: (stream: Stream) => void): ClientTunnel {
   const chunks = new ChunkQueue({ onTaken: () => stream.onMuxerDrain() })
   const stream = new ByteStream({
@@ -76,9 +76,15 @@ export async function readRelayHeader(stream: Stream): Promise<TunnelCaller> {
   return { address, gatewayNamespace }
 }
 
-/** Opens the tunnels of a standalone gateway. Nodes take turns, so a client that reconnects reaches another one. */
+/**
+ * Opens the tunnels of a standalone gateway. Nodes are chosen round-robin, so a client that reconnects reaches another
+ * one.
+ */
 export async function createRelay(addresses: readonly string[], logger: Logger) {
-  const failures = new PacedWarning(logger, 'a client could not be relayed to a node')
+  const failures = new PacedWarning(
+    logger,
+    'failed to relay a client connection to a node; trying the next node, if any',
+  )
   const libp2p = await createLibp2p({
     transports: [tcp(TCP_OPTIONS)],
     connectionEncrypters: [encryption],

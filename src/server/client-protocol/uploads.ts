@@ -1,4 +1,4 @@
-/** Requests that arrive in pieces (see `ClientUpload`). They outlive their connection, within their caller's share. */
+/** Chunked uploads (see `ClientUpload`). They survive a reconnect, and count against their caller's fair share. */
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { ClientUpload, ClientUploaded, decodeFrame, malformed } from '../../wire/index.ts'
 import { type ClientMethod, NO_RESULT } from './client-call.ts'
@@ -7,14 +7,14 @@ import { CLIENT_LIMITS } from './limits.ts'
 /** Smaller uploads count as this much, which bounds their number. */
 const COUNTED_BYTES_MIN = 16 * 1024
 
-/** For all nodes of this process. */
+/** The memory budget, shared by all nodes in this process. */
 const room = new FairSlots(CLIENT_LIMITS.uploadsBytesMax)
 const uploads = new Map<
   string,
   { request: Uint8Array; offset: number; isRunning: boolean; expiry: NodeJS.Timeout; forget(): void }
 >()
 
-/** Stores a piece, or calls the method that `methodOf` finds with the complete request. */
+/** Stores a chunk or, if the call names a method, runs that method with the assembled request. */
 export function uploadMethod(methodOf: (name: string) => ClientMethod | undefined): ClientMethod {
   return async (components, bytes, call) => {
     const { id, sizeBytes, offset, data, method } = decodeFrame('upload', () => ClientUpload.decode(bytes))

@@ -1,4 +1,4 @@
-/** A call of the console's page: its handler, its caller, and the caller's abilities. */
+/** Console API calls: handlers, caller identification and authorization. */
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { z } from 'zod'
@@ -43,7 +43,7 @@ export type ConsoleRoutes = Readonly<Record<string, ConsoleRoute>>
 
 type Handle<Body, Result> = (call: ConsoleCall<Body>) => Promise<Result>
 
-/** Checks that the types of handler and schema agree. */
+/** Defines a call that builds its own HTTP response. Type-checks the handler against the schema. */
 export function rawCall<Body>(
   body: z.ZodType<Body> | undefined,
   handle: Handle<Body, HttpReply>,
@@ -68,9 +68,9 @@ interface ConsoleCaller {
 }
 
 interface Needed {
-  /** The permission that a user needs, or that everybody has if there are no users. */
+  /** The permission that a user needs. Without a credentials file, everybody has it. */
   readonly permission: Permission
-  /** The right that holders of keys and wallets need in their namespace. Undefined: they can never do this. */
+  /** The right that API keys and wallets need in their namespace. Undefined: they are always denied. */
   readonly right: Right | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * The console: a page, and the calls that it makes. Every server of a node serves it at `/console/`, with the rights of
- * the logged-in user. If this node dies, the page continues at another member (origins.ts).
+ * The web console and its API. Every HTTP server of a node serves it at `/console/`, with the rights of the logged-in
+ * user. If this node dies, the page fails over to another member (origins.ts).
  */
 
 import type { IncomingHttpHeaders } from 'node:http'
@@ -45,7 +45,7 @@ export const CALLS: ReadonlyMap<string, ConsoleRoute> = new Map(
 export interface ConsoleInit {
   /** @default everything is allowed */
   readonly authorizer?: Authorizer | undefined
-  /** Origin of another page that may call, `*` for any. @default none */
+  /** An additional origin that may call the API, or `*` for any. @default none */
   readonly allowOrigin?: string | undefined
   readonly version?: string
   readonly appOf?: ConsoleState['appOf'] | undefined
@@ -97,11 +97,11 @@ class Console implements HttpPart {
   async answer(request: HttpRequest, host: HttpHost, remoteAddress: string): Promise<HttpReply> {
     request.route = PATH
     const [path = ''] = request.url.split('?', 1)
-    if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative: a proxy may serve it below a path
+    if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative: a proxy may add a path prefix
     if (path === `${PATH}/`) return await this.#page(request)
     const handler = path.startsWith(API) ? CALLS.get(path.slice(API.length)) : undefined
     if (handler === undefined) return errorReply(404, 'the console has no such page')
-    const permitted = await this.#permitted(request.headers, host, remoteAddress)
+    const permitted = await this.#corsHeaders(request.headers, host, remoteAddress)
     const reply =
       request.method === 'OPTIONS'
         ? emptyReply(204)
@@ -116,8 +116,8 @@ class Console implements HttpPart {
       return errorReply(405, 'this page accepts only GET and HEAD', { allow: 'GET, HEAD' })
     const page = readConsolePage()
     if (page === undefined) return errorReply(404, 'the console has not been built: run npm run build')
-    await this.#askMembers()
-    const isPacked = /\bgzip\b/.test(String(headers['accept-encoding'] ?? ''))
+    await this.#refreshMembers()
+    const acceptsGzip = /\bgzip\b/.test(String(headers['accept-encoding'] ?? ''))
     const members = this.#state.members.for({ host: headers.host, isGateway: this.#state.isGateway })
     const secured = pageHeaders([
       `script-src ${page.scriptSource}`,
@@ -126,19 +126,19 @@ class Console implements HttpPart {
       `connect-src 'self' ${members.map(({ url }) => url).join(' ')}`,
       "form-action 'none'",
     ])
-    const packed = { ...(isPacked && { 'content-encoding': 'gzip' }), vary: 'Accept-Encoding' }
-    const body = isPacked ? page.packed : page.html
+    const packed = { ...(acceptsGzip && { 'content-encoding': 'gzip' }), vary: 'Accept-Encoding' }
+    const body = acceptsGzip ? page.packed : page.html
     return { status: 200, type: 'html', body, headers: { ...packed, ...secured } }
   }
 
-  async #askMembers(): Promise<void> {
+  async #refreshMembers(): Promise<void> {
     const node = this.#components.node()
-    // The page also works without the members.
+    // The page works even without the members' addresses.
     if (node !== undefined) await this.#state.members.refresh(node.cluster).catch(() => {})
   }
 
-  /** Returns the headers that let the page read the response. Throws a 403. */
-  async #permitted(
+  /** Returns the CORS headers. Throws a 403 if the origin is not allowed. */
+  async #corsHeaders(
     headers: IncomingHttpHeaders,
     host: HttpHost,
     remoteAddress: string,
@@ -150,7 +150,7 @@ class Console implements HttpPart {
     if (!isListed && isOwnPage({ headers, host, allowOrigin, isProxied }))
       return { 'cache-control': 'no-store' }
     if (!isListed) {
-      if (!this.#state.members.has(origin ?? '')) await this.#askMembers()
+      if (!this.#state.members.has(origin ?? '')) await this.#refreshMembers()
       if (!this.#state.members.has(origin ?? '')) refuseOrigin()
     }
     return {

@@ -1,6 +1,6 @@
 /**
- * The calls of the page to its node, and their results: `POST /console/api/<call>` with JSON. The page uses the same
- * types. Pages of released versions call later nodes, and the other way round, so the names stay.
+ * The types of the console API (`POST /console/api/<call>` with JSON), shared with the page. Released pages call newer
+ * nodes and vice versa, so field names must not change.
  */
 
 import type { Right } from '../../api/access/index.ts'
@@ -28,7 +28,7 @@ export type { Cell, TableAccess }
 
 export type Allowed = true | string
 
-/** The current login and its abilities. If something is not allowed, a text says why. */
+/** The current login and its abilities. A denied ability maps to the reason. */
 export interface Session {
   readonly kind: 'anonymous' | 'user' | 'key' | 'wallet' | 'person' | 'node'
   readonly name: string
@@ -36,18 +36,18 @@ export interface Session {
   readonly namespaces: readonly string[]
   readonly node: string
   readonly version: string
-  /** Base URLs of the members' HTTP APIs, where the page continues if this node dies. */
+  /** Base URLs of the members' HTTP APIs, for failover. */
   readonly nodes: readonly { readonly id: string; readonly url: string }[]
   readonly may: Readonly<Record<Ability, Allowed>>
   readonly places: Places
 }
 
-/** The addresses at which programs can reach the node. */
+/** The addresses at which applications can reach the node. */
 export interface Places {
   /** URL of its HTTP API. */
   readonly api?: string
   readonly gateway?: string
-  /** `host:port` for clients of the network. */
+  /** `host:port` for the client library. */
   readonly peer?: string
 }
 
@@ -61,7 +61,7 @@ export type Ability =
   | 'pitr'
   | 'lead'
   | 'remove'
-  /** View and end the statements of others. */
+  /** View and terminate other callers' statements. */
   | 'end'
 
 export interface Health {
@@ -77,7 +77,7 @@ export interface Health {
   readonly members: readonly MemberHealth[]
 }
 
-/** The findings are missing if it does not answer. */
+/** The findings are absent if the member does not respond. */
 export interface MemberHealth
   extends Omit<Checkup, 'found'>,
     Partial<Pick<CheckupFindings, 'version' | 'behind' | 'diskMs' | 'answerMs'>> {}
@@ -91,9 +91,9 @@ export interface SqlAnswer {
   readonly ms: number
 }
 
-/** Without statements, it keeps the transaction from timing out, or `ends` it by rolling back. */
+/** A request without statements keeps the transaction alive or, with `ends`, rolls it back. */
 export interface TransactionRequest {
-  /** They run until one fails. A transaction that began in the same request is then rolled back. */
+  /** Statements run until one fails. A transaction that began in the same request is then rolled back. */
   readonly statements?: readonly string[]
   readonly transaction?: string | undefined
   readonly ends?: boolean
@@ -135,11 +135,11 @@ export interface NodeActivity {
 }
 
 export interface Access {
-  /** `patterns`: the parts to which the key is limited. Empty: no limit. */
+  /** `patterns`: the resources to which the API key is limited. Empty: no limit. */
   readonly keys: readonly (Omit<ApiKey, 'patterns'> & { readonly patterns: readonly string[] })[]
   /** `*`: all wallets. */
   readonly wallets: readonly { readonly wallet: string; readonly rights: readonly Right[] }[]
-  /** Nodes of released versions do not send them. */
+  /** Absent in responses from nodes of released versions. */
   readonly providers?: readonly ProviderSummary[]
   /** The audit log. Pages of released versions know it by this name. */
   readonly deeds: readonly AuditEntry[]
@@ -167,7 +167,7 @@ export interface Sample {
   readonly latencyMs: number | null
 }
 
-/** A start, an election, or trouble of a node. */
+/** A timeline entry, such as a start, an election or a lost connection. */
 export interface NodeEvent {
   readonly timeMs: number
   readonly kind: 'start' | 'election' | 'member' | 'link' | 'refused'

@@ -31,7 +31,7 @@ export const SQL_TIMEOUT_MS = 300_000
 /** Keys per page, and how many bytes of each value the list shows. */
 const KEYS_MAX = 1_000
 const LISTED_VALUE_BYTES = 400
-/** For row changes: the longest value that is sent in full, and the most rows of one transaction. */
+/** For row changes: the longest value that is sent in full, and the maximum rows sent per transaction. */
 const CUT_AT = 200
 const ROWS_SHOWN = 100
 /** How often an idle stream sends an empty line. */
@@ -71,7 +71,7 @@ const LIST = z.object({ prefix: BYTES, limit: z.int().positive().max(KEYS_MAX), 
 const KEY = z.object({ key: BYTES })
 const PUT = KEY.extend({
   value: BYTES,
-  /** The write fails unless the key still has this revision. 0: it must not exist. Undefined: write in any case. */
+  /** The write fails unless the key still has this revision. 0: it must not exist. Undefined: unconditional. */
   revision: z.int().min(0).optional(),
   ttlMs: z.int().positive().optional(),
 })
@@ -83,7 +83,7 @@ const TOPIC = z.object({ topic: z.string() })
 export const DATA_CALLS: ConsoleRoutes = {
   sql: rawCall(SQL, async ({ node, body: { statements, level, transaction, ...truncation }, options }) => {
     const began = performance.now()
-    const asked = {
+    const requestOptions = {
       ...options,
       level,
       transaction,
@@ -91,7 +91,7 @@ export const DATA_CALLS: ConsoleRoutes = {
       ownCounts: true,
       allRows: true,
     }
-    const { results, servedBy, raftIndex } = await node.database.request(statements, asked)
+    const { results, servedBy, raftIndex } = await node.database.request(statements, requestOptions)
     const shown = results.map((result) => toResult(result, truncation))
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
     return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }

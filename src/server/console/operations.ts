@@ -22,7 +22,7 @@ export const OPERATION_CALLS: ConsoleRoutes = {
     check(caller, 'status')
     const health = describeHealth(await node.cluster.checkups({ signal, principal }))
     const { ready, featureLevel } = node.cluster
-    // Until it has caught up, a node knows only an earlier level.
+    // A node's feature level may be stale until it has caught up.
     if (!ready || featureLevel === undefined) return health
     return { ...health, features: `Feature ${describeFeatureLevel(featureLevel)}.` }
   }),
@@ -142,15 +142,15 @@ function describeHealth(checkups: readonly Checkup[]): Health {
   }
 }
 
-/** A node that is less far behind is only applying what has just arrived. */
-const LAGS_FROM = 1_000
+/** Lag in log entries. Less than this is normal while a node applies recent entries. */
+const LAG_THRESHOLD = 1_000
 
 function summarize(checkups: readonly Checkup[]): string {
   const voters = checkups.filter(({ voter }) => voter)
   const there = voters.filter(({ found }) => found !== undefined).length
   const spare = there - (Math.floor(voters.length / 2) + 1)
   const leader = checkups.find((one) => one.leader)?.id ?? 'no node'
-  const lagging = checkups.filter(({ found }) => found && (!found.ready || found.behind > LAGS_FROM))
+  const lagging = checkups.filter(({ found }) => found && (!found.ready || found.behind > LAG_THRESHOLD))
   const silent = checkups.filter(({ found }) => found === undefined)
   const pace = [
     ...silent.map(({ id }) => `${id} is not responding`),
@@ -159,8 +159,8 @@ function summarize(checkups: readonly Checkup[]): string {
   const others = list(pace) || (checkups.length > 1 ? 'all nodes are in sync' : 'there are no other nodes')
   const more = silent.length > 0 ? ' further' : ''
   const number = ['no', 'one', 'two', 'three'][spare] ?? spare
-  const bears = `${number}${more} ${spare < 2 ? 'failure' : 'failures'} can be tolerated`
-  return `${leader} is the leader, ${others}, and ${bears}`
+  const tolerance = `${number}${more} ${spare < 2 ? 'failure' : 'failures'} can be tolerated`
+  return `${leader} is the leader, ${others}, and ${tolerance}`
 }
 
 function list(parts: readonly string[]): string {

@@ -1,17 +1,15 @@
 /**
- * Decides which pages may use the console's calls: those that this node serves itself, and those of other members, so
- * that a page survives the death of its node. A page is as trustworthy as the member that serves it.
+ * Decides which origins may call the console API: this node and the other members, so that a page can fail over when
+ * its node dies. A page is as trustworthy as the member that serves it.
  */
 import type { IncomingHttpHeaders } from 'node:http'
 import type { ClusterService, NodeDescription } from '../../api/index.ts'
 import { checkHost, HttpError, type HttpHost } from '../http/index.ts'
 
-/**
- * How often to ask the members. One that does not answer keeps its previous addresses, so that its pages still work.
- */
-const ASK_AGAIN_MS = 5_000
+/** How often to refresh the members' addresses. An unreachable member keeps its old ones, so its pages still work. */
+const REFRESH_MS = 5_000
 
-/** The origins of a node, which may serve the console in two places. */
+/** A node's addresses. Both its HTTP API and its gateway may serve the console. */
 interface Places {
   readonly api?: string
   readonly gateway?: string
@@ -28,22 +26,22 @@ interface PagePlace {
 
 export class MemberAddresses {
   readonly #places = new Map<string, Places>()
-  #askedMs = Number.NEGATIVE_INFINITY
-  #asking: Promise<void> | undefined
+  #refreshedMs = Number.NEGATIVE_INFINITY
+  #refreshing: Promise<void> | undefined
 
   /**
-   * The members where a page can continue. A page of a gateway continues at gateways, because the other APIs may not be
-   * open to everybody.
+   * The members that a page can fail over to. A page served by a gateway prefers gateways, because the other APIs may
+   * not be public.
    *
-   * Members without an advertised address are at 127.0.0.1. From elsewhere, this would lead the page, and the password
-   * that it sends, to its user's own machine.
+   * Members without an advertised address report 127.0.0.1. They are omitted for a remote browser, which would
+   * otherwise send its requests, and the password, to its own machine.
    */
   for({ host = '', isGateway }: PagePlace): readonly { readonly id: string; readonly url: string }[] {
     const all = [...this.#places].flatMap(([id, { api, gateway }]) => {
       const url = isGateway ? (gateway ?? api) : (api ?? gateway)
       return url === undefined ? [] : [{ id, url }]
     })
-    return isHere(`http://${host}`) ? all : all.filter(({ url }) => !isHere(url))
+    return isLocal(`http://${host}`) ? all : all.filter(({ url }) => !isLocal(url))
   }
 
   of(id: string): Places {
@@ -52,16 +50,16 @@ export class MemberAddresses {
 
   /** Asks the members for their addresses, unless that was done moments ago. */
   async refresh(cluster: ClusterService): Promise<void> {
-    if (performance.now() - this.#askedMs < ASK_AGAIN_MS) return
-    this.#asking ??= this.#ask(cluster).finally(() => {
-      this.#asking = undefined
+    if (performance.now() - this.#refreshedMs < REFRESH_MS) return
+    this.#refreshing ??= this.#fetchAddresses(cluster).finally(() => {
+      this.#refreshing = undefined
     })
-    await this.#asking
+    await this.#refreshing
   }
 
-  async #ask(cluster: ClusterService): Promise<void> {
+  async #fetchAddresses(cluster: ClusterService): Promise<void> {
     const nodes = await cluster.nodes()
-    this.#askedMs = performance.now()
+    this.#refreshedMs = performance.now()
     for (const id of this.#places.keys()) if (!nodes.some((node) => node.id === id)) this.#places.delete(id)
     for (const node of nodes) if (node.reachable) this.#places.set(node.id, placesOf(node))
   }
@@ -80,12 +78,12 @@ function placesOf({ apiAddress, gatewayAddress = '', registration }: NodeDescrip
   return { api, gateway, ...(port !== undefined && { peerPort: Number(port) }) }
 }
 
-/** Excludes the listener for web pages. */
+/** Excludes the WebSocket listener for browsers. */
 function isTcp(multiaddr: string): boolean {
   return /\/tcp\/\d+(?:\/p2p\/|$)/.test(multiaddr)
 }
 
-/** A server that listens everywhere is at the same host as `beside`. */
+/** A wildcard host is replaced with the host of `beside`. */
 function originOf(address: string, beside?: string): string | undefined {
   if (!URL.canParse(address)) return undefined
   const url = new URL(address)
@@ -104,13 +102,13 @@ interface PageRequest {
   readonly isProxied: boolean
 }
 
-/** Whether the page was served here. Throws a 403 if its host name was made to point here (see `checkHost`). */
+/** Whether this server served the page. Throws a 403 on suspected DNS rebinding (see `checkHost`). */
 export function isOwnPage({ headers, host, allowOrigin, isProxied }: PageRequest): boolean {
-  // Proxies such as nginx replace the host name by default, but browsers say which pages are ours. They only do so where
-  // nobody else can take over a host name: by HTTPS, and on this machine.
+  // Proxies such as nginx rewrite the Host header by default, so rely on Sec-Fetch-Site. Browsers only send it where
+  // the host name cannot be hijacked: over HTTPS, and on localhost.
   if (isProxied && headers['sec-fetch-site'] === 'same-origin') return true
-  // A node that listens on the network may have names that it does not know. In that case, a page has to send a
-  // credential. Behind a proxy, that is always so.
+  // A node that listens on the network may not know all its host names, so it accepts an unknown one if the request has
+  // a credential. Behind a proxy, a credential is always required.
   const bound = headers.authorization === undefined ? '127.0.0.1' : (host.address?.host ?? '')
   if (!isProxied) checkHost(headers, { bound, advertised: host.advertised, allowOrigin })
   return headers.origin === undefined || hostOf(headers.origin) === headers.host?.toLowerCase()
@@ -123,7 +121,7 @@ export function refuseOrigin(): never {
   )
 }
 
-/** All names of this machine are equivalent. */
+/** Treats `localhost`, 127.0.0.1 and ::1 as the same host. */
 function sameOrigin(a: string, b: string): boolean {
   return plain(a) === plain(b)
 }
@@ -132,7 +130,7 @@ function plain(origin: string): string {
   return origin.toLowerCase().replace(/\/\/(?:localhost|127\.0\.0\.1|\[::1\])(?=:|$)/, '//localhost')
 }
 
-function isHere(origin: string): boolean {
+function isLocal(origin: string): boolean {
   return URL.canParse(origin) && /^(?:localhost|127\..*|\[::1\])$/.test(new URL(origin).hostname)
 }
 

@@ -16,8 +16,8 @@ const NODE_EVENTS_MAX = 500
 /** Counters in the group `db`. */
 const REFUSED = ['refused_reads', 'refused_writes'] as const
 
-/** The interval between two checks. Shorter events are not recorded. */
-const LOOK_MS = 1_000
+/** The polling interval. State changes that last less than this may be missed. */
+const POLL_MS = 1_000
 
 export interface ConsoleComponents {
   readonly node: () => NodeServices | undefined
@@ -47,23 +47,23 @@ export class RecentMetrics {
       const opened = node()
       if (opened === undefined) return
       try {
-        this.#look(opened, host)
+        this.#poll(opened, host)
       } catch (error) {
         logger.debug({ error: errorMessage(error) }, 'cannot read the state of the node')
       }
-    }, LOOK_MS).unref()
+    }, POLL_MS).unref()
   }
 
   end(): void {
     clearInterval(this.#timer)
   }
 
-  #look(node: NodeServices, { metrics }: HttpHost): void {
+  #poll(node: NodeServices, { metrics }: HttpHost): void {
     const pulse = node.activity.pulse()
     const timeMs = Date.now()
-    this.#tell(node.id, this.#before, pulse, timeMs)
+    this.#recordEvents(node.id, this.#before, pulse, timeMs)
     this.#before = pulse
-    if (performance.now() - this.#sampledMs < SAMPLE_MS - LOOK_MS / 2) return
+    if (performance.now() - this.#sampledMs < SAMPLE_MS - POLL_MS / 2) return
     this.#sampledMs = performance.now()
     const requests = metrics.totals.requests + node.counters.get('clients', 'calls')
     const ms = metrics.totals.ms + node.counters.get('clients', 'call_ms')
@@ -87,7 +87,7 @@ export class RecentMetrics {
     this.#refused = refused
   }
 
-  #tell(self: string, before: Pulse | undefined, now: Pulse, timeMs: number): void {
+  #recordEvents(self: string, before: Pulse | undefined, now: Pulse, timeMs: number): void {
     if (before === undefined) {
       const startedMs = Math.round(performance.timeOrigin)
       this.#add({ timeMs: startedMs, kind: 'start', text: `${self} started` })

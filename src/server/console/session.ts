@@ -55,7 +55,7 @@ function pageHost({ headers }: ConsoleCall['request']): string | undefined {
   return headers.origin === undefined ? headers.host : new URL(headers.origin).host
 }
 
-/** The wallet shows the page for which it signs. */
+/** The site that the wallet shows in its signing prompt. */
 function siteOf(origin = 'http://localhost'): LoginSite {
   return { domain: new URL(origin).host, uri: origin }
 }
@@ -79,7 +79,7 @@ async function describe({ node, caller, state, request }: ConsoleCall): Promise<
   }
 }
 
-/** The node's addresses from the page's point of view: it reaches the libp2p listener at the same host. */
+/** The node's addresses as seen from the browser. The libp2p listener is assumed to be on the page's host. */
 function placesFor(
   { api, gateway, peerPort }: ReturnType<MemberAddresses['of']>,
   host: string | undefined,

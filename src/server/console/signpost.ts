@@ -1,4 +1,4 @@
-/** Answers `/console/` on a gateway without a node, with the addresses of the console. */
+/** Serves `/console/` on a standalone gateway, with links to the nodes' consoles. */
 
 import { isLoopback } from '../../api/access/index.ts'
 import { DebrosError } from '../../base/index.ts'

@@ -1,4 +1,4 @@
-/** Answers requests: origin, route, caller, body, handler, in this order. */
+/** The gateway's request pipeline: origin check, routing, authentication, body parsing, then the handler. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isBound, ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
 import type { IdentityService, OpenTunnel } from '../../api/index.ts'
@@ -60,17 +60,20 @@ interface ApplicationParts
   readonly openTunnel: OpenTunnel
   readonly publicDir?: string | undefined
   readonly console?: HttpPart | undefined
-  /** For an I/O worker, whose identity service cannot decide synchronously. @default it can */
+  /**
+   * Fetches authorization decisions in an I/O worker, which cannot make them synchronously. @default the identity
+   * service
+   */
   readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
 }
 
 type RequestLine = Pick<HttpRequest, 'method' | 'url' | 'receivedAt'>
 
-/** The facts about a request that are known by the time it is answered. */
-interface Noted {
+/** The source of a request: its address and, once authenticated, its caller. */
+interface RequestSource {
   /** The caller's IP address, for limits and logs. */
   readonly remoteAddress: string
-  /** The same for the identity service, which never treats a caller behind a proxy as local. */
+  /** The address for the identity service, tagged so that a caller behind a proxy is never treated as local. */
   readonly address: string
   caller?: GatewayCaller
 }
@@ -105,7 +108,7 @@ export class GatewayApplication implements HttpApplication {
     parts.console?.begin(parts.host)
   }
 
-  /** Aborted when it stops. */
+  /** Aborted when the gateway stops. */
   get signal(): AbortSignal {
     return this.#lifetime.signal
   }
@@ -122,29 +125,29 @@ export class GatewayApplication implements HttpApplication {
 
   async upgrade(upgrade: HttpUpgrade): Promise<ShortReply | undefined> {
     const { method = '', url = '', headers } = upgrade.request
-    const asked = { method, url, receivedAt: performance.now() }
-    const noted = this.#locate(upgrade.remoteAddress, headers)
+    const requestInfo = { method, url, receivedAt: performance.now() }
+    const source = this.#locate(upgrade.remoteAddress, headers)
     try {
-      await this.#openSocket(upgrade, noted)
-      this.#log(asked, noted, { status: 101 })
+      await this.#openSocket(upgrade, source)
+      this.#log(requestInfo, source, { status: 101 })
       return undefined
     } catch (error) {
-      return this.#fail(error, asked, noted)
+      return this.#fail(error, requestInfo, source)
     }
   }
 
   /** Counts and logs the error. Rethrows unexpected ones. */
-  #fail(error: unknown, request: RequestLine, noted: Noted): ShortReply {
+  #fail(error: unknown, request: RequestLine, source: RequestSource): ShortReply {
     this.#context.counters.add('gateway', describeError(error).code)
     const reply = withHranaError(request.url, gatewayErrorReply(error))
-    this.#log(request, noted, reply)
+    this.#log(request, source, reply)
     return reply
   }
 
-  async #openSocket(upgrade: HttpUpgrade, noted: Noted): Promise<void> {
+  async #openSocket(upgrade: HttpUpgrade, source: RequestSource): Promise<void> {
     const { request } = upgrade
     const { headers, url = '' } = request
-    const { remoteAddress } = noted
+    const { remoteAddress } = source
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_PATHS.get(path)
@@ -161,17 +164,17 @@ export class GatewayApplication implements HttpApplication {
       if (upgrade.socket.destroyed) release()
     }
     try {
-      const call = this.#socketCall(request, search, noted, countCaller)
+      const call = this.#socketCall(request, search, source, countCaller)
       if (open === undefined) {
         const tunnel = await this.#parts.openTunnel({
-          address: this.#addressOf(noted, headers),
+          address: this.#addressOf(source, headers),
           gatewayNamespace: this.#context.namespace,
         })
         counted.push(tunnel)
         this.#sockets.accept(upgrade, clientSocket(tunnel))
       } else {
         const caller =
-          open === openHranaSocket ? this.#context.authentication.stranger : await call.identify()
+          open === openHranaSocket ? this.#context.authentication.anonymous : await call.identify()
         const { principal, namespace } = caller
         const options = { principal, namespace, signal: this.#lifetime.signal }
         this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
@@ -187,13 +190,13 @@ export class GatewayApplication implements HttpApplication {
   #socketCall(
     request: HttpUpgrade['request'],
     search: string,
-    noted: Noted,
+    source: RequestSource,
     countCaller: (principal: Principal) => Promise<void>,
   ): Omit<SocketCall, 'caller' | 'options'> {
     const gateway = this.#context
     const services = connected(gateway.services())
     const query = new URLSearchParams(search)
-    const address = this.#addressOf(noted, request.headers)
+    const address = this.#addressOf(source, request.headers)
     const identify = async (credential?: string): Promise<GatewayCaller> => {
       const headers = credential === undefined ? request.headers : { authorization: `Bearer ${credential}` }
       const caller = await gateway.authentication.identify(services, {
@@ -202,20 +205,20 @@ export class GatewayApplication implements HttpApplication {
         isLasting: true,
         address,
       })
-      noted.caller = caller
+      source.caller = caller
       await countCaller(caller.principal)
       return caller
     }
-    return { gateway, services, request, query, remoteAddress: noted.remoteAddress, identify }
+    return { gateway, services, request, query, remoteAddress: source.remoteAddress, identify }
   }
 
-  #locate(peer: string, headers: IncomingHttpHeaders): Noted {
+  #locate(peer: string, headers: IncomingHttpHeaders): RequestSource {
     const place = this.#addresses.find(peer, headers)
     return { remoteAddress: place.ip, address: place.isProxied ? proxiedAddress(place.ip) : place.ip }
   }
 
-  #addressOf({ remoteAddress, address }: Noted, headers: IncomingHttpHeaders): string {
-    return this.#origins.isStrangePage(headers) ? pageAddress(remoteAddress) : address
+  #addressOf({ remoteAddress, address }: RequestSource, headers: IncomingHttpHeaders): string {
+    return this.#origins.isUntrustedPage(headers) ? pageAddress(remoteAddress) : address
   }
 
   /** Throws if the caller exceeds its rate limit, or is a web page from a disallowed origin. */
@@ -226,27 +229,27 @@ export class GatewayApplication implements HttpApplication {
 
   async answer(request: HttpRequest): Promise<HttpReply> {
     const { headers, remoteAddress } = request
-    const noted = this.#locate(remoteAddress, headers)
+    const source = this.#locate(remoteAddress, headers)
     try {
       const { console } = this.#parts
       if (console !== undefined && `${splitUrl(request.url)[0]}/`.startsWith(`${console.path}/`)) {
-        await this.#parts.nodeWide.admit(noted.remoteAddress)
-        return await console.answer(request, this.#context.host, noted.address)
+        await this.#parts.nodeWide.admit(source.remoteAddress)
+        return await console.answer(request, this.#context.host, source.address)
       }
-      const reply = await this.#answer(request, noted)
-      this.#log(request, noted, reply)
+      const reply = await this.#answer(request, source)
+      this.#log(request, source, reply)
       return this.#origins.permit(reply, headers.origin)
     } catch (error) {
-      const reply = this.#fail(error, request, noted)
-      // The server closes the connection of such a request.
+      const reply = this.#fail(error, request, source)
+      // Rethrown so that the server closes the connection.
       if (error instanceof BodyRefused) throw error
       return this.#origins.permit(reply, headers.origin)
     }
   }
 
-  #log({ method, url, receivedAt }: RequestLine, noted: Noted, { status, body }: HttpReply): void {
+  #log({ method, url, receivedAt }: RequestLine, source: RequestSource, { status, body }: HttpReply): void {
     if (!this.#logsRequests) return
-    const { remoteAddress: ip, caller } = noted
+    const { remoteAddress: ip, caller } = source
     this.#parts.nodeWide.log({
       method,
       path: splitUrl(url)[0] ?? '',
@@ -259,16 +262,16 @@ export class GatewayApplication implements HttpApplication {
     })
   }
 
-  async #answer(request: HttpRequest, noted: Noted): Promise<HttpReply> {
+  async #answer(request: HttpRequest, source: RequestSource): Promise<HttpReply> {
     const { method, url, headers } = request
     if (method === 'OPTIONS') return emptyReply(204, preflightHeaders(headers))
-    const { remoteAddress } = noted
+    const { remoteAddress } = source
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
-      // The library asks why its handshake failed. If all else works, the proxy is at fault.
+      // The client library sends a plain request to diagnose a failed handshake. If a tunnel opens, the proxy is at fault.
       const tunnel = await this.#parts.openTunnel({
-        address: this.#addressOf(noted, headers),
+        address: this.#addressOf(source, headers),
         gatewayNamespace: this.#context.namespace,
       })
       tunnel.close()
@@ -296,15 +299,15 @@ export class GatewayApplication implements HttpApplication {
     const services = gateway.services()
     const isPublic = route.access === 'public'
     if (services === undefined && !isPublic) throw notConnected()
-    const address = this.#addressOf(noted, headers)
-    const asked = { headers, query, isLasting: route.isLasting === true, address }
+    const address = this.#addressOf(source, headers)
+    const requestInfo = { headers, query, isLasting: route.isLasting === true, address }
     const caller =
       services === undefined || isPublic
-        ? authentication.stranger
-        : await authentication.identify(services, asked)
-    noted.caller = caller
+        ? authentication.anonymous
+        : await authentication.identify(services, requestInfo)
+    source.caller = caller
     const body = route.body && parseBody(await request.body.read(), route.body, route.exactNumbers)
-    // Rights may be taken away while a body arrives.
+    // Authorize after reading the body, because rights may be revoked while it arrives.
     const { deciderFor } = this.#parts
     let decider = await deciderFor?.(caller.principal, caller.namespace)
     const { may, check } = rightsOf(() => decider ?? connected(services).identity, caller)
@@ -318,7 +321,7 @@ export class GatewayApplication implements HttpApplication {
       caller,
       may,
       check,
-      recognize: async () => await authentication.recognize(connected(services), asked),
+      recognize: async () => await authentication.recognize(connected(services), requestInfo),
       body,
       readBody: async () => {
         const bytes = await request.body.read()
@@ -330,7 +333,7 @@ export class GatewayApplication implements HttpApplication {
         : options,
       services: services as GatewayServices, // or else replaced below
     }
-    // A getter in the literal would make it a slow object for all requests.
+    // A getter in the object literal would deoptimize the object for all requests.
     if (services === undefined) Object.defineProperty(call, 'services', { get: () => connected(services) })
     return await route.handle(call)
   }

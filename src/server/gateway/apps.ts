@@ -16,7 +16,7 @@ const APP = z.object({
 const TEXT = z.string().meta({ maxLength: 256 }).nullish()
 const APP_INIT = z.object({ name: TEXT, public_key: TEXT })
 const BODY = { schema: APP_INIT, refusal: 'invalid json body' }
-/** At least one of them. */
+/** An update needs at least one field. */
 const CHANGES = APP_INIT.meta({
   not: { properties: { name: { type: 'null' }, public_key: { type: 'null' } } },
 })

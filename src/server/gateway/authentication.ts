@@ -32,10 +32,10 @@ interface AuthenticationRequest {
   readonly query: URLSearchParams
   /**
    * Whether the credential may be in the query, because browsers cannot send headers with WebSockets and event sources.
-   * Others must not put it there, because URLs end up in logs.
+   * Other requests must not put it there, because URLs end up in logs.
    */
   readonly isLasting: boolean
-  /** The address as `IdentityService.authenticate` takes it. It shows web pages and callers behind proxies. */
+  /** The address for `IdentityService.authenticate`, tagged if the caller is an untrusted page or behind a proxy. */
   readonly address: string
 }
 
@@ -49,7 +49,7 @@ export class Authentication {
   }
 
   /** A caller without a credential. */
-  get stranger(): GatewayCaller {
+  get anonymous(): GatewayCaller {
     return {
       principal: ANONYMOUS,
       namespace: this.#settings.namespace,
@@ -66,10 +66,10 @@ export class Authentication {
     if (requireAuth === true) throw missingKey()
     // If an operator turns authentication off, that applies to all callers.
     if (requireAuth === undefined) await admit(services, request.address)
-    return this.stranger
+    return this.anonymous
   }
 
-  /** The same, but returns undefined if the caller presents no credential. */
+  /** Like `identify`, but returns undefined if the caller presents no credential. */
   async recognize(
     services: GatewayServices,
     { headers, query, isLasting, address }: AuthenticationRequest,
@@ -82,7 +82,7 @@ export class Authentication {
         keys.length > 0
           ? await this.#recognizeKey(services, keys, address)
           : user && (await this.#recognizeUser(services, user, address))
-      // Many apps send a token and a key. If the token has ended, the key counts, unless it leads elsewhere.
+      // Many apps send both a token and an API key. If the token is invalid, use the key, unless its namespace differs.
       if (token !== undefined && !(other && !isVisitor(other.principal) && mayBeFor(token, other.namespace)))
         throw isForeign(token) ? invalidKey(known?.refusal) : invalidKey()
       if (other === undefined && !isLasting && hasCredentialInUrl(query)) throw keyInUrl()
@@ -92,7 +92,7 @@ export class Authentication {
     }
   }
 
-  /** The first valid key counts. A string that is no key of this cluster may be meant for an intermediate proxy. */
+  /** The first valid API key wins. A string that is not a key of this cluster may be meant for an intermediate proxy. */
   async #recognizeKey(
     services: GatewayServices,
     keys: readonly string[],
@@ -120,7 +120,7 @@ export class Authentication {
       : invalidKey()
   }
 
-  /** Undefined if there are no users: then the password is for a proxy on the way. */
+  /** Undefined if no users are configured, in which case the password is meant for an intermediate proxy. */
   async #recognizeUser(
     { identity }: GatewayServices,
     user: Credentials,
@@ -174,7 +174,7 @@ function isForeign(token: string): boolean {
   return iss !== 'debros-gateway' && (iss !== undefined || (sub !== undefined && namespace === undefined))
 }
 
-/** Not verified. Empty if this is no token. */
+/** Decodes the claims without verifying them. Empty if the string is not a JWT. */
 export function claimsIn(token: string): Readonly<Record<string, unknown>> {
   try {
     const [, claims = ''] = token.split('.')

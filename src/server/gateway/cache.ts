@@ -12,7 +12,7 @@ const { keysMax, patternCharsMax, responseCharsMax } = CACHE_LIMITS
 /** Concurrent reads of one request, which share a round trip to the leader. */
 const READS_MAX = 16
 
-/** In UTF-8, all lone surrogates would be the same character. */
+/** Lone surrogates are rejected, because they would all encode to the same UTF-8 bytes. */
 const NAME = z
   .string()
   .min(1)

@@ -23,7 +23,7 @@ export interface CallerRights {
   check(right: Right, resource: OwnResource): void
 }
 
-/** Options for calls of the services: the caller, its namespace, and the time limit. */
+/** Options for service calls: the caller, its namespace, the abort signal and the idempotency key. */
 export interface CallerOptions extends CallerPlace {
   readonly signal: AbortSignal
   readonly requestId?: string

@@ -1,11 +1,11 @@
-/** Determines where a caller is, also behind proxies. */
+/** Determines a caller's IP address, even behind proxies. */
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { isProxied } from '../../base/index.ts'
 import { inNetworks } from '../networks.ts'
 
 export interface CallerPlace {
-  /** The IP address of the caller or, if that is unknown, of the proxy next to it. For limits and logs. */
+  /** The IP address of the caller or, if that is unknown, of the proxy closest to it. For limits and logs. */
   readonly ip: string
   /** Whether the request came through a proxy. Its caller then never counts as local, whatever its address. */
   readonly isProxied: boolean
@@ -20,7 +20,7 @@ export class ClientAddresses {
 
   /**
    * Proxies append the address from which they received a request. So the caller is the last address that does not
-   * belong to a trusted proxy. Anybody may have written the ones before it.
+   * belong to a trusted proxy. Earlier addresses can be spoofed.
    */
   find(peer: string, headers: IncomingHttpHeaders): CallerPlace {
     let ip = plain(peer)
@@ -42,8 +42,8 @@ function forwardedFor(headers: IncomingHttpHeaders): readonly string[] {
 }
 
 /**
- * The `for` of one element of `Forwarded` (RFC 7239). Empty if there is none, or if the element is a piece of a quoted
- * text, which may come from the caller.
+ * The `for` of one element of `Forwarded` (RFC 7239). Empty if there is none, or if the element is a fragment of a
+ * quoted string, which may come from the caller.
  */
 function forIn(element: string): string {
   const pairs = element.split(';').map((pair) => {
@@ -61,7 +61,7 @@ function readAddress(text: string): string | undefined {
   return isIP(address) === 0 ? undefined : address
 }
 
-/** Without a zone. IPv4 addresses can have the form of IPv6, in which listeners for both report them. */
+/** Strips the zone, and the prefix of the IPv4-mapped addresses that dual-stack listeners report. */
 function plain(address: string): string {
   return address.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/i, '')
 }

@@ -1,7 +1,6 @@
 /**
- * API keys chosen by an operator instead of the cluster: any text without a colon. Each stands for a key of the usual
- * form that is derived from it. So all gateways know it, it can be listed and revoked like others, and only a hash is
- * stored.
+ * API keys chosen by an operator: any string without a colon. A regular API key is derived from each string, so all
+ * gateways recognize it, it can be listed and revoked like any other, and only a hash is stored.
  */
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,7 +29,7 @@ export function isConfigured(keys: readonly ConfiguredKey[], text: string): bool
 
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 
-/** The key that this text stands for: itself, if it has the form of a key. */
+/** Derives the regular API key for a configured string. A string that is already in key format is returned unchanged. */
 export function keyTextOf(text: string): string {
   if (visitedNamespace(text) !== undefined) return text
   if (splitWalletKey(text) !== undefined || parseApiKey(text) !== undefined) return text
@@ -44,8 +43,8 @@ export function keyTextOf(text: string): string {
 }
 
 const RETRY_MS = 250
-/** How long callers with such a key wait for a cluster that has just started. */
-const PATIENCE_MS = 10_000
+/** How long a caller with a configured key waits for its registration after startup. */
+const REGISTRATION_WAIT_MS = 10_000
 
 /** Registers the keys with the cluster as soon as it is available. */
 export class ConfiguredKeys {
@@ -65,10 +64,10 @@ export class ConfiguredKeys {
     })
   }
 
-  /** Resolves when they can be used, or if that takes too long. */
+  /** Resolves when the keys are registered, or after a timeout. */
   async untilRegistered(): Promise<void> {
     if (this.#registering === undefined) return
-    await Promise.race([this.#registering, sleep(PATIENCE_MS, undefined, { ref: false })])
+    await Promise.race([this.#registering, sleep(REGISTRATION_WAIT_MS, undefined, { ref: false })])
   }
 
   async #register(services: () => GatewayServices | undefined, signal: AbortSignal): Promise<void> {
@@ -85,7 +84,7 @@ export class ConfiguredKeys {
       } catch (error) {
         this.#logger.debug({ error: errorMessage(error) }, 'the configured API keys are not registered yet')
       }
-      await sleep(RETRY_MS, undefined, { signal }).catch(() => {}) // it is over
+      await sleep(RETRY_MS, undefined, { signal }).catch(() => {}) // aborted: the gateway is stopping
     }
   }
 
@@ -100,11 +99,18 @@ export class ConfiguredKeys {
       const stored = await identity.register({ id, hash: digest }, init, { namespace })
       const fields = { id, namespace: stored.namespace }
       if (stored.revokedMs !== undefined)
-        logger.warn(fields, 'a configured API key was revoked, and stays so')
-      else if (stored.namespace !== namespace) logger.warn(fields, 'a configured API key keeps its namespace')
+        logger.warn(fields, 'a configured API key was revoked and will be rejected; configure a new key')
+      else if (stored.namespace !== namespace)
+        logger.warn(
+          fields,
+          'a configured API key already belongs to another namespace and stays there; configure a new key',
+        )
     } catch (error) {
       if (!(error instanceof DebrosError) || error.retryable || error.outcome === 'unknown') throw error
-      logger.error({ id, error: errorMessage(error) }, 'a configured API key cannot be used')
+      logger.error(
+        { id, error: errorMessage(error) },
+        'failed to register a configured API key; fix the error and restart the gateway',
+      )
     }
   }
 }

@@ -12,7 +12,7 @@ const ERROR = z.object({
   outcome: z.string().optional(),
 })
 
-/** Any of them will do. */
+/** Alternative security schemes: any one is enough. */
 const CREDENTIALS = [{ key: [] }, { bearer: [] }, { user: [] }]
 
 export function describeRoutes(
@@ -49,7 +49,7 @@ export function describeRoutes(
   }
 }
 
-/** Documents cannot say what events contain, so the schema has a name that the route mentions. */
+/** OpenAPI cannot describe server-sent events, so their schema is a named component that the route mentions. */
 function eventOf({ path, event }: Route): [name: string, schema: Json][] {
   return event === undefined ? [] : [[eventName(path), schemaOf(event, 'output')]]
 }
@@ -196,14 +196,14 @@ function sized({ minimum, maximum, ...rest }: Json, isReply: boolean): Json {
   const [least, most] = [Number(minimum ?? 0), Number(maximum ?? 0)]
   return {
     ...rest,
-    // The limits of JavaScript only matter to those who send numbers.
+    // JavaScript's safe integer range only matters in requests.
     ...(minimum !== undefined && !(isReply && least === Number.MIN_SAFE_INTEGER) && { minimum }),
     ...(maximum !== undefined && !(isReply && most === Number.MAX_SAFE_INTEGER) && { maximum }),
     ...((least < -INT32_MAX || most > INT32_MAX) && { format: 'int64' }),
   }
 }
 
-/** A choice between a type and null becomes a type that may be null, because choices need classes of their own. */
+/** Turns `anyOf` of a type and null into a nullable type, because code generators create a class for each union. */
 function nullableOf(schema: Json): Json {
   const { anyOf, ...rest } = schema
   const [first, second, ...more] = (anyOf ?? []) as readonly Json[]
@@ -229,7 +229,8 @@ export function documentationRoutes(routes: readonly Route[]): readonly Route[] 
       replies: { 200: 'text/html' },
       handle: () => pageOf(routes),
     }),
-    // For people who open the address that the gateway logs. Relative, because a proxy may serve the gateway below a path.
+    // For people who open the address that the gateway logs. Relative, because a proxy may serve the gateway under a
+    // path prefix.
     get('/', {
       access: 'public',
       summary: 'Redirect to the API reference',

@@ -6,7 +6,7 @@ interface GatewayErrorOptions extends DebrosErrorOptions {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** An error with a status of its own. */
+/** An error that carries its HTTP status. */
 export class GatewayError extends DebrosError {
   override name = 'GatewayError'
   readonly status: number
@@ -104,7 +104,7 @@ export function connected<Services>(services: Services | undefined): Services {
   return services
 }
 
-/** The body of a response. Also for WebSockets, whose callers get no status, and for metrics. */
+/** The body of an error response. Also used for metrics, and on WebSockets, which have no HTTP status. */
 export function describeError(error: unknown): { readonly error: string; readonly code: string } {
   if (error instanceof DebrosError) {
     const { message, code, sqlCode, sqliteCode, sqliteExtendedCode, outcome } = error

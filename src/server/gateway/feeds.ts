@@ -32,10 +32,10 @@ export interface FeedKind<Item = unknown, Change = unknown> {
   /** Describes each parameter. */
   readonly query: Readonly<Record<string, string>>
   readonly needs?: string
-  /** The resource that the caller needs the right to read. */
+  /** The resource on which the caller needs the `read` right. */
   readonly resource: (query: URLSearchParams) => OwnResource
   /** Callers with the right `rows` get what row-level security allows. @default they get nothing */
-  readonly knowsRules?: boolean
+  readonly supportsRowSecurity?: boolean
   readonly follow: (
     services: GatewayServices,
     query: URLSearchParams,
@@ -44,12 +44,12 @@ export interface FeedKind<Item = unknown, Change = unknown> {
   /** Converts an item for JSON. */
   readonly describeItem: (item: Item) => object
   readonly describeChange: (change: Change) => object
-  /** Schemas of their results, for the documentation. A change has the fields that its kind needs. */
+  /** Schemas of the converted items and changes, for the documentation. A change has the fields that its kind needs. */
   readonly item: z.ZodType
   readonly change: z.ZodType
 }
 
-/** Checks that the types of the parts agree. */
+/** Type-checks the definition, then erases its type parameters. */
 function feedKind<Item, Change>(given: FeedKind<Item, Change>): FeedKind {
   return given as FeedKind // the types are only needed within the description
 }
@@ -86,7 +86,7 @@ const ROWS = feedKind<TableRow, RowChange>({
     where: 'Only rows that meet these conditions: [{"column": "total", "is": ">", "value": 100}]',
   },
   resource: () => ({ kind: 'database' }),
-  knowsRules: true,
+  supportsRowSecurity: true,
   follow: ({ database }, query, options) => {
     const tables = query.get('tables')?.split(',')
     const where = listIn(query, 'where', CONDITIONS)?.map(({ value, ...rest }) => {
@@ -126,7 +126,7 @@ const QUERY = feedKind<RowValues, LiveChange>({
   query: { sql: 'The query', args: 'Query parameters, as a JSON array' },
   needs: 'sql',
   resource: () => ({ kind: 'database' }),
-  knowsRules: true,
+  supportsRowSecurity: true,
   follow: ({ database }, query, options) => {
     const sql = requiredIn(query, 'sql')
     const positional = (listIn(query, 'args', ARGUMENTS) ?? []).map(toParameter)
@@ -218,7 +218,7 @@ function describeEvent(
 }
 
 /** Proxies close idle connections, often after a minute. */
-const SIGN_OF_LIFE_MS = 15_000
+const KEEP_ALIVE_MS = 15_000
 const RETRY_MS = 1_000
 
 /** Feeds as server-sent events, which web pages read with `EventSource` and other clients line by line. */
@@ -239,7 +239,7 @@ function routeOf(kind: FeedKind): Route {
     event: eventSchema(kind),
     handle: async (call) => {
       const resource = kind.resource(call.query)
-      if (kind.knowsRules !== true || !call.may('rows', resource)) call.check('read', resource)
+      if (kind.supportsRowSecurity !== true || !call.may('rows', resource)) call.check('read', resource)
       const feed = await kind.follow(call.services, call.query, { ...call.options, ...positionOf(call) })
       const headers = { 'content-type': 'text/event-stream', ...STREAM_HEADERS }
       return { status: 200, headers, body: framesOf(feed, kind) }
@@ -258,12 +258,12 @@ async function* framesOf(feed: Feed<unknown, unknown>, kind: FeedKind): AsyncGen
     `id: ${event.cursor}\ndata: ${eventText(event, kind)}\n\n`
   try {
     yield Buffer.from(`retry: ${RETRY_MS}\n\n`)
-    yield* eventTexts(feed, { write, idle: ':\n\n', idleMs: SIGN_OF_LIFE_MS })
+    yield* eventTexts(feed, { write, idle: ':\n\n', idleMs: KEEP_ALIVE_MS })
   } catch (error) {
-    // After a retryable error, the client connects again, and continues elsewhere.
+    // After a retryable error, the client reconnects and resumes, possibly on another node.
     const isOver = !(error instanceof DebrosError && error.retryable)
     if (isOver) yield Buffer.from(`data: ${JSON.stringify({ type: 'ended', ...describeError(error) })}\n\n`)
   } finally {
-    await feed.close() // also if the caller has left before the first event
+    await feed.close() // even if the client disconnected before the first event
   }
 }

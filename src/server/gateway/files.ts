@@ -1,4 +1,7 @@
-/** Serves a row's file, with conditional and range requests (RFC 9110). Every response follows a read as the caller. */
+/**
+ * Serves a row's file, with conditional and range requests (RFC 9110). Each request reads the row with the caller's
+ * rights.
+ */
 import { type FileRef, safeMediaType } from '../../api/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { asSqlError, GatewayError, invalidRequest } from './errors.ts'

@@ -9,7 +9,7 @@ import type { GatewayServices } from './types.ts'
 
 const PROBE_TIMEOUT_MS = 2_000
 const PROBE_KEY = new Uint8Array([0])
-const LATE = ['CALL_TIMEOUT', 'CALL_ABORTED']
+const TIMEOUT_CODES = ['CALL_TIMEOUT', 'CALL_ABORTED']
 
 const SERVER = z.object({ started_at: z.iso.datetime(), uptime: z.string() })
 
@@ -79,7 +79,7 @@ function describeServer({ startedAt }: GatewayContext): z.output<typeof SERVER> 
   return { started_at: startedAt.toISOString(), uptime: formatDuration(Date.now() - startedAt.getTime()) }
 }
 
-/** Always answers with 200. */
+/** Always responds with 200, even if the cluster is unhealthy. */
 async function describeHealth({ gateway }: Call): Promise<HttpReply> {
   const services = gateway.services()
   return json({
@@ -128,8 +128,8 @@ async function check(what: () => Promise<unknown>): Promise<string> {
     return 'ok'
   } catch (error) {
     // Anybody may read this, so it must not contain addresses.
-    const isLate = !(error instanceof DebrosError) || LATE.includes(error.code)
-    return isLate ? 'timed out' : error.code
+    const isTimeout = !(error instanceof DebrosError) || TIMEOUT_CODES.includes(error.code)
+    return isTimeout ? 'timed out' : error.code
   }
 }
 

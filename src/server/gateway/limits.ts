@@ -1,8 +1,8 @@
-/** Limits of the gateway. Those of its HTTP server are in `src/server/http/defaults.ts`. */
+/** Limits of the gateway. For the limits of its HTTP server, see `src/server/http/defaults.ts`. */
 
 /** Largest value of the key-value store. */
 export const KV_VALUE_BYTES = 1024 * 1024
-/** Keys in one list. */
+/** Keys per page of a listing: the default and the maximum. */
 export const KEYS_LISTED = 100
 export const KEYS_LISTED_MAX = 10_000
 
@@ -11,13 +11,13 @@ export const CACHE_LIMITS = {
   keysMax: 1_000,
   responseCharsMax: 4 * 1024 * 1024,
   patternCharsMax: 256,
-  /** How long a pattern may take for one page of keys, and how many scans of a namespace may wait for that. */
+  /** The timeout for matching one page of keys, and how many scans per namespace may be queued. */
   matchMs: 1_000,
   matchesWaitingMax: 32,
   matchingNamespacesMax: 32,
 }
 
-/** Open connections. There are more than the HTTP server's default, because WebSockets stay open. */
+/** Open connections. Higher than the HTTP server's default, because WebSockets stay open. */
 export const GATEWAY_CONNECTIONS = 20_000
 
 /** WebSockets of one namespace's end users. The other connections are left for everybody else. */
@@ -25,9 +25,9 @@ export const SOCKETS_PER_SHARE = 16_000
 
 /** Largest message from a WebSocket. Topics accept messages of 1 MiB, which are longer in base64. */
 export const SOCKET_MESSAGE_BYTES = 1536 * 1024
-/** Bytes that may wait to be sent to one WebSocket, besides the last message. Further ones wait in its subscription. */
+/** Bytes buffered for sending per WebSocket, besides the last message. Further messages wait in the subscription. */
 export const SOCKET_UNSENT_BYTES = 256 * 1024
-/** Bytes that a WebSocket may have sent before they are published. */
+/** Bytes received from a WebSocket and not handled yet. Beyond this, reading pauses. */
 export const SOCKET_UNACCEPTED_BYTES = 1024 * 1024
 /** How often WebSockets are pinged. One that shows no activity for two pings is closed. */
 export const SOCKET_PING_MS = 30_000
@@ -46,7 +46,7 @@ export const HRANA_RESPONSE_CHARS = 64 * 1024 * 1024
 export const HRANA_SOCKET_LIMITS = {
   /** How long a WebSocket may stay open without `hello`. */
   helloMs: 10_000,
-  /** Open streams, and as many cursors. */
+  /** Maximum open streams. The same limit applies to cursors. */
   streamsMax: 256,
   /** Unanswered requests, and their bytes. Beyond either, reading from the socket pauses. */
   pendingRequestsMax: 1_024,
@@ -55,17 +55,17 @@ export const HRANA_SOCKET_LIMITS = {
   unreadBytesMax: 128 * 1024 * 1024,
 }
 
-/** Requests that an address may make in a burst, and regains per second. This machine is not limited. */
+/** The token bucket per address: burst size and refill rate. Loopback is exempt. */
 export const RATE_BURST = 2_000
 export const RATE_PER_SECOND = 500
-/** How many addresses are remembered for this limit. */
+/** How many addresses the rate limiter tracks. */
 export const RATE_ADDRESSES = 10_000
-/** WebSockets per address. This machine is not limited. */
+/** WebSockets per address. Loopback is exempt. */
 export const SOCKETS_PER_ADDRESS = 1_000
 /** Lines of the request log that may wait to be written. */
 export const LOG_LINES_WAITING = 10_000
 
-/** Limits of requests through the proxy: each body, the total time, redirects, and how many at once. */
+/** Limits for proxied requests: body size, total time, redirects and concurrency. */
 export const PROXY_BYTES = 10 * 1024 * 1024
 export const PROXY_MS = 60_000
 export const PROXY_REDIRECTS = 5

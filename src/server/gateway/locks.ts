@@ -1,6 +1,6 @@
 /**
- * Locks for programs that only speak HTTP. They share a queue with all others, such as `debros lock`: every lock is a
- * queue of keys that expire, and the oldest key holds the lock (see `src/client/services/network-locks.ts`). The caller has to
+ * Locks for HTTP clients. They share a queue with all other clients, such as `debros lock`: every lock is a queue of
+ * keys that expire, and the oldest key holds the lock (see `src/client/services/network-locks.ts`). The caller has to
  * renew its lock.
  */
 
@@ -72,7 +72,7 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
       const queue = await queueOf(call, name)
       const place = queue.findIndex(({ revision }) => revision === token)
       const before = queue[place - 1]
-      // The holder gets a full TTL from the response on.
+      // Renew the ticket, so that the holder has a full TTL when it gets the response.
       const isKept = place !== -1 && (await touch(call, { key, revision: token, ttlMs }))
       if (isKept && before === undefined) return json({ name, token, ttl_ms: ttlMs })
       const leftMs = deadlineMs - performance.now()
@@ -81,12 +81,12 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
       await storage.changed(before.key, before.revision, { ...options, timeoutMs })
     }
   } catch (error) {
-    removeTicket(call, key).catch(() => {}) // then the key expires
+    removeTicket(call, key).catch(() => {}) // on failure, the TTL removes the key
     throw error
   }
 }
 
-/** While the caller waited, it may have left, which aborts its signal, or lost its rights. */
+/** Works even if the caller disconnected (which aborts its signal) or lost its rights while it waited. */
 async function removeTicket({ services: { storage }, options }: Call, key: Uint8Array): Promise<void> {
   const { signal: _signal, requestId: _, ...rest } = options
   await storage.delete(key, rest).catch((error: unknown) => {

@@ -18,10 +18,10 @@ export interface NodeWide {
   admit(address: string): void | Promise<void>
   /** Counts a WebSocket of this address until the result is closed. Rejects with a 429 if it has too many. */
   addSocket(address: string): Promise<{ close(): void }>
-  /** The same for the caller's fair share. */
+  /** Like `addSocket`, but counts against the caller's fair share. */
   addCallerSocket(principal: Principal): Promise<{ close(): void }>
   log(request: LoggedRequest): void
-  /** Resolves when the keys that the operator has configured can be used, or if that takes too long. */
+  /** Resolves when the configured API keys are registered, or after a timeout. */
   untilKeys(): Promise<void>
 }
 
@@ -64,8 +64,8 @@ export function createNodeWide(
 }
 
 /**
- * Limits the request rate of each address. Loopback is exempt: such requests come from the machine's owner, or from
- * everybody, through a proxy that does not name the caller.
+ * Limits the request rate of each address. Loopback is exempt: such requests come from the machine's owner, or through
+ * a proxy that hides all its callers behind one address.
  */
 export class RateLimiter {
   readonly #requests: Allowance

@@ -1,4 +1,4 @@
-/** Decides which web pages may call. Programs other than browsers send no Origin. */
+/** CORS: decides which origins may call the gateway. Only browsers send an Origin header. */
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
@@ -16,22 +16,19 @@ const COMMON = {
   'x-content-type-options': 'nosniff',
 }
 
-/**
- * Headers that pages may send besides the usual ones: those of safe retries, of clients for server-sent events, of
- * tracing, and of downloads.
- */
+/** Additional allowed request headers: for idempotent retries, server-sent events, tracing and downloads. */
 const ON_REQUEST = [
   ...['Idempotency-Key', 'Last-Event-ID', 'Cache-Control', 'Pragma', 'X-Requested-With'],
   ...['Traceparent', 'Tracestate', 'Baggage'],
   ...['Range', 'If-Range', 'If-Match', 'If-None-Match'],
 ]
 
-/** Some clients compare the usual list literally, so others are only added on request. */
+/** Some clients expect exactly the default list of allowed headers, so others are only added on request. */
 export function preflightHeaders(headers: IncomingHttpHeaders): Readonly<Record<string, string>> {
-  const asked = String(headers['access-control-request-headers'] ?? '')
+  const requested = String(headers['access-control-request-headers'] ?? '')
     .split(',')
     .map((header) => header.trim().toLowerCase())
-  const added = ON_REQUEST.filter((header) => asked.includes(header.toLowerCase()))
+  const added = ON_REQUEST.filter((header) => requested.includes(header.toLowerCase()))
   if (added.length === 0) return {}
   const name = 'access-control-allow-headers'
   return { [name]: [COMMON[name], ...added].join(', ') }
@@ -49,7 +46,7 @@ export class Origins {
       : { vary: 'Origin', ...COMMON }
   }
 
-  /** Throws a 403 for pages that are not on the list, because browsers send some requests without a preflight. */
+  /** Throws a 403 for origins that are not allowed, because browsers send some requests without a preflight. */
   check(origin: string | undefined): void {
     if (origin === undefined || this.#allowed.isOpen || this.#allowed.names(origin)) return
     const message =
@@ -57,7 +54,7 @@ export class Origins {
     throw new GatewayError('GATEWAY_ORIGIN_REFUSED', 403, message)
   }
 
-  /** Whether the site is on the list, other than by `*`. Gateways do not know whether a proxy serves them by HTTPS. */
+  /** Whether the allowlist names the site explicitly. Also tries HTTPS, because a proxy may terminate TLS. */
   names({ domain, uri }: LoginSite): boolean {
     const [scheme] = uri.split('://', 1)
     return this.#allowed.names(`${scheme}://${domain}`) || this.#allowed.names(`https://${domain}`)
@@ -71,18 +68,17 @@ export class Origins {
   }
 
   /**
-   * Whether the request may come from a web page that anybody could have made. The browser sends it from its user's
-   * machine, so the address proves nothing. Pages of this machine and of listed origins are known. A page whose own
-   * host name was made to point here sends no Origin with a GET, but the browser sends that host name, and the user's
-   * languages.
+   * Whether the request may come from an untrusted web page: one that is neither local nor on the allowlist. The
+   * browser sends it from the user's machine, so the source address proves nothing. After DNS rebinding, a GET has no
+   * Origin, but can be recognized by its Host and Accept-Language headers.
    */
-  isStrangePage({ origin, host, 'accept-language': languages }: IncomingHttpHeaders): boolean {
+  isUntrustedPage({ origin, host, 'accept-language': languages }: IncomingHttpHeaders): boolean {
     if (origin !== undefined)
       return !this.#allowed.names(origin) && !isThisMachine(origin.replace(/^.*:\/\//, ''))
     return languages !== undefined && host !== undefined && !isThisMachine(host) && isIP(hostOf(host)) === 0
   }
 
-  /** Allows the page to read the reply. */
+  /** Adds the CORS header for an allowed origin. */
   permit(reply: HttpReply, origin: string | undefined): HttpReply {
     if (origin === undefined || this.#allowed.isOpen || !this.#allowed.names(origin)) return reply
     return { ...reply, headers: { ...reply.headers, 'access-control-allow-origin': origin } }

@@ -29,7 +29,7 @@ export async function publicFile(
   const file = await find(root, name)
   if (file !== undefined) return await send(file, request)
   if (name === path && (await find(root, join(path, INDEX))) !== undefined) {
-    // Relative, because a proxy may serve the gateway below a path.
+    // Relative, because a proxy may serve the gateway under a path prefix.
     return emptyReply(302, {
       location: `./${encodeURIComponent(basename(path))}/${url.replace(/^[^?]*/, '')}`,
     })
@@ -43,7 +43,7 @@ export async function publicFile(
   return app && (await send(app, request))
 }
 
-/** Includes `..`. */
+/** Whether the path contains a dotfile, `..` or a NUL byte. */
 function isHidden(path: string): boolean {
   return (
     path.includes('\0') || path.split(/[/\\]/).some((part) => part.startsWith('.') && part !== '.well-known')
@@ -75,7 +75,7 @@ async function send({ name, real, stats }: Found, request: HttpRequest): Promise
   // @ts-expect-error: the package has no types
   const known: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
   const type = known.replace('application/javascript', 'text/javascript') // RFC 9239
-  // Copies on several machines agree on the modification time, but npm and Nix set it to a constant in the last century.
+  // Prefer mtime, which is the same across machines. npm and Nix set it to a fixed date before 2000, so use ctime then.
   const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
   const headers = {
     etag,

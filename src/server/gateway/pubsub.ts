@@ -1,4 +1,4 @@
-/** Topics over HTTP. Those over WebSockets are in `sockets/`. */
+/** Pub/sub over HTTP. For WebSockets, see `sockets/`. */
 
 import { z } from 'zod'
 import { PUBSUB_LIMITS } from '../../api/index.ts'
@@ -121,7 +121,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       return json({ topic, members, count: members.length })
     },
   }),
-  // WebSocket requests are handled before they reach these two.
+  // WebSocket requests are handled before they reach the next two routes.
   get('/v1/ws', {
     isLasting: true,
     summary: 'WebSocket: multiplex subscriptions over one connection',

@@ -6,7 +6,7 @@ import { appendFile } from 'node:fs/promises'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { LOG_LINES_WAITING } from './limits.ts'
 
-const WRITTEN_MS = 1_000
+const FLUSH_MS = 1_000
 
 export interface LoggedRequest {
   readonly method: string
@@ -36,7 +36,9 @@ export class RequestLog {
 
   /** Reports immediately if the file cannot be written. */
   begin(): void {
-    this.#writing = this.#writing.then(() => this.#append('', 'the requests cannot be logged'))
+    this.#writing = this.#writing.then(() =>
+      this.#append('', 'cannot write to the request log; check its path and permissions'),
+    )
   }
 
   add(request: LoggedRequest): void {
@@ -47,7 +49,7 @@ export class RequestLog {
     const dropped = this.#dropped > 0 ? { dropped: this.#dropped } : {}
     this.#dropped = 0
     this.#lines.push(`${JSON.stringify({ time: new Date().toISOString(), ...request, ...dropped })}\n`)
-    this.#timer ??= setTimeout(() => void this.flush(), WRITTEN_MS).unref()
+    this.#timer ??= setTimeout(() => void this.flush(), FLUSH_MS).unref()
   }
 
   /** Never rejects. */
@@ -62,7 +64,7 @@ export class RequestLog {
     const lines = this.#lines
     if (lines.length === 0) return
     this.#lines = []
-    await this.#append(lines.join(''), `${lines.length} requests could not be logged`)
+    await this.#append(lines.join(''), `failed to write to the request log; dropped ${lines.length} lines`)
   }
 
   async #append(text: string, failure: string): Promise<void> {

@@ -23,7 +23,7 @@ export interface GatewayContext
   readonly authentication: Authentication
   readonly origins: Origins
   readonly services: () => GatewayServices | undefined
-  /** Subscribes to a topic so that another credential can take over. */
+  /** Subscribes to a topic. The subscription can later switch to another credential. */
   readonly subscribe: Subscribe
 }
 
@@ -39,12 +39,12 @@ export interface Call<Body = unknown> extends CallerRights {
   readonly recognize: () => Promise<GatewayCaller | undefined>
   /** The IP address of the caller. */
   readonly remoteAddress: string
-  /** Parts of the path, keyed by their names in braces. */
+  /** Path parameters, keyed by their names in braces. */
   readonly parts: Readonly<Record<string, string>>
   readonly query: URLSearchParams
-  /** The result of the route's schema. Undefined if the route has none. */
+  /** The body as parsed by the route's schema. Undefined if the route has none. */
   readonly body: Body
-  /** For handlers that need the body to know which rights to check. These are then as they are after it has arrived. */
+  /** Reads the body, then refreshes the caller's rights. For handlers that need the body to know what to authorize. */
   readonly readBody: () => Promise<Buffer>
   readonly options: CallerOptions
 }
@@ -60,7 +60,7 @@ export interface JsonBody<Body = unknown> {
 }
 
 export interface Route<Body = unknown> {
-  /** `{name}` stands for a part of the path. */
+  /** `{name}` marks a path parameter. */
   readonly path: string
   readonly methods: readonly [Method, ...Method[]]
   readonly access: RouteAccess
@@ -70,7 +70,7 @@ export interface Route<Body = unknown> {
   readonly summary: string
   /** More about the route, for the documentation. */
   readonly note?: string
-  /** Describes each parameter: a text, or a schema with a description. Handlers check them. */
+  /** Documents each query parameter, as a string or a schema with a description. Handlers do the validation. */
   readonly query?: Readonly<Record<string, string | z.ZodType>>
   /** The parameter that is required. */
   readonly needs?: string
@@ -84,7 +84,7 @@ export interface Route<Body = unknown> {
   /** The data of each server-sent event. */
   readonly event?: z.ZodType
   /**
-   * The response continues until the caller leaves or the gateway stops. Web pages cannot send headers with such
+   * The response streams until the client disconnects or the gateway stops. Web pages cannot send headers with such
    * requests, so the credential may be in the query. @default false
    */
   readonly isLasting?: boolean
@@ -93,7 +93,7 @@ export interface Route<Body = unknown> {
 
 type Described<Body> = Omit<Route<Body>, 'path' | 'methods' | 'access'> & Partial<Pick<Route, 'access'>>
 
-/** Checks that the types of handler and schema agree. `access` is `owner` by default. */
+/** Defines a route, and type-checks its handler against its schema. `access` is `owner` by default. */
 export function route<Body>(path: string, methods: Route['methods'], described: Described<Body>): Route {
   return { path, methods, access: 'owner', ...described } as Route // `handle` only gets what `body` returned
 }

@@ -76,7 +76,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
 }
 
 function settingsOf(init: GatewayInit): GatewaySettings {
-  // The application's object may have more fields, which cannot be sent to a worker.
+  // The caller's `build` object may have more fields, which cannot be cloned to a worker.
   const { version, commit, buildTime } = init.build ?? UNKNOWN_BUILD
   return {
     requireAuth: init.requireAuth,

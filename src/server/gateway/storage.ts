@@ -1,4 +1,4 @@
-/** Keys and values. Callers only see their own names for keys, without the namespace. */
+/** The key-value routes. Callers see keys without their namespace. */
 
 import { z } from 'zod'
 import { parseDuration } from '../../base/index.ts'
@@ -30,7 +30,7 @@ export const STORAGE_ROUTES: readonly Route[] = [
     replies: { 201: STORED },
     handle: put,
   }),
-  ...Array.from(OFFERS, offered),
+  ...Array.from(OFFERS, operationRoute),
   route('/v1/storage/get', ['POST', 'GET'], {
     summary: 'Read a value',
     query: KEY,
@@ -66,7 +66,7 @@ export const STORAGE_ROUTES: readonly Route[] = [
     replies: { 200: z.object({ exists: z.boolean() }) },
     handle: exists,
   }),
-  // The first form of these routes, which some clients still use.
+  // The legacy form of these routes, which some clients still use.
   route('/v1/storage', ['GET'], {
     summary: 'Read a value',
     query: KEY,
@@ -84,7 +84,7 @@ export const STORAGE_ROUTES: readonly Route[] = [
   }),
 ]
 
-function offered([kind, offer]: [string, Offer]): Route {
+function operationRoute([kind, offer]: [string, Offer]): Route {
   const { summary, numbers = {}, takesValue = false, lifetime, count } = offer
   const parameters = Object.entries(numbers).map(([name, { what, default: usual }]) => {
     return [name, z.int().describe(`${what}; ${usual} by default`)]
@@ -102,20 +102,20 @@ function offered([kind, offer]: [string, Offer]): Route {
     note: `Without ?key=, the body is JSON: ${document}`,
     replies: { 200: z.object({ status: z.literal('ok'), key: z.string(), [count]: z.int() }) },
     handle: async (call) => {
-      const asked = await readKey(call)
-      const { name, key } = asked
-      // As in `put`.
+      const requested = await readKey(call)
+      const { name, key } = requested
+      // Rejects the request before its value is read. The service checks the rights again.
       call.check('write', { kind: 'key', key })
       call.check('read', { kind: 'key', key })
       const operation = {
         kind,
         key,
-        ...lifetimeOf(call),
+        ...ttlOf(call),
         ...Object.fromEntries(
           Object.entries(numbers).map(([name, usual]) => [name, numberIn(call, name) ?? usual.default]),
         ),
-        ...(takesValue && { value: await valueIn(call, asked) }),
-      } as KvOperation // its fields are those that it offers
+        ...(takesValue && { value: await valueIn(call, requested) }),
+      } as KvOperation // the offer lists the operation's fields
       const result = await call.services.storage.batch([operation], call.options)
       const counted = result.kind === 'applied' ? result.counts?.[0] : undefined
       return { ...json({ status: 'ok', key: name, [count]: counted }), mustBeSent: true }
@@ -131,7 +131,7 @@ function numberIn({ query }: Call, name: string): number | undefined {
   return Number(given)
 }
 
-interface Asked {
+interface KeyRequest {
   readonly name: string
   readonly key: Uint8Array
   /** From a JSON body. */
@@ -141,7 +141,7 @@ interface Asked {
 const DOCUMENT = z.object({ key: z.string().optional(), value: z.unknown().optional() })
 
 /** Either the query contains the key, and the body is the value, or a JSON body contains both. */
-async function readKey(call: Call): Promise<Asked> {
+async function readKey(call: Call): Promise<KeyRequest> {
   checkNamespace(call)
   const given = call.query.get('key')
   const { key = '', value } = given === null ? await readDocument(call) : { key: given, value: undefined }
@@ -159,12 +159,12 @@ async function readDocument(call: Call): Promise<z.output<typeof DOCUMENT>> {
 }
 
 function checkNamespace({ query, caller }: Call): void {
-  const asked = query.get('namespace')
-  if (asked !== null && asked !== caller.namespace)
+  const requested = query.get('namespace')
+  if (requested !== null && requested !== caller.namespace)
     throw new GatewayError('NOT_AUTHORIZED', 403, 'namespace mismatch')
 }
 
-function lifetimeOf({ query }: Call): { readonly ttlMs?: number } {
+function ttlOf({ query }: Call): { readonly ttlMs?: number } {
   const given = query.get('ttl')
   if (given === null) return {}
   const ttlMs = parseDuration(given)
@@ -173,17 +173,17 @@ function lifetimeOf({ query }: Call): { readonly ttlMs?: number } {
 }
 
 async function put(call: Call): Promise<HttpReply> {
-  const asked = await readKey(call)
-  const { name, key } = asked
+  const requested = await readKey(call)
+  const { name, key } = requested
   // The service checks, too. This rejects the request before its value is read.
   call.check('write', { kind: 'key', key })
-  const lifetime = lifetimeOf(call)
-  const bytes = await valueIn(call, asked)
+  const lifetime = ttlOf(call)
+  const bytes = await valueIn(call, requested)
   await call.services.storage.put(key, bytes, { ...call.options, ...lifetime })
   return { ...json({ status: 'ok', key: name, size: bytes.length }, 201), mustBeSent: true }
 }
 
-async function valueIn({ query, request }: Call, { value }: Asked): Promise<Buffer> {
+async function valueIn({ query, request }: Call, { value }: KeyRequest): Promise<Buffer> {
   return query.has('key')
     ? await request.body.read(KV_VALUE_BYTES)
     : fromBase64(value, `'value' must be in base64`)
@@ -212,8 +212,9 @@ async function list(call: Call): Promise<HttpReply> {
   checkNamespace(call)
   const { query, services, options } = call
   const prefix = Buffer.from(query.get('prefix') ?? '')
-  const asked = Number(query.get('limit') ?? KEYS_LISTED)
-  const limit = Number.isSafeInteger(asked) && asked > 0 ? Math.min(asked, KEYS_LISTED_MAX) : KEYS_LISTED
+  const requested = Number(query.get('limit') ?? KEYS_LISTED)
+  const limit =
+    Number.isSafeInteger(requested) && requested > 0 ? Math.min(requested, KEYS_LISTED_MAX) : KEYS_LISTED
   const given = query.get('cursor') || null
   const page = await services.storage.list({
     ...options,

@@ -17,8 +17,8 @@ import type { Counters, Logger } from '../../base/index.ts'
 import type { HttpFront, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
 
 /**
- * The services behind the gateway. A node provides them (`servicesOfNode`), and so does a light client. Calls name the
- * caller's principal, from which the services decide.
+ * The services behind the gateway. A node provides them (`servicesOfNode`), and so does the client library. Each call
+ * carries the caller's principal, which the services authorize.
  */
 export interface GatewayServices {
   readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live' | 'readFile'>
@@ -39,16 +39,13 @@ export interface GatewayServices {
 }
 
 export interface GatewayComponents {
-  /**
-   * Undefined until the node is open. Until then, the gateway answers requests that need no node, and all others with
-   * 503.
-   */
+  /** Undefined until the node is open. Until then, requests that need the node get a 503. */
   readonly services: () => GatewayServices | undefined
   readonly logger: Logger
   readonly counters: Counters
   /** Connects a client of `/v1/client` to a node. @default they get a 503 */
   readonly openTunnel?: OpenTunnel
-  /** Deployed apps. The main thread then does everything. @default none */
+  /** Serves deployed apps. If set, the gateway uses no I/O workers. @default none */
   readonly front?: HttpFront | undefined
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<GatewayServices>
@@ -67,7 +64,7 @@ export interface ConfiguredKey {
 
 export interface GatewayInit
   extends Omit<HttpServerInit, 'build' | 'refusalHeaders' | 'errorBody' | 'threads'> {
-  /** For callers whose credential has no namespace. @default 'default' */
+  /** The namespace for callers whose credential has no namespace. @default 'default' */
   readonly namespace?: string
   /**
    * Whether callers need a credential.
@@ -77,7 +74,7 @@ export interface GatewayInit
   readonly build?: GatewayBuild
   /** Origins of web pages that may call, or `*` for all. @default ['*'] */
   readonly allowedOrigins?: readonly string[]
-  /** API keys chosen by the operator. They become keys of the cluster. */
+  /** API keys chosen by the operator. They are registered with the cluster. */
   readonly apiKeys?: readonly ConfiguredKey[]
   /** IP addresses and networks of proxies whose `X-Forwarded-For` is trusted. @default none */
   readonly trustedProxies?: readonly string[]
@@ -89,11 +86,11 @@ export interface GatewayInit
   readonly wsFormat?: 'raw' | 'envelope'
   /** `host:port` of the SOCKS5 proxy for anonymous requests. @default they are rejected */
   readonly socksProxy?: string
-  /** Finds the IP addresses of a host for these requests. @default this machine's resolver */
+  /** Resolves host names for proxied requests. @default this machine's resolver */
   readonly resolveName?: ResolveName
   /** @internal @deprecated The node's own console, served next to the gateway's API. @default none */
   readonly console?: HttpPart
-  /** Like the option of the HTTP API. @default as that */
+  /** The number of I/O workers. @default the same as for the HTTP API */
   readonly threads?: number | undefined
 }
 

@@ -1,4 +1,4 @@
-/** Reads request bodies, with a limit for each one and for all together. */
+/** Reads request bodies, within a per-body limit and a shared memory budget. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Linked, LinkedList } from '../../base/index.ts'
@@ -55,7 +55,7 @@ export class IncomingBody implements RequestBody {
   }
 
   async read(bytesMax = this.#limits.bodyBytesMax): Promise<Buffer> {
-    // A declared length takes nothing from the budget, or a few idle callers could use it up.
+    // Content-Length reserves nothing, or a few idle clients could exhaust the budget.
     checkBodySize(this.#declaredLength ?? 0, bytesMax)
     const length = this.#declaredLength
     if (length === 0) return NOTHING
@@ -123,7 +123,7 @@ export class IncomingBody implements RequestBody {
     if (!this.#hold(bytes - this.#takenBytes)) throw new HttpError(503, TOO_MUCH_DATA)
   }
 
-  /** Returns the bytes to the budget once the request is answered. */
+  /** Returns the bytes to the budget once the response is sent. */
   release(): void {
     this.#isReleased = true
     this.#budget.add(-this.#takenBytes)
@@ -208,7 +208,7 @@ export class GatheredBody {
 /** Requests whose callers wait for permission to send the body (`Expect: 100-continue`). */
 const waiting = new WeakSet<IncomingMessage>()
 
-/** Permits the upload only when a handler starts to read the body, so a rejected request costs no upload. */
+/** Sends `100 Continue` only when a handler starts to read the body, so a rejected request costs no upload. */
 export function continueOnRead(request: IncomingMessage, response: ServerResponse): void {
   waiting.add(request)
   const onListener = (event: string | symbol): void => {
@@ -245,7 +245,7 @@ export class BodyDeadline extends Linked {
 /** One timer for many deadlines, few of which ever expire. Otherwise every request would start and stop its own. */
 export class BodyDeadlines {
   readonly #timeoutMs: number
-  /** Ordered by when they end. */
+  /** Ordered by expiry time. */
   readonly #waiting = new LinkedList<BodyDeadline>()
   #timer: NodeJS.Timeout | undefined
 

@@ -1,4 +1,4 @@
-/** Answers data that is not a valid request: broken syntax, or headers that are too large or too slow. */
+/** Responds to invalid HTTP: bad syntax, or headers that are too large or arrive too slowly. */
 import type { Socket } from 'node:net'
 import { TOO_MUCH_DATA } from './body.ts'
 import type { Connections } from './connections.ts'
@@ -30,7 +30,7 @@ export function answerBrokenRequest(error: ParseError, socket: Socket, init: Ref
   }
 }
 
-/** A busy server runs its timers before it reads data that has arrived. So it reads once more. */
+/** On a busy server, timers fire before pending data is read. So poll once more before reporting a timeout. */
 function refuseUnlessArrived(socket: Socket, init: RefusalInit): void {
   const connection = init.connections.of(socket)
   const { begun } = connection
@@ -80,7 +80,7 @@ export function limitPartialHeads(bytesMax: number, shared: HttpCounts, init: Re
   shared.set('longestHeadBytes', holding[0]?.bytes ?? 0)
   bytes += shared.others('partialHeadBytes')
   for (const most of holding) {
-    // Another thread may have a longer one, and rejects that first.
+    // If another thread has a longer head, let it reject that one first.
     if (bytes <= bytesMax || most.bytes < shared.highest('longestHeadBytes')) return
     bytes -= most.bytes
     refuseConnection(most.socket, '503 Service Unavailable', TOO_MUCH_DATA, init)

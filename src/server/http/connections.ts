@@ -1,6 +1,6 @@
 /**
- * The connections of requests. When a connection closes, its caller is gone, so the requests on it share one
- * abort signal. A signal for each would be the most expensive part of a small request.
+ * Tracks HTTP connections. All requests on a connection share one abort signal, which fires when it closes. A signal
+ * per request would be the most expensive part of a small request.
  */
 
 import type { Socket } from 'node:net'
@@ -15,22 +15,22 @@ export abstract class Served extends Linked {
   abstract get isAnswered(): boolean
   /** The label under which the metrics count it. */
   abstract readonly route: string
-  /** Set if it waits for the earlier requests of its connection. Called when they have ended. */
+  /** Set while a pipelined request waits for earlier ones. Called when they have finished. */
   onTurn: (() => void) | undefined
-  /** Called once: when the request was answered, or its caller has left. */
+  /** Called once, when the response was sent or the client has disconnected. */
   abstract end(): void
 }
 
 /** Fractions of the connection limit: where idle connections start to be closed, and how many are closed at a time. */
-const CROWDED = 0.9
-const CLOSED = 0.1
+const EVICT_THRESHOLD = 0.9
+const EVICT_FRACTION = 0.1
 const IDLE_MS_MIN = 1_000
 
 let lastId = 0
 
 export class HttpConnection {
   readonly #controller = new AbortController()
-  /** A caller may send further requests before the first is answered. */
+  /** The requests in progress. There can be several with pipelining. */
   readonly #requests = new LinkedList<Served>()
   /** Number of requests so far. */
   #begun = 0
@@ -43,9 +43,9 @@ export class HttpConnection {
   readonly sinceMs = performance.now()
   /** When its last request ended. */
   #idleSinceMs = this.sinceMs
-  /** Used for WebSockets now. */
+  /** Whether the connection was upgraded to a WebSocket. */
   isUpgraded = false
-  /** The number of responses since the last one to a read. */
+  /** The number of responses since the last read request. */
   sinceRead = 0
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
@@ -53,7 +53,7 @@ export class HttpConnection {
     this.#receivedBytes = bytesRead
   }
 
-  /** Aborted when the caller goes away or the server stops. */
+  /** Aborted when the client disconnects or the server stops. */
   get signal(): AbortSignal {
     return this.#controller.signal
   }
@@ -76,16 +76,13 @@ export class HttpConnection {
     this.#idleSinceMs = performance.now()
   }
 
-  /** Undefined unless it waits for a further request. */
+  /** Undefined unless the connection is idle between requests. */
   get idleSinceMs(): number | undefined {
     const isIdle = this.#requests.first === undefined && this.#begun > 0 && !this.isUpgraded
     return isIdle ? this.#idleSinceMs : undefined
   }
 
-  /**
-   * Whether an error about the last data can be sent. A caller attributes any response to its first
-   * open request.
-   */
+  /** Whether a protocol error can be sent now. The client would attribute it to its oldest pending request. */
   get canRefuse(): boolean {
     const { first } = this.#requests
     if (first === undefined) return true
@@ -96,17 +93,14 @@ export class HttpConnection {
     return this.#begun
   }
 
-  /** `done`: no response is owed. `begun`: part of one was sent, so its sender will notice if the caller has left. */
+  /** `done`: no response is pending. `begun`: one is partly sent, so further writes will detect a disconnect. */
   get answer(): 'owed' | 'begun' | 'done' {
     const { first } = this.#requests
     if (first === undefined) return 'done'
     return first.isAnswered ? 'begun' : 'owed'
   }
 
-  /**
-   * The size of an incomplete request head, out of all bytes received. Never too high, but data that arrived between
-   * two calls may be missing.
-   */
+  /** Estimates the size of an incomplete request head. A lower bound: data that arrived between two calls may be missed. */
   partialHeadBytes(bytesRead: number): number {
     if (this.#hasBegun || this.#requests.last?.isComplete === false) this.#receivedBytes = bytesRead
     this.#hasBegun = false
@@ -117,7 +111,7 @@ export class HttpConnection {
     if (this.#requests.first !== undefined) this.#controller.abort(reason)
   }
 
-  /** Responses that wait for earlier ones are not notified when their connection closes. */
+  /** Finishes all requests, because Node does not notify queued pipelined responses when their connection closes. */
   close(): void {
     this.abort(requestAborted('the caller closed the connection'))
     for (const request of this.#requests.all()) this.finish(request)
@@ -132,7 +126,7 @@ export class Connections {
     this.#shared = shared
   }
 
-  /** The number of connections, with those of other threads. */
+  /** The number of connections across all threads. */
   get total(): number {
     return this.#connections.size + this.#shared.others('connections')
   }
@@ -161,14 +155,14 @@ export class Connections {
    */
   makeRoom(connectionsMax: number): void {
     const { total } = this
-    if (total < connectionsMax * CROWDED) return
+    if (total < connectionsMax * EVICT_THRESHOLD) return
     const beforeMs = performance.now() - IDLE_MS_MIN
     const idle = [...this.#connections].flatMap(([socket, { idleSinceMs }]) =>
       idleSinceMs !== undefined && idleSinceMs < beforeMs ? [{ socket, idleSinceMs }] : [],
     )
     idle.sort((a, b) => a.idleSinceMs - b.idleSinceMs)
     // Other threads close their share.
-    const closed = Math.ceil((connectionsMax * CLOSED * this.#connections.size) / total)
+    const closed = Math.ceil((connectionsMax * EVICT_FRACTION * this.#connections.size) / total)
     for (const { socket } of idle.slice(0, closed)) socket.destroy()
   }
 
@@ -192,16 +186,16 @@ export function requestAborted(message: string): DebrosError {
   return new DebrosError('REQUEST_ABORTED', message, { outcome: 'unknown' })
 }
 
-const OPENING = 'HTTP/1.1 '
+const RESPONSE_PREFIX = 'HTTP/1.1 '
 
-/** The delay before the first byte. It doubles for each further one. Most responses are ready earlier. */
+/** The delay before the first probe byte. It doubles for each further byte. Most responses are ready sooner. */
 const FIRST_PROBE_MS = 100
 
 /**
- * Call this when the caller has closed its side. Some callers (`nc`, HTTP/1.0 scripts, some proxies) do that after the
- * request, and still wait for the response. A caller that was killed or gave up looks the same until something is sent to
- * it: then its kernel resets the connection. So the first bytes, which every response has, are sent one by one while the
- * request is processed, and left out of the response.
+ * Detects whether a client that has half-closed the connection is still there. Some clients (`nc`, HTTP/1.0 scripts,
+ * some proxies) half-close after the request, and still wait for the response. A dead client looks the same until data
+ * is sent to it, and its kernel resets the connection. So the prefix that all responses share is sent byte by byte
+ * while the request runs, and is then omitted from the response.
  */
 function probeCaller(socket: Socket, connection: HttpConnection): void {
   if (connection.answer === 'done') return
@@ -218,9 +212,9 @@ function probeCaller(socket: Socket, connection: HttpConnection): void {
   const probe = (): void => {
     const { answer } = connection
     if (answer === 'done') return
-    if (answer === 'owed' && sentLength < OPENING.length) {
+    if (answer === 'owed' && sentLength < RESPONSE_PREFIX.length) {
       socket.write = leaveOut as Socket['write']
-      write.call(socket, OPENING[sentLength++] as string, 'latin1')
+      write.call(socket, RESPONSE_PREFIX[sentLength++] as string, 'latin1')
     }
     delayMs *= 2
     timer = setTimeout(probe, delayMs).unref()

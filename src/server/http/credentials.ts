@@ -12,7 +12,7 @@ interface SentCredentials {
   readonly user: Credentials | undefined
 }
 
-/** Credentials with which proxies and browsers identify themselves to each other. They are not for this server. */
+/** Authentication schemes used between browsers and proxies. They are not meant for this server. */
 const FOREIGN = /^(?:digest|negotiate|ntlm)\b/i
 
 const PARAMETERS = ['api_key', 'token', 'jwt']
@@ -28,7 +28,7 @@ export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchP
   const isBasic = /^basic\b/i.test(authorization)
   const texts = [
     String(header ?? '').trim(),
-    // With an unknown scheme, the whole text is a key that does not exist.
+    // With an unknown scheme, the whole header is treated as an API key, which then fails to authenticate.
     isBasic || FOREIGN.test(authorization) ? '' : authorization.replace(/^(?:bearer|apikey)(?: +|$)/i, ''),
     ...PARAMETERS.map((name) => query?.get(name) ?? ''),
   ].filter((text) => text !== '')

@@ -1,10 +1,9 @@
 /**
- * Serves a request of node:http: checks what every request must meet, asks the application for the reply, and
- * sends it.
+ * Serves a request of node:http: runs the common checks, calls the application, and sends its response.
  *
- * There is no web framework. It would take a sixth of the main thread's time for a small request, and rqlite's
- * API, whose rules differ from those of any framework, would use little of it. An HTTP parser of our own would
- * save as much again, but its bugs would be request smuggling.
+ * There is no web framework. It would take a sixth of the main thread's time for a small request, and rqlite's API,
+ * whose rules differ from those of any framework, would use little of it. An HTTP parser of our own would save as much
+ * again, but would risk request smuggling.
  */
 
 import type { IncomingHttpHeaders, IncomingMessage, RequestListener, ServerResponse } from 'node:http'
@@ -25,13 +24,13 @@ interface ExchangeInit {
   readonly metrics: HttpMetrics
   readonly limits: HttpLimits
   readonly budget: SharedBudget
-  /** Counts the results of responses until they are sent. */
+  /** The memory budget for unsent responses. */
   readonly answers: SharedBudget
   readonly connections: Connections
   readonly inFlight: SharedBudget
   readonly isStopping: () => boolean
   /** Whether the connection closes after this response, so that the client reconnects to another thread. */
-  readonly sendsAway: (sinceRead: number) => boolean
+  readonly shouldRebalance: (sinceRead: number) => boolean
   readonly errorBody: HttpServerInit['errorBody']
 }
 
@@ -67,7 +66,7 @@ class Exchange extends Served implements HttpRequest {
   readonly receivedAt = performance.now()
   route = 'none'
   #answerBytes = 0
-  /** It has a safe method, like all unfinished requests before it on its connection. */
+  /** Whether this request and all unfinished ones before it on the connection have safe methods. */
   #isParallel = false
   /** The part of the response that is not sent yet. */
   #sending: Readable | undefined
@@ -158,7 +157,7 @@ class Exchange extends Served implements HttpRequest {
     return await this.#shared.application.answer(this)
   }
 
-  /** A large head takes memory for as long as a body, and again when it is decoded. */
+  /** Counts a large head twice, raw and decoded, because it stays in memory as long as a body does. */
   #countHead(): void {
     const { rawHeaders, url = '' } = this.#request
     let length = url.length
@@ -166,7 +165,7 @@ class Exchange extends Served implements HttpRequest {
     if (length > LARGE_HEAD_BYTES) this.body.holdMore(2 * length)
   }
 
-  /** Many callers that read large responses slowly must not use up the memory. */
+  /** Charges a large response to the budget, so that many slow readers cannot exhaust memory. */
   #counted(answer: HttpReply): HttpReply {
     const { heldBytes = 0, mustBeSent = false } = answer
     if (heldBytes < LARGE_ANSWER_BYTES) return answer
@@ -197,16 +196,19 @@ class Exchange extends Served implements HttpRequest {
       close: ends || (this.after === undefined && this.#isLast(answer)),
       timeoutMs: limits.sendTimeoutMs,
       onBroken: (error) => {
-        logger.warn({ path: this.#path, error: errorMessage(error) }, 'a response was interrupted')
+        logger.warn(
+          { path: this.#path, error: errorMessage(error) },
+          'failed to stream an HTTP response; closing the connection',
+        )
       },
     })
   }
 
   #isLast({ isRead = false }: HttpReply): boolean {
-    const { isStopping, sendsAway } = this.#shared
+    const { isStopping, shouldRebalance } = this.#shared
     const connection = this.#connection
     connection.sinceRead = isRead ? 0 : connection.sinceRead + 1
-    return isStopping() || sendsAway(connection.sinceRead) || this.#request.socket.readableEnded
+    return isStopping() || shouldRebalance(connection.sinceRead) || this.#request.socket.readableEnded
   }
 
   #fail(error: unknown): void {
@@ -216,7 +218,10 @@ class Exchange extends Served implements HttpRequest {
       return
     }
     if (!(error instanceof HttpError)) {
-      this.#shared.logger.error({ error, path: this.#path }, 'a request failed')
+      this.#shared.logger.error(
+        { error, path: this.#path },
+        'an HTTP request failed unexpectedly; responding with 500',
+      )
       this.#send(this.#errorReply(500, 'internal error'))
       return
     }
@@ -235,7 +240,7 @@ class Exchange extends Served implements HttpRequest {
     sender.sendAndClose(this.#request, this.#response, answer, { lingerMs, timeoutMs })
   }
 
-  /** The caller has left. A response that waits for earlier ones does not notice that. */
+  /** Whether the client has disconnected. A queued pipelined response is not marked as destroyed then. */
   get #isOver(): boolean {
     return this.#response.destroyed || !this.isLinked
   }

@@ -7,7 +7,7 @@ import { certificatesInUse } from '../../base/system/index.ts'
 import type { HttpServerInit } from './types.ts'
 
 interface ServedRequest {
-  /** Path of the route, not of the request: there must be few label values. */
+  /** The route's path rather than the request's, to keep label cardinality low. */
   readonly route: string
   readonly method: string
   readonly status: number
@@ -19,13 +19,13 @@ interface HttpMetricsComponents {
   readonly counters: Counters
   readonly build: HttpServerInit['build']
   readonly inFlight: () => number
-  /** Whether this thread only counts requests, and the main thread has the other metrics. */
+  /** Whether this is an I/O worker, which only counts requests. The main thread has the other metrics. */
   readonly isWorker: boolean
-  /** The metrics of such threads, as of now. */
+  /** Fetches the current metrics of the I/O workers. */
   readonly others: () => Promise<readonly (readonly object[])[]>
 }
 
-/** The caller left before the response was complete. The status is known from nginx. */
+/** The client disconnected before the response was complete. This status is nginx's convention. */
 export const CALLER_LEFT = 499
 
 const METHODS: ReadonlySet<string> = new Set(['GET', 'POST', 'DELETE', 'OPTIONS', 'HEAD', 'PUT'])
@@ -37,7 +37,7 @@ export class HttpMetrics {
   readonly #duration: Histogram<'route'>
   readonly #received: Counter
   readonly #sent: Counter
-  /** The bytes of each connection that have been counted, because it serves many requests. */
+  /** Bytes already counted per socket, whose counters are cumulative across requests. */
   readonly #counted = new WeakMap<Socket, { received: number; sent: number }>()
   readonly totals = { requests: 0, ms: 0 }
   readonly #others: HttpMetricsComponents['others']
@@ -88,7 +88,7 @@ export class HttpMetrics {
   observe({ route, method, status, seconds, socket }: ServedRequest): void {
     this.#requests.inc({ route, method: METHODS.has(method) ? method : 'other', status })
     this.#duration.observe({ route }, seconds)
-    // Requests of the console wait on purpose, without using the server.
+    // Console requests are excluded, because they are long-lived and mostly idle.
     if (route !== '/console') {
       this.totals.requests++
       this.totals.ms += seconds * 1_000
@@ -221,7 +221,7 @@ export class EventLoopDelay {
     if (histogram.count === 0) return []
     const delays = QUANTILES.map((quantile) => {
       const betweenMs = histogram.percentile(100 * quantile) / 1e6
-      // A tick that comes soon after a late one does not count as early.
+      // Clamp at zero, because the tick after a late one can come early.
       return { quantile, seconds: Math.max(betweenMs - RESOLUTION_MS, 0) / 1000 }
     })
     histogram.reset()

@@ -20,16 +20,13 @@ const BACKLOG = 4_096
 interface ListenersComponents {
   readonly logger: Logger
   readonly onRequest: http.RequestListener
-  /** Undefined: requests for WebSockets are served like others. */
+  /** Undefined: WebSocket upgrades are treated as ordinary requests. */
   readonly onUpgrade: UpgradeListener | undefined
   /** A connection that is ready for requests: its TLS handshake is complete. */
   readonly onConnection: (socket: Socket) => void
   /** A connection was closed because there are too many. */
   readonly onDropped: (remoteAddress: string | undefined) => void
-  /**
-   * Answers data that is not a valid request, or turns it into one: `begin` treats a connection as if it were
-   * new.
-   */
+  /** Rejects invalid HTTP, or repairs it and calls `begin`, which treats the connection as new. */
   readonly onClientError: (error: Error, socket: Socket, begin: (socket: Socket) => void) => void
 }
 
@@ -38,7 +35,7 @@ export interface ListenersInit {
   /** Whether other threads listen on the same port. */
   readonly sharesPort: boolean
   readonly secureContextOf?: HttpFront['secureContextOf']
-  /** Without both: plain HTTP. */
+  /** If this and `secureContextOf` are both undefined, the server uses plain HTTP. */
   readonly tls: (HttpTlsInit & { readonly material: TlsMaterial }) | undefined
 }
 
@@ -65,7 +62,10 @@ export class Listeners {
         await this.#listen(host, bound.port)
       } catch (error) {
         const address = formatHostPort({ host, port: bound.port })
-        this.#components.logger.warn({ address, error: errorMessage(error) }, 'cannot listen there, too')
+        this.#components.logger.warn(
+          { address, error: errorMessage(error) },
+          'cannot listen on an additional localhost address; continuing without it',
+        )
       }
     }
     return bound
@@ -89,7 +89,7 @@ export class Listeners {
     for (const server of this.#servers) if (server instanceof https.Server) server.setSecureContext(material)
   }
 
-  /** Accepts no new connections, closes those without a request, and resolves when all are closed. */
+  /** Stops accepting connections, closes idle ones, and resolves when all are closed. */
   async close(): Promise<void> {
     const closings = this.#servers.map((server) => {
       const closed = new Promise<void>((resolve) => server.close(() => resolve()))
@@ -99,7 +99,7 @@ export class Listeners {
     await Promise.all(closings)
   }
 
-  /** Closes the rest, including connections that have not sent anything yet. */
+  /** Closes all remaining connections, including those that have not sent anything yet. */
   destroyConnections(): void {
     for (const socket of this.#sockets) socket.destroy()
   }
@@ -120,7 +120,7 @@ export class Listeners {
     const server =
       tls === undefined ? http.createServer(options, onRequest) : this.#createTlsServer(options, tls)
     server.maxConnections = limits.connectionsMax
-    // A caller may close its side after its request (see `probeCaller`). Node's types lack this property.
+    // A client may half-close after its request (see `probeCaller`). Node's types lack this property.
     Object.assign(server, { httpAllowHalfOpen: true })
     server.on('checkContinue', (request: http.IncomingMessage, response: http.ServerResponse) => {
       continueOnRead(request, response)
@@ -157,8 +157,7 @@ export class Listeners {
       },
       this.#components.onRequest,
     )
-    // TLS connections count like plain ones, but only after the handshake. A caller that aborts the handshake
-    // has left.
+    // Allow half-open TLS connections only after the handshake. A client that closes during it is gone.
     server.prependListener('secureConnection', (socket) => {
       socket.allowHalfOpen = true
     })
@@ -174,14 +173,17 @@ export class Listeners {
     const name = socket.getPeerCertificate().subject?.CN
     if (name === expected) return
     const fields = { remoteAddress: socket.remoteAddress, commonName: name, expected }
-    this.#components.logger.warn(fields, 'a client certificate has another common name and was refused')
+    this.#components.logger.warn(
+      fields,
+      'rejected a TLS connection: the client certificate does not have the expected common name',
+    )
     socket.destroy()
   }
 }
 
 /**
- * The addresses to listen on. If a name has both kinds, IPv4 comes first, as in Go, because many programs
- * only support that.
+ * The addresses to listen on. If a name has IPv4 and IPv6 addresses, IPv4 comes first, as in Go, because many clients
+ * support only IPv4.
  */
 export async function addressesOf(host: string): Promise<readonly [string, ...string[]]> {
   if (host !== 'localhost') return [host]

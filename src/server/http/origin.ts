@@ -4,10 +4,10 @@ import { hostname } from 'node:os'
 import { HttpError } from './reply.ts'
 
 /**
- * Rejects requests that a web page makes a browser send, unless the page's origin is allowed. The API may be
- * used without a password, and a plain-text POST needs no preflight. So without this check, any web page
- * could write to a database on its visitor's machine. A page may even appear to be served from here (DNS
- * rebinding), but this server has no pages. Programs other than browsers send no Origin.
+ * CSRF protection: rejects browser requests unless their origin is allowed. The API may be used without a password, and
+ * a plain-text POST needs no preflight. So without this check, any web page could write to a database on its visitor's
+ * machine. A page may even appear to be served from here (DNS rebinding), but this server has no pages. Programs other
+ * than browsers send no Origin.
  */
 export function checkOrigin({ origin }: IncomingHttpHeaders, allowOrigin: string | undefined): void {
   if (origin === undefined || allowOrigin === '*' || origin === allowOrigin) return
@@ -23,10 +23,10 @@ interface KnownHosts {
 }
 
 /**
- * Rejects a request that may come from a page whose own host name was made to point here. Its origin then
- * equals this server's, and a browser sends a GET without an Origin. But it does send the host name, and the
- * user's languages, which other programs do not. Only needed without passwords, because a browser does not
- * send a password to another host name. If the server listens on the network, its valid names are unknown.
+ * DNS rebinding protection. A rebound page has this server's origin, so its GETs carry no Origin header. They do carry
+ * its Host, and Accept-Language, which only browsers send. Only needed without passwords, because a browser does not
+ * send a password to another host. Skipped if the server listens on the network, where its valid host names are
+ * unknown.
  */
 export function checkHost(headers: IncomingHttpHeaders, known: KnownHosts): void {
   const { bound, advertised, allowOrigin } = known

@@ -52,7 +52,7 @@ function requestOf({ code, rawPacket, bytesParsed = 0 }: ParseError): Buffer | u
 /** Takes over a socket whose parser has failed. */
 class EscapedConnection extends Duplex {
   readonly #socket: Socket
-  /** The line of the first request may arrive in several pieces. */
+  /** Whether the first request line is complete. It may arrive in several chunks. */
   #isLineOver = false
   #isDetached = false
   readonly remoteAddress: string | undefined
@@ -98,7 +98,7 @@ class EscapedConnection extends Duplex {
     return this.#socket.bytesWritten
   }
 
-  /** The socket is destroyed at the end, and this stream with it. */
+  /** On timeout, the socket is destroyed, and this stream with it. */
   setTimeout(timeoutMs: number): this {
     this.#socket.setTimeout(timeoutMs)
     return this

@@ -7,17 +7,16 @@ export interface HttpReply {
   /** `metrics`: the text format of Prometheus. */
   readonly type?: 'json' | 'ndjson' | 'text' | 'metrics' | 'binary' | 'sql' | 'html'
   /**
-   * Pieces of text and chunks are for large bodies, which are sent as fast as the caller reads them. If
-   * producing them fails, the response is cut off, so that the caller notices. Their iteration is always
-   * ended.
+   * Iterables are for large bodies, which are streamed with backpressure. If one throws, the response is aborted, so
+   * that the client notices. The iterator is always closed.
    */
   readonly body?: string | Uint8Array | Iterable<string> | AsyncIterable<Uint8Array>
   readonly headers?: Readonly<Record<string, string>>
-  /** The memory it takes until it is sent. @default negligible */
+  /** The memory that the response holds until it is sent. @default negligible */
   readonly heldBytes?: number
   /** Whether it is the result of a read, which an I/O worker could have run by itself. */
   readonly isRead?: boolean
-  /** The reply confirms that something was done, so a rejection must not replace it. */
+  /** The response confirms a side effect, so an overload error must not replace it. */
   readonly mustBeSent?: boolean
 }
 
@@ -97,7 +96,7 @@ export function jsonReply(value: unknown, pretty: boolean): HttpReply {
 
 interface EventTextsInit<Event> {
   readonly write: (event: Event) => string
-  /** Sent when nothing has happened for a while, because proxies and pages give up silent connections. */
+  /** The keep-alive, sent because proxies and browsers drop idle connections. */
   readonly idle: string
   readonly idleMs: number
 }
@@ -120,7 +119,7 @@ export async function* eventTexts<Event>(
   }
 }
 
-/** Undefined if the promise takes longer. */
+/** Resolves with undefined if the promise does not settle within `ms`. */
 export async function unlessLate<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
   const { promise: late, resolve } = Promise.withResolvers<undefined>()
   const timer = setTimeout(() => resolve(undefined), ms)

@@ -1,4 +1,4 @@
-/** Writes a reply to the connection: in one write if it is small, in pieces at the caller's pace if not. */
+/** Sends a response: in one write if it is small, otherwise streamed with backpressure. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
@@ -17,7 +17,7 @@ const CONTENT_TYPES = {
 
 const TYPES = Object.keys(CONTENT_TYPES) as (keyof typeof CONTENT_TYPES)[]
 
-/** How many bytes of a rejected body are read and dropped at most. */
+/** The maximum number of bytes drained from a rejected body. */
 const LINGER_BYTES_MAX = 16 * 2 ** 20
 
 export interface SendOptions {
@@ -32,7 +32,7 @@ export interface SendOptions {
 export class Sender {
   /** Headers of every response. */
   readonly common: Readonly<Record<string, string>>
-  /** The same, with the headers that belong to a content type. */
+  /** The common headers merged with those of each content type. */
   readonly #headersOf = new Map<HttpReply['type'], Readonly<Record<string, string>>>()
 
   constructor(common: Readonly<Record<string, string>>) {
@@ -55,9 +55,8 @@ export class Sender {
   }
 
   /**
-   * Answers a request whose body is not wanted, and closes the connection. If it were closed immediately, the
-   * kernel would reset it before the caller has read the response. So the rest of the body is read and dropped
-   * for a while.
+   * Responds to a request whose body is not wanted, and closes the connection. If it were closed immediately, the
+   * kernel would reset it before the caller has read the response. So the rest of the body is drained for a while.
    */
   sendAndClose(
     request: IncomingMessage,
@@ -66,7 +65,7 @@ export class Sender {
     { lingerMs, timeoutMs }: { readonly lingerMs: number } & Pick<SendOptions, 'timeoutMs'>,
   ): void {
     const { body = '' } = answer
-    limitTaking(response, timeoutMs)
+    setSendTimeout(response, timeoutMs)
     response.writeHead(answer.status, this.#headers(answer, true, Buffer.byteLength(body)))
     response.flushHeaders()
     if (body !== '') response.write(body)
@@ -94,12 +93,12 @@ export class Sender {
   ): undefined {
     response.writeHead(answer.status, this.#headers(answer, options.close, Buffer.byteLength(body)))
     response.end(body)
-    // The kernel has accepted everything, so there is no need to wait for the caller.
-    if (response.socket?.writableLength !== 0) limitTaking(response, options.timeoutMs)
+    // No send timeout is needed if the kernel has accepted everything.
+    if (response.socket?.writableLength !== 0) setSendTimeout(response, options.timeoutMs)
   }
 
   #sendStream(response: ServerResponse, answer: HttpReply, stream: Readable, options: SendOptions): Readable {
-    limitTaking(response, options.timeoutMs)
+    setSendTimeout(response, options.timeoutMs)
     response.writeHead(answer.status, this.#headers(answer, options.close))
     stream.on('error', (error) => {
       options.onBroken(error)
@@ -119,8 +118,8 @@ export class Sender {
 }
 
 /**
- * The caller must notice that the response is incomplete. HTTP/1.0 has no chunks: if the length was not
- * declared, a closed connection ends the response, so it has to be reset instead.
+ * Aborts a response so that the client notices the truncation. HTTP/1.0 has no chunked encoding, so a normal close
+ * would look like the end of the body. Such a connection is reset instead.
  */
 function cutOff(response: ServerResponse): void {
   const { req, socket } = response
@@ -128,7 +127,7 @@ function cutOff(response: ServerResponse): void {
   else socket.resetAndDestroy()
 }
 
-/** A response that waits for earlier ones has no socket yet. */
+/** Calls `act` once the response has a socket. A queued pipelined response has none yet. */
 function onTurn(response: ServerResponse, act: (socket: Socket) => void): void {
   if (response.socket === null) response.once('socket', act)
   else act(response.socket)
@@ -138,11 +137,11 @@ function onTurn(response: ServerResponse, act: (socket: Socket) => void): void {
  * Closes the connection of a caller that reads nothing for too long. Node removes this limit when the next
  * request arrives.
  */
-function limitTaking(response: ServerResponse, timeoutMs: number): void {
+function setSendTimeout(response: ServerResponse, timeoutMs: number): void {
   onTurn(response, (socket) => socket.setTimeout(timeoutMs))
 }
 
-/** Until there is a response, there is nothing to read, so the previous limit does not apply. */
+/** Clears the previous response's send timeout, because the client has nothing to read until this one is ready. */
 export function awaitAnswer(response: ServerResponse): void {
   if (response.socket === null) onTurn(response, (socket) => socket.setTimeout(0))
 }

@@ -54,7 +54,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #inFlight: SharedBudget
   readonly #bodies: SharedBudget
   readonly #answers: SharedBudget
-  /** Set in a thread that the main thread has started. */
+  /** Whether this server runs in an I/O worker. */
   readonly #isWorker: boolean
   #workers: HttpWorkers | undefined
   readonly #refusing: RefusalInit
@@ -67,7 +67,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   /** The last start or stop. The next one waits for it. */
   #transition: Promise<void> = Promise.resolve()
 
-  /** `counts`: those that the server shares with the main thread, if this is another one. */
+  /** `counts`: in an I/O worker, the counters shared with the main thread. */
   constructor(components: HttpServerComponents, init: HttpServerInit, counts?: HttpCounts) {
     this.#components = components
     this.#init = init
@@ -78,7 +78,10 @@ export class ApplicationServer implements HttpServer, HttpHost {
     this.#inFlight = new SharedBudget(this.limits.requestsInFlightMax, this.#counts, 'requests')
     this.#bodies = new SharedBudget(this.limits.bodyBytesInFlightMax, this.#counts, 'bodyBytes')
     this.#answers = new SharedBudget(this.limits.answerBytesInFlightMax, this.#counts, 'answerBytes')
-    this.#dropped = new PacedWarning(components.logger, 'a connection was refused: there are too many')
+    this.#dropped = new PacedWarning(
+      components.logger,
+      'rejected an HTTP connection: the connection limit was reached; closing idle connections, if any',
+    )
     this.#refusing = {
       connections: this.#connections,
       headers: init.refusalHeaders ?? {},
@@ -119,7 +122,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     await this.#workers?.collect()
   }
 
-  /** See {@link Connections.makeRoom}. An I/O worker does this from time to time, because others may need the room. */
+  /** See {@link Connections.makeRoom}. I/O workers call this periodically, because all threads share the limit. */
   makeRoom(): void {
     this.#connections.makeRoom(this.limits.connectionsMax)
   }
@@ -192,7 +195,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     this.#components.logger.info(fields, 'HTTP API is listening')
   }
 
-  /** Undefined if this thread serves alone. */
+  /** The port to share with I/O workers. Undefined if this thread serves alone. */
   async #sharePort(host: string): Promise<number | undefined> {
     const { port, threads } = this.#init
     if (this.#isWorker) return port
@@ -320,7 +323,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,
-      sendsAway: (sinceRead) =>
+      shouldRebalance: (sinceRead) =>
         this.#workers?.takeOver(sinceRead === 0, this.#inFlight) ??
         sinceRead >= (this.#init.writesMax ?? Infinity),
       errorBody: this.#init.errorBody,

@@ -14,15 +14,15 @@ export interface RequestBody {
   /** Whether the whole body is here, so that reading it takes no time. */
   readonly hasArrived: boolean
   /**
-   * Reads the whole body. Throws {@link BodyRefused} (413 too large, 503 too much at once, 408 too slow) as soon as
-   * that is known.
+   * Reads the whole body. Throws {@link BodyRefused} (413 too large, 503 memory budget exhausted, 408 too slow) as soon
+   * as that is known.
    *
    * @param bytesMax by default `bodyBytesMax` of the server's limits
    */
   read(bytesMax?: number): Promise<Buffer>
   /**
-   * Reads a body that is too large to keep in memory, by default up to the limit for loads. Read it to the end unless the request is answered without it.
-   * Throws {@link BodyRefused} (413 too large, 408 too slow).
+   * Streams a body that is too large to keep in memory, by default up to the limit for imports. Read it to the end
+   * unless the response does not depend on it. Throws {@link BodyRefused} (413 too large, 408 too slow).
    */
   stream(bytesMax?: number): AsyncIterable<Uint8Array>
   /** Reserves memory for data outside the body, such as a long URL. Throws a 503 if there is not enough. */
@@ -42,7 +42,7 @@ export interface HttpRequest {
   readonly headers: IncomingHttpHeaders
   readonly remoteAddress: string
   readonly body: RequestBody
-  /** Aborted when the caller goes away or the server stops. */
+  /** Aborted when the client disconnects or the server stops. */
   readonly signal: AbortSignal
   /** On the monotonic clock, milliseconds. */
   readonly receivedAt: number
@@ -59,15 +59,15 @@ export interface HttpApplication {
   /** An `HttpError` becomes a reply with its status and message, any other error a 500 and a line in the log. */
   answer(request: HttpRequest): HttpReply | Promise<HttpReply>
   /**
-   * Takes over the connection of a caller that asks for WebSockets, or returns a reply that rejects it. May throw
-   * like `answer`. @default such requests are answered like others
+   * Takes over the connection of a WebSocket upgrade, or returns a response that rejects it. May throw like `answer`.
+   * @default upgrades are treated as ordinary requests
    */
   upgrade?(upgrade: HttpUpgrade): Promise<ShortReply | undefined>
   /** Closes the connections that `upgrade` has taken over. Called when the server begins to stop. */
   stop?(): void
 }
 
-/** Answers all requests below a path, on any server. The console, for example, is the same on all of them. */
+/** A handler for all requests under a path, which can be mounted on any server. The console is one. */
 export interface HttpPart {
   /** Without a trailing slash. */
   readonly path: string
@@ -75,19 +75,19 @@ export interface HttpPart {
   begin(host: HttpHost): void
   /** Called when the server begins to stop. */
   end(): void
-  /** `remoteAddress` is the caller's address, also behind a proxy that the server trusts. */
+  /** `remoteAddress` is the caller's address, even behind a proxy that the server trusts. */
   answer(request: HttpRequest, host: HttpHost, remoteAddress: string): HttpReply | Promise<HttpReply>
 }
 
-/** Sees requests before the application. Those that it takes get none of the application's headers or limits. */
+/** Intercepts requests before the application. Intercepted requests get none of the application's headers or limits. */
 export interface HttpFront {
-  /** Returns whether it responds. */
+  /** Returns true if it has taken the request. */
   handle(request: IncomingMessage, response: ServerResponse): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
 }
 
-/** A request for WebSockets. */
+/** A WebSocket upgrade request. */
 export interface HttpUpgrade {
   readonly request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>
   readonly socket: Duplex
@@ -96,7 +96,7 @@ export interface HttpUpgrade {
   readonly remoteAddress: string
 }
 
-/** A connection of a caller. */
+/** A client connection. */
 export interface OpenConnection {
   readonly id: number
   readonly remoteAddress: string
@@ -114,9 +114,9 @@ export interface Totals {
 
 /** The functions that a server offers to its application. */
 export interface HttpHost {
-  /** The address it listens on. Undefined while it does not. */
+  /** The bound address. Undefined while the server is not listening. */
   readonly address: HttpAddress | undefined
-  /** `host:port` for others. Empty while it does not listen. */
+  /** The advertised `host:port`. Empty while the server is not listening. */
   readonly advertised: string
   readonly limits: HttpLimits
   readonly metrics: {
@@ -125,10 +125,7 @@ export interface HttpHost {
     readonly totals: Totals
   }
   readonly openConnections: readonly OpenConnection[]
-  /**
-   * Asks the other threads of the server what they have counted, and which connections they have. Until then, the rest of
-   * this may lack the last second.
-   */
+  /** Collects counters and connections from the I/O workers. Without it, the other fields may be a second out of date. */
   refresh(): Promise<void>
   /** Returns false if the connection does not exist. */
   closeConnection(id: number): boolean
@@ -178,17 +175,15 @@ export interface HttpTlsInit {
   readonly verifyCommonName?: string
 }
 
-/** Limits on what callers can make the server hold or wait for. Beyond them, see docs/reference/limits.md. */
+/** The server's resource limits and timeouts. docs/reference/limits.md says what happens when they are exceeded. */
 export interface HttpLimits {
   /** Largest request body. @default 64 MiB */
   readonly bodyBytesMax: number
-  /** Largest body of a load, before and after decompression. @default 2 GiB */
+  /** Largest body of an import, before and after decompression. @default 2 GiB */
   readonly loadBytesMax: number
   /** Size of all request bodies held at a time. @default 256 MiB */
   readonly bodyBytesInFlightMax: number
-  /**
-   * Size of the results of all large responses being sent. Only reads are rejected beyond it. @default 512 MiB
-   */
+  /** Total size of the large responses being sent. Only reads are rejected beyond it. @default 512 MiB */
   readonly answerBytesInFlightMax: number
   /**
    * Request line and headers together. There is room for a SELECT of a megabyte in the URL, as in rqlite.
@@ -203,15 +198,15 @@ export interface HttpLimits {
   readonly requestsInFlightMax: number
   /** Time to send all headers. @default 10,000 */
   readonly headersTimeoutMs: number
-  /** Time to send a whole request, except for a load. @default 120,000 */
+  /** Time to send a whole request, except for an import. @default 120,000 */
   readonly requestTimeoutMs: number
-  /** Time to send a whole load. @default 3,600,000 */
+  /** Time to send a whole import. @default 3,600,000 */
   readonly loadTimeoutMs: number
-  /** How long a load may make no progress. @default 60,000 */
+  /** How long an import may stall. @default 60,000 */
   readonly bodyIdleTimeoutMs: number
   /**
-   * How long an idle connection is kept. It must be longer than in the balancer in front, which otherwise sends requests
-   * on connections that are being closed. Google's keeps them for 600 s. @default 620,000
+   * How long an idle connection is kept. It must exceed the load balancer's idle timeout, or the balancer sends
+   * requests on connections that are being closed. Google's timeout is 600 s. @default 620,000
    */
   readonly keepAliveTimeoutMs: number
   /** How long a caller may read nothing of its response. @default 60,000 */
@@ -237,7 +232,7 @@ export type PlanWorkers<Services> = (
   /** Throws while the node is not open. */
   services: () => Services,
   init: {
-    /** The name under which the workers' program serves this kind of server. */
+    /** The key of this kind of server in the workers' entry point (`../workers/worker.ts`). */
     readonly part: string
     /** Plain data for the workers' application. @default none */
     readonly settings?: unknown
@@ -278,17 +273,17 @@ export interface HttpAddress {
 }
 
 export interface HttpServer extends AsyncDisposable {
-  /** The address it listens on. Undefined while it does not. */
+  /** The bound address. Undefined while the server is not listening. */
   readonly address: HttpAddress | undefined
-  /** Base URL for others; undefined while it does not listen. */
+  /** The advertised base URL. Undefined while the server is not listening. */
   readonly url: string | undefined
   /**
-   * Binds and serves. Throws `HTTP_ADDRESS_IN_USE`, `HTTP_LISTEN_FAILED` or `HTTP_TLS_INVALID`. Can be called
-   * again, also after `stop`.
+   * Binds and serves. Throws `HTTP_ADDRESS_IN_USE`, `HTTP_LISTEN_FAILED` or `HTTP_TLS_INVALID`. Can be called again,
+   * even after `stop`.
    */
   start(): Promise<void>
   /**
-   * Accepts no new requests, lets running ones finish within the grace time, then aborts them and closes all
+   * Accepts no new requests, lets running ones finish within the grace period, then aborts them and closes all
    * connections. Can be called again.
    */
   stop(): Promise<void>

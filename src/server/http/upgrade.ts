@@ -1,4 +1,4 @@
-/** Hands connections over to WebSockets, and answers rejected requests. */
+/** Upgrades connections to WebSockets, and responds to rejected upgrades. */
 
 import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
@@ -16,7 +16,7 @@ interface UpgradeInit {
   readonly isStopping: () => boolean
 }
 
-/** Other protocols, such as HTTP/2, are offers that a server may ignore. */
+/** Upgrades to other protocols, such as HTTP/2, are optional, so they are ignored. */
 export function asksForWebSocket({ headers }: HttpUpgrade['request']): boolean {
   return /^websocket$/i.test(headers.upgrade?.trim() ?? '')
 }
@@ -45,7 +45,11 @@ async function answerUpgrade(
     const { remoteAddress = '' } = socket as Socket // both kinds of servers have sockets with addresses
     return await application.upgrade?.({ request, socket, head, remoteAddress })
   } catch (error) {
-    if (!(error instanceof HttpError)) logger.error({ error: errorMessage(error) }, 'an upgrade failed')
+    if (!(error instanceof HttpError))
+      logger.error(
+        { error: errorMessage(error) },
+        'a WebSocket upgrade failed unexpectedly; responding with 500',
+      )
     const { status, message, headers } =
       error instanceof HttpError ? error : { status: 500, message: 'internal error', headers: {} }
     return serverErrorReply(errorBody, status, message, headers)

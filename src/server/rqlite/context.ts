@@ -31,7 +31,7 @@ export interface ServerContext {
   readonly discovery: (() => object) | undefined
   readonly startedAt: Date
   readonly pragmas: PragmaReader
-  /** For requests that arrive faster than they can be served. */
+  /** Paces rejections under overload. */
   readonly refusals: PacedRefusals
 }
 
@@ -50,7 +50,7 @@ export interface RequestContext<Server = ServerContext> {
   /** The header `Idempotency-Key`, which is the same for every attempt at a write. */
   readonly requestId: string | undefined
   readonly body: RequestBody
-  /** Aborted when the caller goes away or the server stops. */
+  /** Aborted when the client disconnects or the server stops. */
   readonly signal: AbortSignal
   /** On the monotonic clock, milliseconds. */
   readonly receivedAt: number

@@ -1,6 +1,6 @@
 export const DEFAULT_RQLITE_VERSION = '10'
 
-/** How many callers per second are rejected because the node is overloaded. Others wait for their turn. */
+/** The maximum rate of overload rejections. Further rejections are delayed. */
 export const REFUSALS_PER_SECOND = 500
 
 /** Longer bodies, in characters, are read in steps; see `large-body.ts`. */
@@ -18,7 +18,7 @@ export const BODY_PARAMETERS_MAX = 1_000_000
 /** A named parameter counts as this many. */
 export const NAMED_PARAMETER_WEIGHT = 4
 
-/** The longest query in a URL. It is read before any password is checked. */
+/** The maximum number of query parameters. They are parsed before authentication. */
 export const PARAMETERS_MAX = 1_000
 
 /** The defaults of `timeout` and `linearizable_timeout`. */

@@ -14,7 +14,7 @@ import { encodeFailure } from './json/encode-document.ts'
  * `read`: nothing can have changed. `write`: the response is a document. `order`: callers only look at the status, as for
  * a load or a membership change, so an unknown outcome is a 500.
  */
-export type Asked = 'read' | 'write' | 'order'
+export type RequestKind = 'read' | 'write' | 'order'
 
 interface Mapping {
   /** 200 creates a document with a top-level `error`, any other status a plain text. @default depends on `retryable` */
@@ -26,7 +26,7 @@ interface Mapping {
 }
 
 const NO_LEADER: Mapping = { status: 503, text: 'leader not found' }
-/** This node cannot do it, at least not now, but another node may. */
+/** This node cannot serve the request now, but another node may. */
 const ELSEWHERE: Mapping = { status: 503 }
 const TOO_LARGE: Mapping = { status: 413 }
 const MALFORMED: Mapping = { status: 400 }
@@ -54,7 +54,7 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   SQL_ENGINE_FAILED: ELSEWHERE,
   SQL_DATABASE_DAMAGED: ELSEWHERE,
   BOOT_REFUSED: ELSEWHERE,
-  // Rejected statements, by rqlite's texts. They are answered like any other failed statement.
+  // Rejected statements, with rqlite's messages. They are reported like any other failed statement.
   SQL_STALE_READ: { status: 200, text: 'stale read' },
   SQL_TIMEOUT: { status: 200, text: 'context deadline exceeded' },
   SQL_DISALLOWED_PRAGMA: { status: 200, text: 'disallowed pragma' },
@@ -80,13 +80,13 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   RAFT_TRANSFER_FAILED: { status: 500 },
 }
 
-/** `prefix` is put before the reason of a 500. Unexpected errors are thrown again. */
-export function failureReply(error: unknown, asked: Asked, prefix = ''): HttpReply {
+/** `prefix` is prepended to the message of a 500. Unexpected errors are rethrown. */
+export function failureReply(error: unknown, kind: RequestKind, prefix = ''): HttpReply {
   if (!(error instanceof DebrosError)) throw error
   const mapping = MAPPINGS[error.code] ?? {}
-  const isSettled = asked === 'read' || error.outcome === 'not-applied'
+  const isSettled = kind === 'read' || error.outcome === 'not-applied'
   const text = (isSettled ? mapping.text : mapping.unknownText) ?? error.message
-  if (!isSettled) return asked === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
+  if (!isSettled) return kind === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
   if (error.code === 'DISK_FULL') return errorReply(507, text)
   if (error.code === 'LIMIT_EXCEEDED') {
     return error.retryable ? errorReply(429, text, { 'retry-after': '1' }) : errorReply(422, text)
@@ -97,12 +97,12 @@ export function failureReply(error: unknown, asked: Asked, prefix = ''): HttpRep
 }
 
 /** Turns the errors of a handler into responses. Not for the hot path, because it adds a promise. */
-export function failing(asked: Asked, handle: Handler): Handler {
+export function failing(kind: RequestKind, handle: Handler): Handler {
   return async (context) => {
     try {
       return await handle(context)
     } catch (error) {
-      return failureReply(error, asked)
+      return failureReply(error, kind)
     }
   }
 }
@@ -113,7 +113,7 @@ function documentFailure(message: string): HttpReply {
 }
 
 const TICK_MS = 5
-/** A queue that would take longer is drained faster. */
+/** The rate rises if the queue would otherwise take longer than this to drain. */
 const DRAIN_MS = 2_000
 
 /**

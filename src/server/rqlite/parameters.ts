@@ -19,8 +19,8 @@ const GUARANTEES = ['transaction', 'level', 'freshness', 'freshness_strict'] as 
 type DurationName = (typeof DURATIONS)[number]
 
 /**
- * Names are case-sensitive, and the first of a repeated one counts. Unknown names are ignored, unless they
- * look like a misspelt name from the list above.
+ * Names are case-sensitive, and the first of duplicates wins. Unknown names are ignored, unless they look like a
+ * misspelt name from `GUARANTEES`.
  */
 export class QueryParameters {
   readonly #values: ReadonlyMap<string, string>
@@ -32,8 +32,8 @@ export class QueryParameters {
   }
 
   /**
-   * `query` is the part after the `?`, not decoded. `anyNamespace`: whether the request can be for another one than
-   * `default`. `namespace`: the one in the path. Throws a 400.
+   * `query` is the part after the `?`, not decoded. `anyNamespace`: whether the route accepts namespaces other than
+   * `default`. `namespace`: the namespace from the path. Throws a 400.
    */
   static parse(query: string, { anyNamespace = false } = {}, namespace?: string): QueryParameters {
     if (query === '' && namespace === undefined) return NO_PARAMETERS
@@ -88,10 +88,7 @@ export class QueryParameters {
     return Math.min(this.#positive('timeout', DEFAULT_API_TIMEOUT_MS), TIMER_MS_MAX)
   }
 
-  /**
-   * The same for other requests. Only an explicit value counts, because the node has better defaults for
-   * these.
-   */
+  /** The timeout for other requests. Set only if given explicitly, because the node has better defaults for them. */
   get givenTimeout(): { readonly timeoutMs?: number } {
     return this.#positive('timeout', 0) > 0 ? { timeoutMs: this.timeoutMs } : {}
   }
@@ -123,7 +120,7 @@ export class QueryParameters {
 
 const NO_PARAMETERS = QueryParameters.none()
 
-/** If another one were ignored, the request would read or replace the wrong database. */
+/** Rejects a non-default namespace. Ignoring it would read or replace the wrong database. */
 function checkNamespaceIn(values: ReadonlyMap<string, string>): void {
   const namespace = values.get('namespace') ?? DEFAULT_NAMESPACE
   if (namespace === DEFAULT_NAMESPACE) return
@@ -132,7 +129,7 @@ function checkNamespaceIn(values: ReadonlyMap<string, string>): void {
   )
 }
 
-/** Whether one letter is missing, added, wrong or swapped. In a long name, two may be. */
+/** Rejects a name within one edit of a name in `GUARANTEES`, or within two edits of a long one. */
 function checkName(name: string): void {
   if (GUARANTEES.includes(name as (typeof GUARANTEES)[number])) return
   const meant = GUARANTEES.find((guarantee) => {

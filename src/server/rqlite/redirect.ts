@@ -4,9 +4,9 @@ import { failureReply } from './failures.ts'
 import type { HttpNode } from './types.ts'
 
 /**
- * With `redirect`: a 301 to the leader for requests that this node would otherwise forward. Undefined if this
- * node answers itself. A request at level none is answered here, or forwarded if it writes; only the engine
- * can tell.
+ * With `redirect`: a 301 to the leader for requests that this node would otherwise forward. Undefined if this node
+ * serves the request itself. A request at level none is served here, or forwarded if it writes; only the engine can
+ * tell.
  */
 export async function redirectToLeader(
   context: RequestContext,
@@ -22,7 +22,7 @@ export async function redirectToLeader(
   return await redirectRequest(context, node)
 }
 
-/** The same for requests that only a leader can answer. */
+/** Like `redirectToLeader`, for requests that only the leader can serve. */
 export async function redirectRequest(
   context: RequestContext,
   node: HttpNode,
@@ -40,7 +40,7 @@ export async function redirectRequest(
   }
 }
 
-/** Many clients do not accept longer headers. They are served without a redirect. */
+/** Many clients reject longer headers, so requests with a longer query are served without a redirect. */
 const LOCATION_LENGTH_MAX = 8 * 1024
 
 function isRedirected({ parameters, query }: RequestContext): boolean {

@@ -32,7 +32,7 @@ export interface ApiRoute {
   readonly methods: readonly string[]
   /** A caller needs all of these. */
   readonly permissions: readonly Permission[]
-  /** Whether `namespace` can name another one than `default`. @default false */
+  /** Whether `namespace` may differ from `default`. @default false */
   readonly anyNamespace?: boolean
   /** The counter in group `http` that counts requests of this route. */
   readonly counter?: string
@@ -41,7 +41,7 @@ export interface ApiRoute {
   readonly handle: Handler
 }
 
-const POINTER = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, DELETE /remove
+const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, DELETE /remove
 `
 
 const GET = ['GET']
@@ -59,7 +59,7 @@ export const API_ROUTES: readonly ApiRoute[] = [
   prefix('/db/backup', GET, ['backup'], handleBackup, { anyNamespace: true, counter: 'backups' }),
   prefix('/db/load', POST, ['load'], handleLoad, { anyNamespace: true, counter: 'loads' }),
   exact('/boot', POST, ['load'], handleBoot, { counter: 'boot' }),
-  // These four expose or replace the secrets of the cluster, with which one can do anything.
+  // These four routes expose or replace the cluster's secrets, which grant full access.
   exact('/backup', GET, ['all'], handleClusterBackup, { anyNamespace: true }),
   exact('/restore', POST, ['all'], handleClusterRestore, { anyNamespace: true }),
   exact('/branch', POST, ['all'], handleBranch, { anyNamespace: true }),
@@ -84,7 +84,7 @@ export const API_ROUTES: readonly ApiRoute[] = [
   prefix('/remove', ['DELETE'], ['remove'], handleRemove),
   exact('/finalize', POST, ['leader-ops'], handleFinalize),
   prefix('/readyz', GET, ['ready'], handleReadyz, { counter: 'num_readyz' }),
-  exact('/', GET, [], () => ({ status: 200, type: 'text', body: POINTER })),
+  exact('/', GET, [], () => ({ status: 200, type: 'text', body: INDEX_TEXT })),
 ]
 
 function exact(
@@ -116,23 +116,23 @@ export interface Target {
   readonly route: ApiRoute | undefined
 }
 
-/** Programs repeat the same few targets. A query that contains data is longer, or never repeated. */
-const REMEMBERED_MAX = 256
-const REMEMBERED_LENGTH_MAX = 128
+/** Clients reuse a few short targets. Queries that contain data are longer, or never repeated. */
+const CACHED_MAX = 256
+const CACHED_LENGTH_MAX = 128
 
 /** Parses request targets, with a cache. */
 export class Targets {
-  readonly #remembered = new Map<string, Target>()
+  readonly #cache = new Map<string, Target>()
 
   /** Throws a 400. */
   resolve(url: string): Target {
-    if (url.length > REMEMBERED_LENGTH_MAX) return parseTarget(originForm(url))
-    const known = this.#remembered.get(url)
+    if (url.length > CACHED_LENGTH_MAX) return parseTarget(originForm(url))
+    const known = this.#cache.get(url)
     if (known !== undefined) return known
     const target = parseTarget(originForm(url))
-    // A caller that never repeats a target makes this as slow as it would be without a cache, but not slower.
-    if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear()
-    this.#remembered.set(url, target)
+    // At worst, a client that never repeats a target makes this as slow as having no cache.
+    if (this.#cache.size >= CACHED_MAX) this.#cache.clear()
+    this.#cache.set(url, target)
     return target
   }
 }

@@ -112,7 +112,7 @@ class RqliteApplication implements HttpApplication {
     const { path, route } = target
     if (route === undefined) return notFound(path)
     request.route = route.path
-    // Relative, because a proxy may serve the node below a path.
+    // Relative, because a proxy may serve the node under a path prefix.
     if (this.#console !== undefined && route.path === '/' && method === 'GET' && isBrowser(request))
       return emptyReply(302, { location: 'console/', vary: 'Accept' })
     this.#checkPage(request)
@@ -127,7 +127,7 @@ class RqliteApplication implements HttpApplication {
     return route.handle(requestOf(context, request, target, principal))
   }
 
-  /** Rejects requests that web pages of other origins make a browser send. */
+  /** Rejects cross-origin browser requests. */
   #checkPage({ headers }: HttpRequest): void {
     const { allowOrigin, authorizer, host } = this.#context
     checkOrigin(headers, allowOrigin)
@@ -136,8 +136,8 @@ class RqliteApplication implements HttpApplication {
   }
 
   /**
-   * If a browser asks whether a page may send an `Idempotency-Key`, the response says so. rqlite does not have
-   * this header, and clients compare its list literally, so other callers get rqlite's list.
+   * Allows `Idempotency-Key` only if the preflight requests it. rqlite lacks that header, and some clients expect
+   * exactly rqlite's list of allowed headers.
    */
   #preflight({ headers }: HttpRequest): HttpReply {
     const { 'access-control-request-headers': asked = '' } = headers
@@ -146,7 +146,7 @@ class RqliteApplication implements HttpApplication {
   }
 }
 
-/** Programs such as curl do not ask for pages. */
+/** Clients such as curl do not request HTML. */
 function isBrowser({ headers }: HttpRequest): boolean {
   return headers.accept?.includes('text/html') === true
 }
@@ -186,12 +186,15 @@ function decide(
     return permits(authorizer, caller, permissions) ? 'permitted' : 'refused'
   }
   if (logins.failed(address)) {
-    logger.warn({ remoteAddress: address }, 'many wrong passwords from one address; it is slowed down')
+    logger.warn(
+      { remoteAddress: address },
+      'too many wrong passwords from one address; throttling its logins',
+    )
   }
   return 'refused'
 }
 
-/** Longer paths are not compared, because that takes too long. */
+/** Longer paths get no "did you mean" suggestion, because computing it would take too long. */
 const PATH_LENGTH_MAX = 64
 
 const PATHS = API_ROUTES.map((route) => route.path).filter((path) => path !== '/')

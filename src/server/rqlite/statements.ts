@@ -7,7 +7,7 @@ import { int64Of } from '../sql-values.ts'
 
 const [SPACE, QUOTE, DELETE] = [0x20, 0x27, 0x7f]
 
-/** rqlite's texts. Clients match on their beginnings. */
+/** rqlite's error messages. Clients match on their prefixes. */
 export const NO_ARRAY = 'invalid request: expected an array of statements'
 export const NO_STATEMENT = 'invalid request: expected SQL as a text, or an array of it and its parameters'
 
@@ -96,7 +96,7 @@ export function toNumber(text: string): SqlParameter {
 /** `x'..'` with an even number of hex digits, SQL's notation for a blob. */
 export function hexBlob(text: string): Uint8Array | undefined {
   const last = text.charCodeAt(text.length - 1)
-  if (last > SPACE && last < DELETE && last !== QUOTE) return undefined // usually so, and much faster to check
+  if (last > SPACE && last < DELETE && last !== QUOTE) return undefined // fast path for the common case
   if (text.length < 3 || !/^\s*[xX]'(?:[0-9a-fA-F]{2})*'\s*$/.test(text)) return undefined
   const trimmed = text.trim()
   return new Uint8Array(Buffer.from(trimmed.slice(2, -1), 'hex'))

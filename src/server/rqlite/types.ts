@@ -9,7 +9,7 @@ import type { HttpLimits, HttpPart, HttpServerInit, PlanWorkers } from '../http/
 export interface HttpNode {
   readonly id: string
   readonly database: GuardedDatabase
-  /** For threads that look up rows themselves. @default the main thread reads */
+  /** Lets I/O workers run reads. @default the main thread reads */
   readonly lookups?: LookupService
   readonly queuedWrites: GuardedWriteQueue
   readonly cluster: ClusterService
@@ -17,8 +17,8 @@ export interface HttpNode {
 
 export interface RqliteServerComponents {
   /**
-   * The node, or undefined until it is open. The server may start first: it then answers `/status` with
-   * `open: false`, and everything else like rqlite before its store is open.
+   * The node, or undefined until it is open. The server may start first: it then responds to `/status` with `open:
+   * false`, and to everything else like rqlite before its store is open.
    */
   readonly node: () => HttpNode | undefined
   readonly logger: Logger

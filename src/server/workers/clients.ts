@@ -1,6 +1,7 @@
 /**
- * The client protocol in an I/O worker. The main thread has each session, and gets every frame until it has welcomed the
- * client. From then on, the worker serves the common reads and writes, and relays all other frames in both directions.
+ * The client protocol in an I/O worker. The main thread owns each session, and gets every frame until it has
+ * authenticated the client. From then on, the worker serves the common reads and writes, and relays all other frames in
+ * both directions.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -42,8 +43,8 @@ import type { WorkerProtocol } from './peers/worker-streams.ts'
 
 /** The main thread's responses to multistream-select, which are framed like the rest. */
 const NEGOTIATION_FRAMES = 2
-/** Cancels a call that does not exist, which tells the main thread that the client is not idle. */
-const SIGN_OF_LIFE = RpcFrame.encode({ call: Number.MAX_SAFE_INTEGER, cancel: {} })
+/** A keep-alive for the main thread's session: it cancels a call that does not exist. */
+const KEEP_ALIVE = RpcFrame.encode({ call: Number.MAX_SAFE_INTEGER, cancel: {} })
 
 /** Shared by all sessions of a worker. */
 interface ThreadParts {
@@ -59,7 +60,7 @@ interface WorkerSessionInit {
   readonly stream: Stream
   readonly main: RelayEnd
   readonly logger: Logger
-  /** Undefined: the main thread has to answer everything. */
+  /** Undefined: the main thread has to serve everything. */
   readonly parts: () => Promise<ThreadParts | undefined>
   /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
@@ -71,7 +72,7 @@ class WorkerSession {
   readonly #answerer: Answerer
   readonly #decoder = new FrameDecoder({ frameBytesMax: RPC_FRAME_BYTES_MAX })
   #negotiationFrames = NEGOTIATION_FRAMES
-  /** The last greeting, until the main thread has answered it. */
+  /** The last greeting, until the main thread has responded to it. */
   #greeting: { readonly call: number; readonly credential: Credential | undefined } | undefined
   /** The credential of the last greeting, once the main thread has accepted it. */
   #credential: Credential | undefined
@@ -115,9 +116,9 @@ class WorkerSession {
     )
   }
 
-  /** Call this regularly. Ends the session if the client is silent when it should not be. */
+  /** Call this periodically. Keeps the main thread's session alive, and enforces the stall timeout. */
   checkActivity(): void {
-    if (this.#hasCalled) this.#pass(SIGN_OF_LIFE)
+    if (this.#hasCalled) this.#pass(KEEP_ALIVE)
     this.#hasCalled = false
     this.#answerer.reportProgress()
     const isSilent = this.#answerer.silentMs() > (this.#own?.parts.limits.stallMs ?? Infinity)
@@ -142,11 +143,11 @@ class WorkerSession {
 
   #passBack(frame: Uint8Array): void {
     if (this.#negotiationFrames > 0) this.#negotiationFrames--
-    else if (this.#greeting !== undefined) this.#noteAnswer(RpcFrame.decode(frame))
+    else if (this.#greeting !== undefined) this.#onGreetingResponse(RpcFrame.decode(frame))
     if (!this.#answerer.send(frame)) this.#components.main.pause()
   }
 
-  #noteAnswer({ call, response }: RpcFrame): void {
+  #onGreetingResponse({ call, response }: RpcFrame): void {
     const greeting = this.#greeting
     if (greeting?.call !== call) return
     this.#greeting = undefined
@@ -178,7 +179,7 @@ class WorkerSession {
   }
 }
 
-/** Undefined if the greeting is malformed, or comes in parts. Then the main thread answers all calls. */
+/** Undefined if the greeting is malformed, or comes in parts. Then the main thread serves all calls. */
 function credentialIn({ data, sizeBytes }: RpcRequest): Credential | undefined {
   try {
     return data.length === sizeBytes ? readGreeting(data).credential : undefined
@@ -193,7 +194,7 @@ export function serveClients({ calls, logger }: PeerWorkerContext, thread: numbe
   const open = async (): Promise<ThreadParts> => {
     const main = await calls.root<ClientsCallable>().open('clients', thread)
     const { limits, counts: table } = await main.call('describe', undefined)
-    // Only the HTTP servers report what their threads have counted.
+    // These counters are discarded: only the HTTP servers report their workers' counters.
     const services = await new BridgedNode(main, new Counters()).open()
     if (services === undefined) {
       main.close()

@@ -26,7 +26,7 @@ import { BridgedNode, type HasServices, type WorkerServices } from './bridge/ind
 import type { HttpWorkerData } from './http/messages.ts'
 import { type HttpWorkerContext, serveHttp } from './http/serve.ts'
 
-/** They need no services but {@link WorkerServices}. */
+/** The routes that need only {@link WorkerServices}. */
 const ROUTES = [SQL_ROUTES, HRANA_ROUTES, STORAGE_ROUTES, FEED_ROUTES, LOCK_ROUTES, PUBSUB_ROUTES].flat()
 
 export function serveGateway(port: MessagePort, data: HttpWorkerData): void {
@@ -55,7 +55,7 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
         return identity.cachedDecider(principal, namespace) ?? identity.deciderFor(principal, namespace)
       },
     },
-    data.settings as GatewaySettings, // of server.ts
+    data.settings as GatewaySettings, // sent by gateway/server.ts
   )
   return {
     headers: application.headers,
@@ -76,7 +76,7 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
 
 function nodeWideAt(root: Remote<NodeWide>): NodeWide {
   return {
-    // This machine is not limited, and need not wait to hear so.
+    // Loopback is not rate-limited, so skip the round trip to the main thread.
     admit: (address) => (isLoopback(address) ? undefined : root.call('admit', address)),
     addSocket: (address) => root.open('addSocket', address),
     addCallerSocket: (principal) => root.open('addCallerSocket', principal),

@@ -1,6 +1,6 @@
 /**
- * rqlite's API in an I/O worker: the main thread's handlers for statements, on the bridged database. They serve small
- * requests of callers whom the main thread has allowed the same route before. All other requests are forwarded, so
+ * rqlite's API in an I/O worker. It runs the statement handlers on the bridged database, for small requests from
+ * callers that the main thread has already authorized for the same route. All other requests are forwarded, so
  * passwords and origins are checked in one place.
  */
 
@@ -19,7 +19,7 @@ import { BridgedNode, type HasServices } from './bridge/index.ts'
 import type { HttpWorkerData } from './http/messages.ts'
 import type { HttpWorkerContext } from './http/serve.ts'
 
-/** They need services that only the main thread has. */
+/** Requests with these parameters need services that only the main thread has. */
 const FORWARDED_PARAMETERS = ['queue', 'stream', 'redirect']
 /** Cloning the statements of a larger body would block the main thread, which parses such a body in steps. */
 const BODY_BYTES_MAX = 16 * 1024
@@ -34,7 +34,10 @@ export class WorkerApi implements HttpApplication {
   readonly #server: StatementServer
   readonly #authEnabled: boolean
   readonly #targets = new Targets()
-  /** See {@link callerOf}. The database service still authorizes each request. */
+  /**
+   * Callers that the main thread has authorized, keyed by {@link callerOf}. The database service still authorizes each
+   * request.
+   */
   readonly #allowed = new Set<string>()
   readonly headers: HttpApplication['headers']
 

@@ -12,12 +12,12 @@ import { WorkerApi } from './rqlite-api.ts'
 /** While cores are scarce, Raft's thread gets three times the CPU time of an I/O worker. */
 const NICENESS = 5
 
-/** On Linux, this only concerns the calling thread (man page setpriority(2), BUGS). */
+/** On Linux, this only affects the calling thread (man page setpriority(2), BUGS). */
 function giveWayToRaft(): void {
   try {
     if (process.platform === 'linux') setPriority(Math.min(getPriority() + NICENESS, 19))
   } catch {
-    // Not allowed here, for example by a filter of system calls.
+    // Not permitted, for example by a seccomp filter.
   }
 }
 
@@ -25,7 +25,7 @@ assert(parentPort !== null, 'this file is a worker')
 giveWayToRaft()
 serveParts(parentPort, {
   api: (port, data: HttpWorkerData) => serveHttp(port, data, (context) => new WorkerApi(context, data)),
-  // The libraries of the other two take longer to load than all the rest.
+  // The next two are imported lazily, because their libraries take longer to load than everything else.
   gateway: async (port, data: HttpWorkerData) => {
     const { serveGateway } = await import('./gateway.ts')
     serveGateway(port, data)

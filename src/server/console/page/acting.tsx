@@ -1,4 +1,4 @@
-/** Acting as an end user: her rules apply to every statement, and writes are dry runs. */
+/** Impersonates an end user: row-level security applies to every statement, and writes are dry runs. */
 import { createContext, type JSX } from 'preact'
 import { useCallback, useContext, useState } from 'preact/hooks'
 import { type Denial, denialOf } from '../../../sql/portable/index.ts'

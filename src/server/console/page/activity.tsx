@@ -125,7 +125,7 @@ function Connections({
   )
 }
 
-/** Ends a statement or a connection of a node, or shows the command for it. */
+/** Terminates a statement or a connection of a node, or shows the command for it. */
 function End({
   what,
   id,

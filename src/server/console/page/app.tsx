@@ -27,7 +27,7 @@ interface ViewInit {
   readonly path: string
   readonly name: string
   readonly View: () => JSX.Element
-  /** The ability without which the view is locked, and its description. */
+  /** The ability that the view requires, and its description. */
   readonly needs?: readonly [Ability, string]
 }
 
@@ -89,7 +89,7 @@ export function App(): JSX.Element {
   useEffect(() => {
     connection.failover.onMoved = ({ id }) => {
       say(`The node is not responding. Continuing with ${id}.`)
-      // The commands offered for copying contain the addresses of the node that answers.
+      // The commands offered for copying contain the addresses of the current node.
       connection.call<Session>('session').then(
         (found) => setSession((known) => known && { ...known, places: found.places }),
         () => {},
@@ -235,7 +235,7 @@ function Frame({
   )
 }
 
-/** Always visible, because everything else depends on it. The overview shows the same in large letters. */
+/** The cluster status indicator. Always visible, because everything else depends on it. The overview has the details. */
 function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
   const health = useHealth()
   if (health === undefined) return <span class="pulse" />
@@ -302,7 +302,7 @@ function remember({ credential, refresh, namespace }: Connection, acting = remem
   try {
     sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ credential, refresh, namespace, acting }))
   } catch {
-    // Some browsers offer no storage for some pages.
+    // Some browsers deny access to web storage.
   }
 }
 
@@ -310,6 +310,6 @@ function forget(): void {
   try {
     sessionStorage.removeItem(LOGIN_KEY)
   } catch {
-    // As above.
+    // Some browsers deny access to web storage.
   }
 }

@@ -41,7 +41,7 @@ export async function importInBatches(
 
 interface Step {
   readonly sql: string
-  /** Its lines in the file, as the prefix of an error. */
+  /** The statement's line numbers in the file, as a prefix for error messages. */
   readonly where?: string
 }
 

@@ -3,7 +3,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Cell, ChangedRow, ChangeEvent } from '../contract.ts'
-import { GivenUp } from './connection.ts'
+import { StreamReleased } from './connection.ts'
 import { CopyAs } from './copy-as.tsx'
 import { Title, timeText } from './parts.tsx'
 import { repeat, textOf, useShared } from './state.tsx'
@@ -23,7 +23,7 @@ export function Changes(): JSX.Element {
   const [lines, setLines] = useState<readonly Line[]>([])
   const [held, setHeld] = useState<readonly Line[]>()
   const [problem, setProblem] = useState('Connecting…')
-  /** Where to start. A new object starts again, even with the same cursor. */
+  /** The starting cursor. Setting a new object resubscribes, even with the same cursor. */
   const [start, setStart] = useState<{ readonly from: string | undefined }>({ from: undefined })
   const count = useRef(0)
 
@@ -36,7 +36,7 @@ export function Changes(): JSX.Element {
       setProblem('')
       const line = { ...event, number: ++count.current, before: cursor }
       cursor = event.cursor
-      // This event is repeated whenever nothing has happened for a while.
+      // Skip `live` events, which an idle feed sends periodically.
       if (event.type !== 'live') setLines((known) => [line, ...known].slice(0, KEPT))
     }
     setLines([])
@@ -45,7 +45,7 @@ export function Changes(): JSX.Element {
       try {
         for await (const event of connection.subscribe<ChangeEvent>('changes', body, signal)) take(event)
       } catch (error) {
-        if (!signal.aborted && !(error instanceof GivenUp)) setProblem(textOf(error))
+        if (!signal.aborted && !(error instanceof StreamReleased)) setProblem(textOf(error))
       }
     })
   }, [connection, table, start])

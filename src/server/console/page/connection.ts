@@ -1,12 +1,12 @@
 /**
- * Makes calls to the node. If it dies, the page continues at the next member. An interrupted call is retried with the
+ * Makes calls to the node. If it dies, the page fails over to the next member. An interrupted call is retried with the
  * same id, so a write is applied once.
  */
 
 import { AttemptFailure, Failover, randomRequestId } from '../../../base/index.ts'
 import type { Failure, Session } from '../contract.ts'
 
-/** A node that is silent for this long is considered dead. Only for fast calls. */
+/** Timeout after which a node is considered dead. Does not apply to `slow` calls. */
 const QUICK_MS = 8_000
 /** Streams send something at least every five seconds. */
 const SILENT_MS = 12_000
@@ -41,7 +41,7 @@ export class CallFailed extends Error {
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
-  /** The call may take any time. @default false */
+  /** Disables the timeout. @default false */
   readonly slow?: boolean
   /** The call must not be retried, because that would have a visible effect. @default false */
   readonly once?: boolean
@@ -74,15 +74,15 @@ export class Connection {
   }
 
   /**
-   * A member only accepts pages of other members that it has asked for their addresses while they were alive. So the
-   * page calls all members now and then, because they forget the addresses when they restart.
+   * A member accepts this page's origin only if it fetched the serving node's address while that node was alive.
+   * Members lose those addresses on restart, so the page calls each one periodically to trigger a refresh.
    */
   async #greet(): Promise<void> {
     clearTimeout(this.#greeting)
     const { url } = this.member
     const others = this.failover.nodes.filter((one) => one.url !== url)
     await Promise.allSettled(
-      others.map((one) => this.#ask(one, 'session', '{}', randomRequestId(), AbortSignal.timeout(QUICK_MS))),
+      others.map((one) => this.#post(one, 'session', '{}', randomRequestId(), AbortSignal.timeout(QUICK_MS))),
     )
     this.#greeting = setTimeout(() => void this.#greet(), GREETING_MS)
   }
@@ -101,7 +101,7 @@ export class Connection {
     signal?: AbortSignal,
   ): Promise<Answer> {
     const limit = joined(signal, AbortSignal.timeout(QUICK_MS))
-    const response = await this.#ask(member, name, JSON.stringify(body), randomRequestId(), limit)
+    const response = await this.#post(member, name, JSON.stringify(body), randomRequestId(), limit)
     return (await response.json()) as Answer
   }
 
@@ -112,7 +112,7 @@ export class Connection {
     progress: (bytes: number) => void,
     signal: AbortSignal,
   ): Promise<unknown> {
-    // Switches to a node that answers, if this one does not.
+    // Fails over first if the current node does not respond.
     await this.call('session', {}, { signal })
     return await new Promise((resolve, reject) => {
       const request = new XMLHttpRequest()
@@ -141,17 +141,18 @@ export class Connection {
     return (await response.json()) as Answer
   }
 
-  /**
-   * Returns the answer as a stream. It does not continue at another node, because its reader knows how to start again.
-   */
+  /** Returns a streaming response. There is no failover mid-stream: the reader is responsible for resuming. */
   async open(name: string, body: object | Blob = {}, signal?: AbortSignal): Promise<Response> {
     return await this.#send(name, body instanceof Blob ? body : JSON.stringify(body), { signal, slow: true })
   }
 
-  /** Yields items as they arrive. Ends with an error if the node dies, or with `GivenUp`; then the tab is shown again. */
+  /**
+   * Yields items as they arrive. Throws if the node dies. A background tab that has released its stream throws
+   * `StreamReleased` when it becomes visible again.
+   */
   async *subscribe<Item>(name: string, body: object, signal: AbortSignal): AsyncGenerator<Item> {
     const given = new AbortController()
-    const end = announceStream(() => given.abort(new GivenUp()))
+    const end = announceStream(() => given.abort(new StreamReleased()))
     try {
       yield* this.#items<Item>(name, body, AbortSignal.any([signal, given.signal]))
     } catch (error) {
@@ -193,7 +194,7 @@ export class Connection {
         signal?.throwIfAborted()
         const limit = slow ? signal : joined(signal, AbortSignal.timeout(QUICK_MS))
         try {
-          return await this.#ask(member, name, body, id, limit)
+          return await this.#post(member, name, body, id, limit)
         } catch (cause) {
           signal?.throwIfAborted()
           const outcome = 'not-applied'
@@ -216,7 +217,7 @@ export class Connection {
     })
   }
 
-  /** Whether the call failed because the credential had expired, and there is a new one now. */
+  /** Refreshes the access token if its expiry caused the error. Returns whether there is a new token. */
   async #renewed(error: unknown, name: string): Promise<boolean> {
     const { refresh, namespace, credential } = this
     const isOver = error instanceof CallFailed && error.code === 'AUTH_INVALID'
@@ -245,7 +246,7 @@ export class Connection {
     }
   }
 
-  async #ask(
+  async #post(
     member: Member,
     name: string,
     body: string | Blob,
@@ -268,7 +269,7 @@ export class Connection {
   }
 }
 
-/** The address of the server, which a proxy may serve below a path. */
+/** The address of the server, which a proxy may serve under a path prefix. */
 export function servedFrom({ origin, pathname }: Pick<Location, 'origin' | 'pathname'>): string {
   return origin + pathname.replace(/\/console\/[^/]*$/, '')
 }
@@ -309,19 +310,19 @@ interface Notice {
   readonly isOpen: boolean
 }
 
-export class GivenUp extends Error {
+export class StreamReleased extends Error {
   override message = 'other tabs needed the connection'
 }
 
 /**
- * Browsers open at most six connections to a server, for all tabs together, and every stream keeps one. So a tab in the
- * background gives its stream up once enough others have begun one, and continues when it is shown again.
+ * Browsers open at most six connections to a server, for all tabs together, and every stream occupies one. So a tab in
+ * the background releases its stream once enough other tabs have opened one, and resumes when it is shown again.
  *
  * Call this when a stream begins. Calls `giveUp` when it should end. Returns a function to call at its end.
  */
 function announceStream(giveUp: () => void): () => void {
   const channel = new BroadcastChannel(CHANNEL)
-  /** Tabs that have begun a stream since then. */
+  /** Tabs that opened a stream after this one. */
   const later = new Set<string>()
   const check = (): void => {
     if (document.hidden && later.size >= OTHERS_MAX) giveUp()

@@ -7,12 +7,12 @@ import { useShared } from './state.tsx'
 
 interface CopyAsInit {
   readonly what: Action
-  /** URL of the node that it is about. @default the node that answers */
+  /** URL of the node that the action targets. @default the current node */
   readonly url?: string
 }
 
 export function CopyAs(init: CopyAsInit): JSX.Element | null {
-  // The copied command would really run, and without the user's rules.
+  // The copied command would not be a dry run, and would bypass the user's row-level security.
   if (useActing().user && init.what.kind === 'sql') return null
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset would be in the way of its form
@@ -23,7 +23,7 @@ export function CopyAs(init: CopyAsInit): JSX.Element | null {
   )
 }
 
-/** The same for narrow places, such as each row of a table. `about` distinguishes the rows. */
+/** A compact `CopyAs`, for example for table rows. `about` identifies the row for screen readers. */
 export function CopyMenu({ about, ...init }: CopyAsInit & { readonly about: string }): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   return (
@@ -58,7 +58,7 @@ function Choices({ what, url }: CopyAsInit): JSX.Element {
 }
 
 /**
- * Browsers only offer the clipboard API to secure pages, and some not at all. Others support the old method. Rejects if
+ * Falls back to `execCommand`, because the clipboard API needs a secure context, and some browsers lack it. Rejects if
  * neither works.
  */
 export async function copyText(text: string): Promise<void> {

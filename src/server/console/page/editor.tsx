@@ -97,7 +97,7 @@ export function complete(before: string, text: string, tables: readonly Table[])
   return [...new Set(matching)].slice(0, OFFERED)
 }
 
-/** Names with other characters need quotes. */
+/** Quotes a name unless it is a plain identifier. */
 function written(name: string): string {
   return /^[a-z_]\w*$/i.test(name) ? name : quoteIdentifier(name)
 }

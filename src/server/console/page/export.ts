@@ -4,23 +4,20 @@ import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
 type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>
 
-/**
- * Also safe for spreadsheets, which would run a text that looks like a formula. The mark at the beginning tells them
- * the encoding.
- */
+/** Escapes strings that a spreadsheet would run as formulas. The byte-order mark identifies the encoding. */
 export function toCsv({ columns, rows }: Rows): string {
-  const lines = [columns.map((name) => quoted(harmless(name))), ...rows.map((row) => row.map(csvCell))]
+  const lines = [columns.map((name) => quoted(escapeFormula(name))), ...rows.map((row) => row.map(csvCell))]
   return `\ufeff${lines.map((cells) => cells.join(',')).join('\r\n')}\r\n`
 }
 
 function csvCell(cell: Cell): string {
   if (isNumeric(cell)) return textOfCell(cell)
   if (typeof cell === 'object' && cell !== null && 'bytes' in cell) return `0x${hex(toBytes(cell.bytes))}`
-  return quoted(harmless(textOfCell(cell)))
+  return quoted(escapeFormula(textOfCell(cell)))
 }
 
 /** Spreadsheets hide the apostrophe, and show the rest as text. */
-function harmless(text: string): string {
+function escapeFormula(text: string): string {
   return /^[\s\p{Cf}]*[=+\-@＝＋－＠\t\r]/u.test(text) ? `'${text}` : text
 }
 

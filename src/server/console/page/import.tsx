@@ -23,7 +23,7 @@ import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
 
-/** The page holds the file in memory, several times. */
+/** The page holds several copies of the file in memory. */
 const FILE_BYTES_MAX = 100_000_000
 
 const NULLS: Readonly<Record<string, Partial<ImportTarget>>> = {
@@ -35,7 +35,7 @@ const NULLS: Readonly<Record<string, Partial<ImportTarget>>> = {
 
 interface ImportInit {
   readonly tables: readonly Table[]
-  /** The table has new rows. */
+  /** Called after rows were imported into the table. */
   readonly done: (table: string) => void
 }
 
@@ -192,7 +192,7 @@ async function* asStream<T>(items: Iterable<T>): AsyncGenerator<T> {
   yield* items
 }
 
-/** Nodes name the line of the statement that failed. */
+/** Maps the SQL line number in the node's error to the line of the CSV file. */
 function located(message: string, statements: readonly ImportStatement[]): string {
   const [prefix = '', found] = /^line (\d+): /.exec(message) ?? []
   let left = Number(found)

@@ -88,7 +88,7 @@ export function Keys(): JSX.Element {
   )
 }
 
-/** Shows text as text, and everything else in hexadecimal. A text may have been cut in the middle of a character. */
+/** Shows valid UTF-8 as text, and anything else in hexadecimal. Truncation may have split a character. */
 function Blob({ data, size }: { readonly data: string; readonly size?: number }): JSX.Element {
   const bytes = toBytes(data)
   const isCut = size !== undefined && size > bytes.length

@@ -117,7 +117,7 @@ interface SolanaWallet {
 const SIGN = 'solana:signMessage'
 const CONNECT = 'standard:connect'
 
-/** By EIP-6963 for Ethereum, and by the Wallet Standard for Solana. Returns a function that stops searching. */
+/** Discovers wallets through EIP-6963 (Ethereum) and the Wallet Standard (Solana). Returns a function that stops. */
 function findWallets(found: (wallet: Wallet) => void): () => void {
   const known = new Set<string>()
   const add = (wallet: Wallet): void => {

@@ -13,7 +13,7 @@ import { bytesText, Dialog, Field, Form, Input, Listing, msText, Problem, Title 
 import { useAction, useAnswer, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
-/** Each wallet may have a namespace. */
+/** Caps the list, which can be long because each wallet may have its own namespace. */
 const SHOWN_MAX = 200
 
 const NUMBERS: readonly { readonly number: string; readonly of: (info: NamespaceInfo) => string | number }[] =

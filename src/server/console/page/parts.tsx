@@ -40,7 +40,7 @@ export function Problem({ text }: { readonly text: string | undefined }): JSX.El
   )
 }
 
-/** Wide tables scroll on their own, also with the keyboard. */
+/** A scroll container for wide tables, accessible by keyboard. */
 export function Scroll({
   label,
   children,
@@ -56,7 +56,7 @@ export function Scroll({
   )
 }
 
-/** A column of a table. Numbers are aligned at the right. `unseen` is only read out. */
+/** A table column. `number` is right-aligned. `unseen` is a heading only for screen readers. */
 export type Column = string | { readonly number: string } | { readonly unseen: string }
 
 /** A table with a row for each child. */
@@ -117,7 +117,7 @@ export function Input({
   return <input {...input} onInput={({ currentTarget }) => change(currentTarget.value)} />
 }
 
-/** A form with a single line of text. Its button, and others, are the children. */
+/** A form with one text input. The children are its buttons. */
 export function Line({
   label,
   placeholder = label,
@@ -171,7 +171,7 @@ export function Field({
   )
 }
 
-/** A dialog above the page. Escape closes it, and returns the focus to the previous element. */
+/** A modal dialog. Escape closes it, and returns the focus to the previous element. */
 export function Dialog({
   title,
   close,

@@ -16,7 +16,7 @@ const TIME_WORD =
 const IMAGES = { png: /^.PNG/s, jpeg: /^ÿØÿ/, gif: /^GIF8/, webp: /^RIFF.{4}WEBP/s, avif: /^.{4}ftypavif/s }
 const JSON_CHARS_MAX = 100_000
 
-/** For a cell of a grid. */
+/** The compact form, for a grid cell. */
 export function ReadableValue({ cell, column }: PreviewInit): JSX.Element {
   const [time, image] = [timestampOf(cell, column), imageOf(cell)]
   if (time) return <time title={String(cell)}>{time}</time>
@@ -29,7 +29,7 @@ export function ReadableValue({ cell, column }: PreviewInit): JSX.Element {
   )
 }
 
-/** For a whole value, below its field. */
+/** The full preview, shown below the value's field. */
 export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
   const image = imageOf(cell)
   if (image)
@@ -48,7 +48,7 @@ export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
   )
 }
 
-/** Seconds, milliseconds or microseconds from 2001 to 2096, in a column whose name or type suggests a time. */
+/** Formats epoch seconds, milliseconds or microseconds from 2001 to 2096, in a column whose name or type suggests a time. */
 export function timestampOf(cell: Cell, column: string): string | undefined {
   if (typeof cell !== 'number' || !TIME_WORD.test(column.replace(/_|(?<=[a-z])(?=[A-Z])/g, ' ')))
     return undefined

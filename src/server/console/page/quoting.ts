@@ -1,6 +1,6 @@
 /**
- * Quotes values for a shell and for code. They may come from anybody, so the result contains no control characters,
- * and no text whose letters appear in another order than they are.
+ * Quotes values for a shell and for code. The values are untrusted, so control characters and bidirectional overrides
+ * are escaped.
  */
 
 /** Control characters, invisible ones, and those that change the direction of text (Trojan Source). */

@@ -115,7 +115,7 @@ function Graph({ plot, histories, minutes }: GraphInit): JSX.Element {
 
 const HEIGHT = 150
 
-/** The legend shows the newest values, unless the user points at others. */
+/** The legend shows the newest values, unless the user hovers over the chart. */
 function showNewest(chart: uPlot): void {
   const [times, ...lines] = chart.data
   const newest = times.findLastIndex((_, i) => lines.some((values) => values[i] != null))

@@ -165,7 +165,7 @@ function testOf({ table, action }: EditedRule, schema: Table | undefined): strin
   return `INSERT INTO ${name} (${columns.join(', ')}) VALUES (${columns.map(() => '0').join(', ')})`
 }
 
-/** Idempotent, so it also applies where the rule was already saved here. */
+/** Idempotent, so the migration works even on a database where the rule is already saved. */
 function migrationOf({ table, action }: EditedRule, allow: string): string {
   if (allow === '')
     return `DELETE FROM debros_rules WHERE on_table = ${quoteString(table)} AND action = '${action}';\n`

@@ -26,7 +26,7 @@ export function Rules(): JSX.Element {
   useEffect(() => {
     const ended = new AbortController()
     setProblem(undefined)
-    // It counts rows, which may take any time.
+    // No timeout, because the call counts rows.
     connection.call<RulesAnswer>('rules', user, { signal: ended.signal, slow: true }).then(
       ({ tables }) => setFound({ user, tables }),
       (error) => ended.signal.aborted || setProblem(textOf(error)),

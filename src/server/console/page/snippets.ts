@@ -9,7 +9,7 @@ import { json, piped, shell } from './quoting.ts'
 import { batchOf } from './statements.ts'
 import { toBase64 } from './values.tsx'
 
-/** Text, or bytes that are not text. */
+/** A string, or binary data. */
 export type Data = string | Uint8Array
 
 export type Action =
@@ -39,7 +39,7 @@ interface KeyWanted {
 
 interface SnippetContext {
   readonly session: Pick<Session, 'kind' | 'namespace' | 'places'>
-  /** URL of the node that answers the page. */
+  /** URL of the node that the page is connected to. */
   readonly url: string
 }
 
@@ -53,12 +53,12 @@ export interface Snippets {
 interface Written {
   /** Arguments of curl for rqlite's API, which only supports users and the namespace `default`. */
   readonly api?: string
-  /** The same for the gateway. */
+  /** Arguments of curl for the gateway. */
   readonly gateway?: string
-  /** The page's own call: name and body. Used if neither of them supports the action. */
+  /** The console API call, used if neither rqlite's API nor the gateway supports the action. */
   readonly call: ConsoleCall
   readonly cli?: Command
-  /** The code after `client` has been created. Undefined: the page's own call. */
+  /** The code after `client` has been created. Undefined: use the console API call. */
   readonly code?: string
 }
 
@@ -67,7 +67,7 @@ interface ConsoleCall {
   readonly body?: object
   /** Sent instead of a body. */
   readonly file?: string
-  /** The file in which to save the answer. */
+  /** The file in which to save the response. */
   readonly saves?: string
 }
 
@@ -106,7 +106,7 @@ function curlOf({ api, gateway, call }: Written, context: SnippetContext): strin
       : ''
   const isDefault = namespace === 'default' && !isBound(context)
   const hasApi = url !== session.places.gateway
-  // There, users and anonymous callers use the gateway's own namespace.
+  // On a gateway, users and anonymous callers use the gateway's own namespace.
   const rest =
     (isDefault && hasApi ? api : undefined) ?? (isDefault || isBound(context) ? gateway : undefined)
   return `curl -s ${login}${rest ?? callOf(call, context)}`
@@ -135,7 +135,7 @@ function commandOf(command: Command, context: SnippetContext): string | undefine
   return `${input === undefined ? '' : piped(input)}debros ${words.map(shell).join(' ')}`
 }
 
-/** Left out for the default addresses of `debros dev`, which commands and clients know. */
+/** The `--peers` option. Omitted for the addresses of `debros dev`, which are the default. */
 function peers(peer: string | undefined): string[] {
   return peer === undefined || /^(?:localhost|127\.0\.0\.1):400[123]$/.test(peer) ? [] : ['--peers', peer]
 }
@@ -249,7 +249,7 @@ function write(action: Action, { session, url }: SnippetContext): Written {
       const filter = table === '' ? {} : { tables: table }
       const options = from === undefined ? '' : `, { from: ${json(from)} }`
       return {
-        // The list uses commas as separators.
+        // The gateway's table list is comma-separated, so it cannot express a name with a comma.
         ...(!table.includes(',') && served(`-N ${at('db/changes', { ...filter, ...position })}`)),
         call: { name: 'changes', body: { ...(table !== '' && { tables }), ...position } },
         cli: { name: 'changes', values: tables, ...(from !== undefined && { options: ['--from', from] }) },
@@ -407,7 +407,7 @@ function writeIssue({ name, rights, lifetimeMs, patterns }: KeyWanted): Written 
   }
 }
 
-/** "-" would mean standard input, and arguments cannot contain a zero byte. */
+/** Pipes the value in if it cannot be an argument: binary data, a zero byte, or "-", which means standard input. */
 function given(name: string, to: string, value: Data): Command {
   if (typeof value === 'string' && value !== '-' && !value.includes('\0'))
     return { name, values: [to, value] }

@@ -22,7 +22,7 @@ const LEVELS: Readonly<Record<Level, string>> = {
   auto: 'auto: weak, or none on read replicas',
 }
 
-/** Well within the time after which a node ends an idle transaction. */
+/** Well below the node's idle transaction timeout. */
 const KEEP_ALIVE_MS = 10_000
 const NO_TABLES: readonly Table[] = []
 const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
@@ -44,7 +44,7 @@ export function Sql(): JSX.Element {
   const [running, setRunning] = useState<AbortController>()
   useEffect(() => setAnswer(undefined), [user])
 
-  /** The handle of the open transaction. It is kept after a failure, so that nothing commits on its own. */
+  /** The handle of the open transaction. It is kept after a failure, so that later statements do not autocommit. */
   const open = useRef<string | undefined>(undefined)
   const tell = (ends: boolean): void => {
     if (open.current) connection.call('transaction', { transaction: open.current, ends }).catch(() => {})
@@ -256,7 +256,7 @@ function ResultOf({ result }: { readonly result: Result }): JSX.Element {
   }
 }
 
-/** Each step is shown below the one that needs it. */
+/** The query plan, with each step indented under its parent. */
 function Plan({ rows }: { readonly rows: Extract<Result, { kind: 'rows' }>['rows'] }): JSX.Element {
   const depths = new Map<unknown, number>()
   for (const [id, parent] of rows) depths.set(id, (depths.get(parent) ?? -1) + 1)
@@ -295,6 +295,6 @@ function writeHistory(all: readonly string[]): void {
   try {
     localStorage.setItem(HISTORY_KEY, JSON.stringify(all))
   } catch {
-    // Some browsers offer no storage for some pages.
+    // Some browsers deny access to web storage.
   }
 }

@@ -14,7 +14,7 @@ export interface Shared {
 
 export const SharedContext = createContext<Shared | undefined>(undefined)
 
-/** Requested once for the whole page. Undefined if the user may not see it. */
+/** The cluster's health, fetched once for the whole page. Undefined if the user may not see it. */
 export const HealthContext = createContext<Answer<Health> | undefined>(undefined)
 
 export function useHealth(): Answer<Health> | undefined {
@@ -60,7 +60,7 @@ export interface Answer<T> {
   readonly reload: () => void
 }
 
-/** Repeats the call when `body` changes, and regularly if requested. Keeps the last answer meanwhile. */
+/** Fetches a call's result, and refetches when `body` changes and every `everyMs`. Keeps the last result meanwhile. */
 export function useAnswer<T>(name: string, body: object = {}, everyMs?: number): Answer<T> {
   const { connection } = useShared()
   const [state, setState] = useState<Omit<Answer<T>, 'reload'>>({
@@ -84,7 +84,7 @@ export function useAnswer<T>(name: string, body: object = {}, everyMs?: number):
   return { ...state, reload: useCallback(() => setTurn((one) => one + 1), []) }
 }
 
-/** Reads with the login's own rights, even while it acts as a user. */
+/** Reads with the logged-in caller's own rights, even while impersonating a user. */
 export function useRows(statement: Statement): {
   readonly rows?: readonly (readonly Cell[])[]
   readonly problem?: string | undefined

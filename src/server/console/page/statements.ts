@@ -1,7 +1,7 @@
 /** Splits the text in the editor into statements, and prepares them for one request. */
 import { headOf, piecesOf, StatementCollector, transactionStepOf } from '../../../sql/portable/index.ts'
 
-/** The same statements as in the shell. The last one needs no semicolon. */
+/** Splits exactly as the shell does. The last statement needs no semicolon. */
 export function splitStatements(text: string): string[] {
   const collector = new StatementCollector()
   for (const line of text.split('\n')) collector.push(line)
@@ -18,14 +18,14 @@ export interface Batch {
 }
 
 /**
- * Several statements that are run at once are applied as a whole or not at all, because those after a failed one
- * probably rely on it. A text with BEGIN, COMMIT or ROLLBACK decides that itself.
+ * Multiple statements run atomically, because later ones probably depend on earlier ones. A script with BEGIN, COMMIT
+ * or ROLLBACK controls its own transactions.
  */
 export function batchOf(text: string): Batch {
   const all = splitStatements(text)
   const kinds = all.map((sql) => transactionStepOf(sql).kind)
   const controls = kinds.filter((kind) => /begin|commit|rollback/.test(kind)).length
-  // An ordinary request can run this, even before the cluster's upgrade is finalized.
+  // A single BEGIN … COMMIT block fits in an ordinary request, which works even before an upgrade is finalized.
   if (controls === 2 && kinds[0] === 'begin' && kinds.at(-1) === 'commit')
     return { statements: all.slice(1, -1), transaction: true, hasControl: false }
   if (controls > 0) return { statements: all, transaction: false, hasControl: true }
@@ -33,8 +33,8 @@ export function batchOf(text: string): Batch {
 }
 
 /**
- * Scripts that change tables turn foreign keys on again at their end. That is impossible within a transaction, and
- * has no effect, because the setting ends with the request.
+ * Drops the trailing `PRAGMA foreign_keys` with which migration scripts re-enable foreign keys. It cannot run in a
+ * transaction, and is unnecessary, because the setting lasts only for the request.
  */
 function withoutLastSettings(statements: readonly string[]): readonly string[] {
   const isSetting = (sql: string): boolean => /^PRAGMA FOREIGN_KEYS [=(]/.test(headOf(sql, 3).join(' '))
@@ -42,7 +42,7 @@ function withoutLastSettings(statements: readonly string[]): readonly string[] {
   return last === -1 ? statements : statements.slice(0, last + 1)
 }
 
-/** Replaces each parameter with a text. */
+/** Replaces each `?` placeholder with the corresponding string. */
 export function fillIn(sql: string, values: readonly string[]): string {
   let at = 0
   return Array.from(piecesOf(sql), (piece) => (piece === '?' ? (values[at++] ?? 'NULL') : piece)).join('')

@@ -1,4 +1,4 @@
-/** The columns, indexes and definition of a table, and the index that sorting it lacks. */
+/** A table's columns, indexes and definition, and a hint if no index supports the sort order. */
 import type { JSX } from 'preact'
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import { Grid } from './grid.tsx'

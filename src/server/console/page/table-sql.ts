@@ -25,7 +25,7 @@ export interface Table {
 }
 
 interface Reference {
-  /** The same for all columns of a key. */
+  /** The same for all columns of a foreign key. */
   readonly id: number
   readonly from: string
   readonly table: string
@@ -87,7 +87,7 @@ export interface Place {
   /** The sort value, if any, and the key of the row before or after this page. Undefined: the first or the last page. */
   readonly key?: readonly Cell[]
   readonly direction: 'next' | 'previous'
-  /** Views have no key, so their rows have to be counted. */
+  /** Views have no key, so they are paged by offset. */
   readonly offset?: number
 }
 
@@ -102,8 +102,8 @@ export interface Sort {
 }
 
 /**
- * Keyset pagination, so the last page is as fast as the first. The page is the start of all results together, and their
- * first columns are the rows' `Place.key`. If another page follows, there are more rows than a page has.
+ * Keyset pagination, so the last page is as fast as the first. The page is the first `PAGE_ROWS` rows of the
+ * concatenated results; further rows mean that another page follows. Each row begins with its `Place.key`.
  */
 export function pageOf(
   table: Table,
@@ -142,7 +142,7 @@ export interface Selection {
   readonly filter: string
 }
 
-/** The row that a cell refers to. Undefined if it is not a foreign key, or part of that is NULL or truncated. */
+/** The row that a cell references. Undefined if it is not in a foreign key, or a key column is NULL or truncated. */
 export function referencedBy(
   { columns, references }: Table,
   row: readonly Cell[],

@@ -3,7 +3,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { TopicLine } from '../contract.ts'
-import { GivenUp } from './connection.ts'
+import { StreamReleased } from './connection.ts'
 import { CopyAs } from './copy-as.tsx'
 import { Input, Line, Title, timeText } from './parts.tsx'
 import { repeat, textOf, useAction, useAnswer, useShared } from './state.tsx'
@@ -92,7 +92,7 @@ function Topic({ topic }: { readonly topic: string }): JSX.Element {
         setMembers([])
         for await (const event of connection.subscribe<TopicLine>('subscribe', { topic }, signal)) take(event)
       } catch (error) {
-        if (error instanceof GivenUp) gap = 'Other tabs took over the connection'
+        if (error instanceof StreamReleased) gap = 'Other tabs took over the connection'
         else if (!signal.aborted) setState(textOf(error))
       }
     })

@@ -17,7 +17,7 @@ export function Users(): JSX.Element {
   const { data, error } = useAnswer<Access>('access')
   const [chosen, setChosen] = useState(0)
   const table = tables?.find(isUserTable)
-  // The provider of a deployment comes last.
+  // Reversed, so that the deployed app's provider comes first.
   const providers = data?.providers?.toReversed() ?? []
   return (
     <>

@@ -28,7 +28,7 @@ interface TextInit {
   readonly text: string
   /** The most characters to show. */
   readonly limit?: number
-  /** Shows all of it, with its line breaks and tabs. */
+  /** Shows the whole text, with its line breaks and tabs. */
   readonly isBlock?: boolean
 }
 
@@ -51,7 +51,7 @@ function nameOf(character: string): string {
   return known ?? `‹${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}›`
 }
 
-/** Shows bytes as text if they are text, and otherwise in hexadecimal. */
+/** Shows the first bytes in hexadecimal, and the total size if there are more. */
 export function Bytes({
   bytes,
   size = bytes.length,

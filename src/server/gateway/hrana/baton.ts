@@ -43,7 +43,7 @@ export function toBaton({ stream, texts }: HttpStream, caller: GatewayCaller): s
   return `${content}.${signatureOf(content, caller)}`
 }
 
-/** No baton opens a new stream. */
+/** Opens a new stream if there is no baton. */
 export function fromBaton(baton: string | null | undefined, caller: GatewayCaller): HttpStream {
   if (!baton) return { stream: new Stream(), texts: new StoredTexts() }
   try {

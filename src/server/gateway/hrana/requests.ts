@@ -5,7 +5,10 @@ import type { RowValue, StepCondition } from '../../../sql/portable/index.ts'
 import { int64Of } from '../../sql-values.ts'
 import { HRANA_CONDITION_DEPTH } from '../limits.ts'
 
-/** Node's decoder skips invalid characters. This pattern needs no stack, unlike one that counts them. */
+/**
+ * Validated here, because Node's decoder skips invalid characters. A pattern with groups of four could overflow the
+ * stack.
+ */
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 const ID = z.int32()
 const TEXT = z.string().transform((text) => text.toWellFormed())
@@ -34,7 +37,7 @@ function variant(types: readonly string[], fields: object = {}): object {
   return { type: 'object', properties, required: Object.keys(properties) }
 }
 
-/** What `fromJson` and `isCondition` accept, for the OpenAPI document. */
+/** Schemas of the values that `fromJson` and `isCondition` accept, for the OpenAPI document. */
 export const components = {
   HranaValue: {
     anyOf: [

@@ -45,7 +45,10 @@ function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): Hrana
 export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
   if (error instanceof DebrosError && error.outcome === 'not-applied') return errorToJson(error)
   const level = error instanceof DebrosError ? 'debug' : 'error'
-  logger[level]({ error: errorMessage(error) }, 'a libSQL request has an unknown outcome')
+  logger[level](
+    { error: errorMessage(error) },
+    'a libSQL request failed and may have been applied; the client gets OUTCOME_UNKNOWN',
+  )
   const message = 'the request may have been applied; check its effects before you send it again'
   return errorToJson(new DebrosError('OUTCOME_UNKNOWN', message, { outcome: 'unknown' }))
 }
@@ -58,7 +61,7 @@ function valueToJson(value: TypedValue): object {
   if (typeof value === 'bigint' || Number.isSafeInteger(value))
     return { type: 'integer', value: String(value) }
   const real = typeof value === 'number' ? value : value.real
-  // JSON has no infinity, but parsers round a number beyond the largest float to it.
+  // JSON has no infinity, but parsers read a number beyond the largest float as infinity.
   const json = Number.isFinite(real) ? real : exactInteger(BigInt(Math.sign(real)) * 10n ** 309n)
   return { type: 'float', value: json }
 }
@@ -77,14 +80,14 @@ function resultToJson(result: Done): object {
   return { cols: columnsToJson(result.columns), rows, ...countsToJson(result), ...unmeasured }
 }
 
-/** Only a batch reports the errors of its steps in a response. The others throw the first. */
+/** A `batch` reports step errors in its response. For `execute` and `sequence`, this throws the first error. */
 export function responseOf(type: 'execute' | 'batch' | 'sequence', results: readonly StepResult[]): object {
   const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
   const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
   const failed = results.find((result) => result.kind === 'error')
   if (failed !== undefined) {
-    // The error of a sequence also stands for the statements before it. Those that only read have no `lastInsertId`.
+    // A sequence's error must say whether earlier statements wrote. Read-only ones have no `lastInsertId`.
     const keptChanges = results.some((result) => result.kind === 'done' && result.lastInsertId !== undefined)
     throw asThrown(keptChanges ? { ...failed, details: { ...failed.details, keptChanges } } : failed)
   }

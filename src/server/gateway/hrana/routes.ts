@@ -44,7 +44,10 @@ export const HRANA_ROUTES: readonly Route[] = [
 const NO_EMBEDDED_REPLICAS =
   'debros does not support embedded replicas (syncUrl): connect with url, or use its offline sync'
 
-/** Call this for unknown paths. Clients swallow the errors of their handshake, but show that of the download after it. */
+/**
+ * Tells embedded replicas that they are unsupported. Call this for unknown paths. Clients swallow handshake errors, so
+ * the handshake succeeds and the following download fails.
+ */
 export function embeddedReplicaReply(path: string): HttpReply | undefined {
   if (path === '/info') return json({ current_generation: 1 })
   if (/^\/(?:export\/1|sync(?:\/\d+){3,4})$/.test(path))

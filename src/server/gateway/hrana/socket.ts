@@ -15,7 +15,7 @@ import { Stream, type StreamCall } from './stream.ts'
 
 const MALFORMED = { code: 1002, reason: 'expected Hrana messages in JSON, beginning with hello' }
 
-/** Clients send `close_stream` without waiting for the response before it, but it may arrive a little later. */
+/** How long to wait for a `close_stream`, which clients pipeline but which may arrive slightly later. */
 const CLOSE_DELAY_MS = 100
 
 interface QueuedStream {
@@ -163,7 +163,7 @@ class HranaSocket {
       if (!this.#connection.isOpen) throw invalidRequest('the socket is closed')
       return await run(call)
     })
-    // It must not keep the response in memory.
+    // The tail promise must not keep the response in memory.
     const tail = Promise.allSettled([response]).then(() => {
       if (queue.tail === tail) queue.stream.answered()
     })

@@ -29,8 +29,8 @@ export class StoredTexts {
   }
 
   /**
-   * How much stored text the requests since the last call have used. A small request can refer to a long text, and one
-   * that is rejected waits for no I/O, so this lets other callers run.
+   * Returns the characters of stored SQL used since the last call, and yields to the event loop if they are many.
+   * Otherwise small requests that refer to long SQL, and are rejected without I/O, could starve other callers.
    */
   async pace(): Promise<number> {
     const chars = this.#usedChars

@@ -60,7 +60,7 @@ export class Stream {
     return (this.state.transaction ?? COMMIT_FAILED) === COMMIT_FAILED
   }
 
-  /** Call this when all requests are answered. From then on, the client knows whether its BEGIN has failed. */
+  /** Call this when every request has its response. From then on, the client knows whether its BEGIN has failed. */
   answered(): void {
     if (this.state.transaction === BEGIN_FAILED) this.state = { session: this.state.session }
   }
@@ -70,7 +70,7 @@ export class Stream {
     const { type } = request
     const { session, transaction } = this.state
     if (type === 'get_autocommit') {
-      // A client that learns of the rollback by its own statement need not be protected from it.
+      // The client's own statement caused the rollback, and it now learns of that, so later statements may run.
       if (abortOf(transaction)?.code === 'SQLITE_ABORT') this.state = { session }
       return { type, is_autocommit: this.#isAutocommit }
     }
@@ -80,7 +80,7 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // Tools go on to drop a table in another stream. Before feature level 6, that deletes the rows that refer to it.
+    // Migration tools next drop a table on another stream. Before feature level 6, that deletes referencing rows.
     const turnsKeysOff = session.settings.foreign_keys !== 0 && this.state.session.settings.foreign_keys === 0
     if (turnsKeysOff && !this.#safeDrops && results.length === 1 && (await isLast()))
       throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
@@ -105,7 +105,7 @@ export class Stream {
       ? { ...call.options, requestId: `${requestId}/${this.#batches++}` }
       : call.options
     try {
-      // A retry would begin another transaction, which the key does not cover.
+      // A retry would begin another transaction, which the idempotency key does not cover.
       if (requestId && this.#hasBegun && kinds.some((kind) => kind === 'commit' || kind === 'release'))
         throw invalidRequest('with an Idempotency-Key, send BEGIN and COMMIT in one batch')
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
@@ -118,7 +118,7 @@ export class Stream {
     } catch (cause) {
       this.hasEffects = true
       if (transaction === undefined || (this.#isAutocommit && only !== 'rollback')) throw cause
-      // A client that has left may retry with the same baton.
+      // Keep the transaction if the client has disconnected, because it may retry with the same baton.
       if (!call.options.signal?.aborted) void this.close(call)
       this.state = { session }
       if (only === 'rollback') return [ROLLED_BACK]
@@ -127,7 +127,7 @@ export class Stream {
       this.state = { session, transaction: only === 'commit' ? COMMIT_FAILED : aborted }
       throw asThrown(error)
     } finally {
-      // Requests that are already on their way would be applied one by one.
+      // After a failed BEGIN, pipelined requests must fail too, or each would autocommit.
       const opens = kinds.findLast((kind) => /begin|commit|rollback/.test(kind)) === 'begin'
       if (opens && this.#isAutocommit) this.state = { ...this.state, transaction: BEGIN_FAILED }
     }
@@ -137,7 +137,7 @@ export class Stream {
   async close({ services, options: { principal, namespace } }: StreamCall): Promise<void> {
     const { transaction } = this.state
     this.state = NEW_STREAM
-    // Without the request's signal, because the client may have left.
+    // Without the request's signal, because the client may have disconnected.
     if (transaction !== undefined && hasDraft(transaction))
       await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }

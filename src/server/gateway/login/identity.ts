@@ -88,7 +88,7 @@ function claimsOf(token: string): object {
     subject: sub,
     issuer: iss,
     audience: [aud ?? ''].flat().join(' '),
-    // Login providers leave some of them out.
+    // Login providers may omit `iat` or `nbf`.
     issued_at: iat ?? nbf ?? 0,
     not_before: nbf ?? iat ?? 0,
     expires_at: exp,

@@ -14,7 +14,7 @@ import { type Call, get, json, post, type Route } from '../route.ts'
 const REFUSAL = 'invalid json body'
 
 const TEXT = z.string().nullish()
-/** The names below, in any case. */
+/** The keys of `CHAINS`, case-insensitive. */
 const CHAIN = z
   .string()
   .meta({ pattern: '^([Ee][Tt][Hh]([Ee][Rr][Ee][Uu][Mm])?|[Ee][Vv][Mm]|[Ss][Oo][Ll]([Aa][Nn][Aa])?)?$' })
@@ -79,7 +79,7 @@ function optionsFor(
 
 const AUTHORITY = /^[A-Za-z0-9.-]+(?::\d{1,5})?$|^\[[0-9A-Fa-f:.]+\](?::\d{1,5})?$/
 
-/** The page that calls, or else this gateway. Wallets compare it with the message. */
+/** The calling page's origin, or else this gateway's. Wallets compare it with the site in the message. */
 function siteOf({ origin, host = '' }: IncomingHttpHeaders): LoginSite {
   const [, page] = /^[a-z][a-z0-9+.-]*:\/\/([^/]+)$/.exec(origin ?? '') ?? []
   if (origin !== undefined && page !== undefined && AUTHORITY.test(page)) return { domain: page, uri: origin }
@@ -88,8 +88,8 @@ function siteOf({ origin, host = '' }: IncomingHttpHeaders): LoginSite {
 }
 
 /**
- * The site that the signed text names. It may be another gateway, or a page whose own server calls. Pages can only use
- * what was signed for them, or for another page on the list.
+ * The site named in the signed message. It may be another gateway, or a web app whose backend makes the request. A
+ * browser may only use a signature made for its own origin, or for one on the allowlist.
  */
 function signedSite(
   origins: Origins,
@@ -254,7 +254,7 @@ function bare(wallet: string): string {
 
 const REFRESH = z.object({ refresh_token: z.string().nullish(), namespace: z.string().nullish() })
 const LOGOUT = REFRESH.extend({ all: z.boolean().nullish() }).meta({
-  // One of them is needed.
+  // Either `refresh_token` or `all` is required.
   not: { properties: { refresh_token: { enum: ['', null] }, all: { enum: [false, null] } } },
 })
 const LOGGED_OUT = z.object({ status: z.literal('ok'), revoked: z.union([z.literal(1), z.literal('all')]) })

@@ -63,7 +63,7 @@ export async function send(
   }
 }
 
-/** TLS allows only names there, not addresses. */
+/** SNI allows only host names, not IP addresses. */
 function serverName(host: string): string {
   return /^[\d.]+$|:/.test(host) ? '' : host
 }
@@ -108,7 +108,7 @@ function listOf(ipv4: readonly string[], ipv6: readonly string[]): BlockList {
   return list
 }
 
-/** All other addresses belong to a private network or to this machine, which callers must not reach through the gateway. */
+/** False for private, local and special-purpose addresses, which callers must not reach through the gateway. */
 export function isPublicAddress(address: string): boolean {
   if (isIPv4(address)) return !special.check(address, 'ipv4')
   return isIPv6(address) && global.check(address, 'ipv6') && !special.check(address, 'ipv6')

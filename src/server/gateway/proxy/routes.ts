@@ -62,8 +62,8 @@ async function forward(call: Call<z.output<typeof REQUEST>>): Promise<HttpReply>
   running += 1
   try {
     const signal = AbortSignal.any([request.signal, AbortSignal.timeout(PROXY_MS)])
-    const way = { proxy, signal, resolveName: gateway.resolveName }
-    const reply = await follow({ ...first, body: content }, way)
+    const options = { proxy, signal, resolveName: gateway.resolveName }
+    const reply = await follow({ ...first, body: content }, options)
     const { status, headers } = reply
     return json({ status_code: status, headers, body: reply.body.toString('base64') })
   } finally {
@@ -71,23 +71,26 @@ async function forward(call: Call<z.output<typeof REQUEST>>): Promise<HttpReply>
   }
 }
 
-interface Way {
+interface ProxyOptions {
   readonly proxy: HostPort
   readonly signal: AbortSignal
   readonly resolveName: ResolveName
 }
 
-async function follow(first: ProxiedRequest, way: Way): Promise<ProxiedReply> {
+async function follow(first: ProxiedRequest, options: ProxyOptions): Promise<ProxiedReply> {
   let request = first
   for (let redirects = 0; ; redirects++) {
-    const reply = await attempt(request, way)
+    const reply = await attempt(request, options)
     const next = redirectOf(request, reply)
     if (next === undefined || redirects === PROXY_REDIRECTS) return reply
     request = next
   }
 }
 
-async function attempt(request: ProxiedRequest, { proxy, signal, resolveName }: Way): Promise<ProxiedReply> {
+async function attempt(
+  request: ProxiedRequest,
+  { proxy, signal, resolveName }: ProxyOptions,
+): Promise<ProxiedReply> {
   const { url } = request
   const host = await publicAddressOf(url, resolveName)
   const port = Number(url.port) || (url.protocol === 'https:' ? 443 : 80)
@@ -101,7 +104,7 @@ async function attempt(request: ProxiedRequest, { proxy, signal, resolveName }: 
   }
 }
 
-/** Follows redirects only for methods that change nothing. */
+/** Follows redirects only for safe methods. */
 function redirectOf(request: ProxiedRequest, { status, headers }: ProxiedReply): ProxiedRequest | undefined {
   const { location } = headers
   if (![301, 302, 303, 307, 308].includes(status) || location === undefined) return undefined

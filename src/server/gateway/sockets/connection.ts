@@ -14,23 +14,23 @@ import {
 import type { Call, GatewayContext } from '../route.ts'
 import { protocolFor } from './format.ts'
 
-/** A WebSocket that makes its sender wait for a slow reader, and ends when the client has left. */
+/** A WebSocket with backpressure, which closes when the client stops responding. */
 export class SocketConnection {
   readonly #socket: WebSocket
   #unsentBytes = 0
   /** Shared by all who wait in `hasRoom`. */
   #room: PromiseWithResolvers<void> | undefined
-  #isHeard = true
+  #isAlive = true
   /** Messages from the client are handled in order, one at a time. */
   #handling: Promise<void> = Promise.resolve()
   #unhandledBytes = 0
 
   constructor(socket: WebSocket) {
     this.#socket = socket
-    const heard = (): void => {
-      this.#isHeard = true
+    const markAlive = (): void => {
+      this.#isAlive = true
     }
-    socket.on('message', heard).on('pong', heard).on('ping', heard)
+    socket.on('message', markAlive).on('pong', markAlive).on('ping', markAlive)
     // `close` follows every error.
     socket.on('error', () => {})
     socket.on('close', () => this.#onRoom())
@@ -86,13 +86,13 @@ export class SocketConnection {
     this.#room = undefined
   }
 
-  /** Call this at intervals. Ends the connection if the client was silent for two of them. */
+  /** Call this periodically. Pings the client, and terminates the connection after two silent intervals. */
   probe(): void {
-    if (!this.#isHeard) {
+    if (!this.#isAlive) {
       this.#socket.terminate()
       return
     }
-    this.#isHeard = false
+    this.#isAlive = false
     this.#socket.ping('ping')
   }
 
@@ -100,7 +100,7 @@ export class SocketConnection {
     this.#socket.close(code, reason)
   }
 
-  /** Call this when the credential has ended, or could not be checked. */
+  /** Call this when the credential has expired, was revoked, or could not be checked. */
   closeFor(reason: unknown): void {
     const isInvalid = hasErrorCode(reason, 'AUTH_INVALID') || hasErrorCode(reason, 'AUTH_REQUIRED')
     this.close(isInvalid ? NOT_VALID : FAILED)
@@ -117,16 +117,16 @@ export interface SocketCall
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
   /**
-   * For protocols that send the credential in a message, so that `caller` is anonymous. Identifies the caller by it, or
-   * else by the request, and counts the socket against the caller's share.
+   * Authenticates with this credential, or else the upgrade request's, and counts the socket against the caller's fair
+   * share. For protocols that send the credential in a message, where `caller` is anonymous.
    */
   readonly identify: (credential?: string) => Promise<Call['caller']>
 }
 
-/** A socket that starts when the client knows that it is connected. */
+/** A socket handler that starts once the handshake is complete. */
 export interface OpenedSocket {
   serve(connection: SocketConnection): void
-  /** Called instead if the client has left before that. */
+  /** Called instead of `serve` if the client disconnects before the handshake completes. */
   cancel(): void
 }
 
@@ -148,8 +148,8 @@ export const TOO_SLOW: Closing = {
 export const NOT_VALID: Closing = { code: 4401, reason: 'the credential is no longer valid; use a new one' }
 export const NOT_ALLOWED: Closing = { code: 4403, reason: 'the credential no longer allows this' }
 
-/** How long clients may take to confirm that the connection is closed. */
-const FAREWELL_MS = 2_000
+/** How long clients may take to complete the closing handshake. */
+const CLOSE_TIMEOUT_MS = 2_000
 
 /** The WebSockets of one thread of a gateway. */
 export class Sockets {
@@ -192,14 +192,14 @@ export class Sockets {
     for (const connection of this.#connections) connection.probe()
   }
 
-  /** Asks clients to connect again, and drops those that do not answer. */
+  /** Tells clients to reconnect, and drops those that do not respond. */
   stop(): void {
     clearInterval(this.#timer)
     this.#timer = undefined
     for (const connection of this.#connections) connection.close(STOPPING)
     const rest = setTimeout(() => {
       for (const connection of this.#connections) connection.terminate()
-    }, FAREWELL_MS)
+    }, CLOSE_TIMEOUT_MS)
     rest.unref()
   }
 }

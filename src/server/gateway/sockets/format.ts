@@ -1,6 +1,6 @@
 /**
- * The format of messages on a WebSocket: either their bytes, or JSON that contains them. The network's first clients
- * expect the former, later ones the latter. The gateway distinguishes them by how they connect.
+ * WebSocket message formats: raw bytes, or a JSON envelope. The network's early clients expect raw bytes, and later
+ * ones envelopes. The gateway tells them apart by how they connect.
  */
 
 import type { ReplayEvent } from '../../../api/index.ts'
@@ -20,14 +20,14 @@ export function protocolFor(url: string, offered: ReadonlySet<string>): string |
   return [...offered].find((name) => name in PROTOCOLS)
 }
 
-/** The first indication counts. Only clients that want envelopes put their credential into the query. */
-export function formatFor(query: URLSearchParams, protocols: readonly string[], usual: Format): Format {
-  const asked = query.get('format')
-  if (asked === 'raw' || asked === 'envelope') return asked
+/** Precedence: `format`, the subprotocol, then a heuristic: only clients that want envelopes put credentials in the URL. */
+export function formatFor(query: URLSearchParams, protocols: readonly string[], fallback: Format): Format {
+  const requested = query.get('format')
+  if (requested === 'raw' || requested === 'envelope') return requested
   const [agreed] = protocols.flatMap((protocol) => PROTOCOLS[protocol] ?? [])
   if (agreed !== undefined) return agreed
-  const isLater = flagIn(query, 'presence') || hasCredentialInUrl(query)
-  return isLater ? 'envelope' : usual
+  const isNewerClient = flagIn(query, 'presence') || hasCredentialInUrl(query)
+  return isNewerClient ? 'envelope' : fallback
 }
 
 export function protocolsIn(header: string | undefined): readonly string[] {

@@ -1,7 +1,7 @@
 /**
  * `GET /v1/ws`: one socket for many subscriptions, because browsers limit the connections to a host. Each request of
- * the client is a JSON object with an `op` and an `id`, which the response repeats. The kind of subscription is named
- * by a field (`topic`), so that other kinds can be added.
+ * the client is a JSON object with an `op` and an `id`, which the response echoes. The kind of subscription is named by
+ * a field (`topic`), so that other kinds can be added.
  */
 
 import { z } from 'zod'
@@ -201,7 +201,7 @@ class SharedSocket {
     throw notConnected('the subscription was interrupted')
   }
 
-  /** Tells the client, unless it has unsubscribed. */
+  /** Ends the subscription and notifies the client, unless it has unsubscribed. */
   #end(id: string, subscription: TopicReader, error: unknown): void {
     if (this.#topics.get(id) !== subscription) return
     this.#unsubscribe(id)
@@ -263,8 +263,8 @@ class SharedSocket {
   async #authenticate(credential: string): Promise<void> {
     const { gateway, services, remoteAddress: address } = this.#call
     const headers = { authorization: `Bearer ${credential}` }
-    const asked = { headers, query: new URLSearchParams(), isLasting: false, address }
-    const caller = await gateway.authentication.recognize(services, asked)
+    const authRequest = { headers, query: new URLSearchParams(), isLasting: false, address }
+    const caller = await gateway.authentication.recognize(services, authRequest)
     if (caller === undefined) throw new DebrosError('AUTH_INVALID', 'invalid API key')
     if (caller.namespace !== this.#caller.namespace)
       throw new GatewayError('NOT_AUTHORIZED', 403, 'namespace mismatch')
@@ -305,7 +305,7 @@ interface FeedSubscriptionInit {
   readonly from: Cursor | undefined
   /** Resolves when the next event may be sent. */
   readonly onEvent: (event: FeedEvent<unknown, unknown>) => Promise<void>
-  /** Called once, unless the feed was closed here. */
+  /** Called once when the feed ends, except after `close`. */
   readonly onEnd: (error: unknown) => void
 }
 

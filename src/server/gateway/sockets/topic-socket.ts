@@ -16,10 +16,7 @@ import {
 } from './connection.ts'
 import { envelopeOf, type Format, formatFor, protocolsIn } from './format.ts'
 
-/**
- * Some clients start listening to messages a moment after they have connected, and would miss messages that arrive with
- * the acceptance.
- */
+/** Some clients attach their listener just after connecting, and would miss messages that arrive with the handshake. */
 const FIRST_FRAME_DELAY_MS = 20
 
 /** Subscribes before the client is connected, so that it receives everything from then on. */
@@ -63,7 +60,7 @@ interface TopicSocketInit {
   readonly topic: string
   readonly format: Format
   readonly subscription: TopicReader
-  /** When the client last received something from the topic, on a connection that it has lost. */
+  /** For a reconnecting client: the time of the last message that it received from the topic. */
   readonly since: number | undefined
 }
 
@@ -91,7 +88,7 @@ class TopicSocket {
       const { principal, namespace } = options
       await services.pubsub.publish(topic, data, { principal, namespace })
     } catch (error) {
-      gateway.logger.debug({ error: errorMessage(error) }, 'a message of a WebSocket was not published')
+      gateway.logger.debug({ error: errorMessage(error) }, 'failed to publish a message from a WebSocket')
       this.#connection.send('publish_error')
     }
   }

@@ -7,7 +7,7 @@ import { NumberText } from '../../../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../../../sql/index.ts'
 import { toParameter } from './values.ts'
 
-/** Checked when they are bound, because large numbers arrive as `NumberText`. */
+/** Values are validated when they are bound, because large numbers arrive as `NumberText`. */
 export const VALUE = z.unknown().meta({ type: ['string', 'number', 'boolean', 'null'] })
 export const ARGS = z.array(VALUE).nullish()
 const TEXTS = z.array(z.string()).nullish()
@@ -50,7 +50,7 @@ interface Conditions {
   readonly values: readonly SqlParameter[]
 }
 
-/** `null` finds rows without a value. */
+/** A `null` value becomes `IS NULL`. */
 export function criteriaOf(criteria: Readonly<Record<string, unknown>>): Conditions {
   const entries = Object.entries(criteria)
   return {
@@ -98,7 +98,7 @@ function joinWords(kind: string | null | undefined): string {
   return words === '' ? 'JOIN' : `${words} JOIN`
 }
 
-/** Quoted like this, an unknown name causes an error. SQLite would take other quotes for a text. */
+/** Uses backticks, so that an unknown name is an error. With double quotes, SQLite would read it as a string literal. */
 export function quoted(name: string): string {
   return name
     .split('.')

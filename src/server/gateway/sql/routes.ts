@@ -15,7 +15,7 @@ const TABLE = /^[A-Za-z_][A-Za-z0-9_]*$/
 
 const MOUNTS = ['/v1/rqlite', '/v1/db']
 
-/** The client library has this option. Ignoring it here would show every row to a program that asks for one user's. */
+/** Rejects the client library's `caller` option. Ignoring it would return all rows instead of one user's. */
 const caller = z.never().optional()
 
 const STATEMENT = z.object({ sql: z.string().min(1), args: ARGS, caller })
@@ -51,7 +51,7 @@ const TRANSACTION = z
       .describe('For durable topics: published only if the transaction commits'),
   })
   .meta({
-    // One of them is needed.
+    // At least one of these lists must be non-empty.
     not: { properties: { ops: { maxItems: 0 }, statements: { maxItems: 0 }, messages: { maxItems: 0 } } },
   })
 
@@ -199,7 +199,7 @@ interface RunOptions extends MessageOptions {
   readonly transaction?: boolean
   /** All statements write. */
   readonly writes?: boolean
-  /** Some of the request writes. */
+  /** At least one part of the request writes. */
   readonly mustWrite?: boolean
 }
 
@@ -216,7 +216,7 @@ async function runAll(
     if (failed === undefined) return results
     const text = transaction ? undefined : statements[0]?.sql
     if (!detailsOf(failed, text).keptChanges) throw sqlFailed(failed)
-    // The message says so, too, but only once.
+    // Add the warning unless the message already ends with one.
     const note = failed.message.endsWith(KEPT) ? '' : '; earlier statements may have been applied'
     throw sqlFailed({ ...failed, message: failed.message + note }, 'unknown')
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Converts SQL values to and from JSON: for apps, in a simple form that does not tell bytes from text, and for the
- * console, which shows and edits them, in an exact one.
+ * Converts SQL values to and from JSON. Apps get a simple format that does not distinguish BLOBs from text. The
+ * console, which edits values, gets a lossless one.
  */
 
 import { exactInteger, NumberText } from '../../../base/index.ts'
@@ -25,7 +25,7 @@ export function toJson(value: SqlValue | undefined): unknown {
   return typeof value === 'number' && !Number.isFinite(value) ? String(value) : (value ?? null)
 }
 
-/** `rows` are arrays, `items` the same as objects. */
+/** Returns each row twice: as an array in `rows`, and as an object in `items`. */
 export function rowsOf(result: SqlResult | undefined) {
   if (result?.kind !== 'rows') return { columns: [], rows: [], items: [] }
   const { columns } = result
@@ -35,7 +35,7 @@ export function rowsOf(result: SqlResult | undefined) {
 
 function itemOf(columns: readonly string[], row: readonly unknown[]): Record<string, unknown> {
   if (columns.includes('__proto__')) return Object.fromEntries(columns.map((column, i) => [column, row[i]]))
-  // Several times as fast.
+  // Several times as fast as `Object.fromEntries`.
   const item: Record<string, unknown> = {}
   for (let i = 0; i < columns.length; i++) item[columns[i] as string] = row[i]
   return item
@@ -49,7 +49,7 @@ export function changesOf(result: SqlResult | undefined): object {
   return { rows_affected: result?.kind === 'rows' ? result.values.length : 0, last_insert_id: 0 }
 }
 
-/** The exact form, because JSON has neither bytes nor large integers. */
+/** The lossless format. It tags values, because JSON has neither bytes nor large integers. */
 export type Cell =
   | null
   | number

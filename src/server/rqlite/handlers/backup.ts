@@ -25,7 +25,7 @@ export const handleBackup = failing('read', async (context) => {
     if (redirect !== undefined) return redirect
   }
   const backup = await node.database.backup(options)
-  const chunks = await begun(backup.chunks)
+  const chunks = await prefetchFirst(backup.chunks)
   return {
     status: 200,
     type: options.format === 'sql' ? 'sql' : 'binary',
@@ -62,7 +62,7 @@ function namesOf(list = ''): string[] {
 }
 
 /** Waits for the first chunk, so that an early failure can still be reported as an error. */
-async function begun(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
+async function prefetchFirst(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
   const iterator = chunks[Symbol.asyncIterator]()
   const first = await iterator.next()
   let next = async (): Promise<IteratorResult<Uint8Array>> => {
@@ -97,7 +97,7 @@ export async function handleLoad(context: RequestContext): Promise<HttpReply> {
   }
 }
 
-/** POST /boot: the same, only for a cluster of one node. The snapshot that follows is for nodes that join later. */
+/** POST /boot: like /db/load, but only for a single-node cluster. Then takes a snapshot for nodes that join later. */
 export async function handleBoot(context: RequestContext): Promise<HttpReply> {
   const { body, server, signal } = context
   const node = openNode(server)
@@ -106,9 +106,12 @@ export async function handleBoot(context: RequestContext): Promise<HttpReply> {
   } catch (error) {
     return failure(error, context)
   }
-  // The loaded data is in the log, so it is safe.
+  // A failed snapshot loses nothing, because the imported data is in the log.
   await node.cluster.snapshot({ signal }).catch((error: unknown) => {
-    server.logger.warn({ error: errorMessage(error) }, 'no snapshot was taken of what was loaded')
+    server.logger.warn(
+      { error: errorMessage(error) },
+      'the snapshot after /boot failed; the imported data is safe in the Raft log',
+    )
   })
   return emptyReply(200)
 }
@@ -121,7 +124,7 @@ function loadOptions({ principal, parameters, server, signal }: RequestContext):
 }
 
 /**
- * A file can simply be loaded again, so an unknown outcome is an ordinary error. For a text, the outcome is
+ * Importing a SQLite file is idempotent, so an unknown outcome is an ordinary error. For a SQL dump, the outcome is
  * reported as for other writes.
  */
 function failure(error: unknown, { body }: RequestContext): HttpReply {
@@ -139,7 +142,7 @@ function refusal(reply: HttpReply, body: RequestContext['body']): HttpReply {
 export const handleClusterBackup = failing('read', async (context) => {
   const { parameters, server } = context
   const { servedBy, index, chunks } = await openNode(server).cluster.backup(optionsOf(context))
-  const body = await begun(chunks)
+  const body = await prefetchFirst(chunks)
   return {
     status: 200,
     type: 'binary',
@@ -209,5 +212,5 @@ async function excerptReply(archive: ArchiveService, text: string, options: Call
   const index = Number(text)
   if (!Number.isSafeInteger(index) || index < 0) return errorReply(400, 'index must be that of a log entry')
   const { servedBy, chunks } = await archive.excerpt(index, options)
-  return { status: 200, type: 'binary', body: await begun(chunks), headers: servedByHeader(servedBy) }
+  return { status: 200, type: 'binary', body: await prefetchFirst(chunks), headers: servedByHeader(servedBy) }
 }

@@ -28,7 +28,7 @@ export const handleLeader = failing('read', async ({ parameters, server, signal 
   return jsonReply(describe(member), parameters.has('pretty'))
 })
 
-/** Fields are in rqlite's order. Empty ones are left out, except for the four in the middle. */
+/** Fields are in rqlite's order. Empty ones are left out, except for `version`, `voter`, `reachable` and `leader`. */
 function describe(member: NodeDescription): Record<string, unknown> & { id: string } {
   return {
     id: member.id,
@@ -63,7 +63,7 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   const options = { signal, ...parameters.givenTimeout }
   // The node will never become ready, so callers must not wait for that.
   if (cluster.detached !== undefined) return `not a member: ${cluster.detached.message}`
-  // Its heartbeats show that the leader runs. A call would wait behind the entries.
+  // Heartbeats already show that the leader is alive. An RPC would queue behind the catch-up entries.
   if (cluster.catchingUp) {
     lines.push('[+]leader ok')
     return 'store not ready'
@@ -82,8 +82,8 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
     if (failure !== undefined) return `sync ${failure}`
     lines.push('[+]sync ok')
   }
-  // Readiness is checked all the time, even if nobody reads, so this must not start reader threads. If a
-  // node's SQL engine has failed, it cannot answer.
+  // Readiness is polled even on idle nodes, so this must not start reader threads. A node whose SQL engine has failed
+  // cannot respond at all.
   if (database.hasReaders) {
     const failure = await failureOf(selectOne(database, options))
     if (failure !== undefined) return `db not ok: ${failure}`
@@ -108,7 +108,7 @@ async function selectOne(database: HttpNode['database'], options: CallOptions): 
   if (result?.kind === 'error') throw new Error(result.message)
 }
 
-/** On one line, because each line is a check. */
+/** The promise's error message, if any. It is put on one line, because the response has one line per check. */
 async function failureOf(promise: Promise<unknown>): Promise<string | undefined> {
   try {
     await promise

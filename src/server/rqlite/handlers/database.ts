@@ -60,7 +60,7 @@ export async function runStatements(
   read?: readonly SqlStatement[],
 ): Promise<HttpReply> {
   const given = read ?? (await statementsOf(context))
-  const statements = given.every(isMeant) ? given : given.filter(isMeant)
+  const statements = given.every(isNonEmpty) ? given : given.filter(isNonEmpty)
   if (statements.length === 0) return documentReply(context, mode, nothingDone(context))
   try {
     const options = mode === 'execute' ? writeOptions(context) : readOptions(context)
@@ -72,7 +72,7 @@ export async function runStatements(
 }
 
 /** An empty statement has no result. */
-function isMeant({ sql }: SqlStatement): boolean {
+function isNonEmpty({ sql }: SqlStatement): boolean {
   return sql !== ''
 }
 
@@ -149,14 +149,14 @@ async function handleQueuedWrite(context: RequestContext): Promise<HttpReply> {
   }
 }
 
-/** Without statements, a caller that waits sends a marker, which is done once everything before it is. */
+/** Undefined for `wait` without statements, which waits until all earlier queued writes are done. */
 async function queuedStatementsOf(context: RequestContext): Promise<readonly SqlStatement[] | undefined> {
   const text = await readText(context)
   if (context.parameters.has('wait') && /^\s*(?:\[\s*\]\s*)?$/.test(text)) return undefined
-  return (await parseBody(context, text)).filter(isMeant)
+  return (await parseBody(context, text)).filter(isNonEmpty)
 }
 
-/** Returns false if it took too long, or the caller has left. */
+/** Returns false on timeout, or if the client has disconnected. */
 async function isWritten({ parameters, signal }: RequestContext, { written }: QueuedWrite): Promise<boolean> {
   const givenUp = Promise.withResolvers<false>()
   const giveUp = (): void => givenUp.resolve(false)

@@ -18,16 +18,13 @@ export async function handleDebugVars({ server, parameters }: RequestContext): P
   return jsonReply(Object.fromEntries(shown), parameters.has('pretty'))
 }
 
-/**
- * URLs can contain a password, and so can configurations given as JSON text. Readers of this page need not
- * see them.
- */
+/** Masks passwords in URLs, and inline JSON configurations, which may contain secrets. */
 export function withoutSecrets(argument: string): string {
   if (/^(?:-{1,2}[\w-]+=)?\s*[[{]/.test(argument)) return argument.replace(/[[{].*$/s, '********')
   return argument.replace(/:\/\/[^/?#]*@/g, '://********@')
 }
 
-/** Go's names for the numbers that Node has, too, in bytes. */
+/** Node's memory statistics in bytes, under Go's names where there is an equivalent. */
 function describeMemory(): object {
   const { arrayBuffers, external, heapTotal, heapUsed, rss } = process.memoryUsage()
   return {
@@ -42,8 +39,8 @@ function describeMemory(): object {
 }
 
 /**
- * The counters that programs for rqlite expect in `/debug/vars`, declared at the start. Those without a meaning here
- * stay at 0. Other parts of the program declare further ones.
+ * The counters that rqlite's tools expect in `/debug/vars`, declared at startup. Counters that do not apply here stay
+ * at 0. Other modules declare more.
  */
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   cluster: ['num_join_req', 'num_client_force_new_conn'],

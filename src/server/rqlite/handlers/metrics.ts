@@ -139,7 +139,7 @@ function addUsage(registry: Registry, { usage = [] }: NodeStatus): void {
   }
 }
 
-/** For each kind of automatic backup. */
+/** Adds age and overdue gauges for each kind of automatic backup. */
 function addBackups(registry: Registry, { outbound: { autoBackup } }: NodeStatus): void {
   const backups = autoBackup?.backups ?? []
   if (backups.length === 0) return

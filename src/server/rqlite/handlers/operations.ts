@@ -12,9 +12,9 @@ import type { HttpNode } from '../types.ts'
 const MEMBER_BODY_BYTES_MAX = 64 * 1024
 
 /**
- * Transfers leadership, to the `id` in the body if there is one. With `wait`, it responds when that is done. Otherwise it
- * responds immediately, and only reports errors that prevent the start. A follower forwards the request in both cases,
- * whereas rqlite's silently does nothing without `wait`.
+ * Transfers leadership, to the `id` in the body if there is one. With `wait`, it responds when that is done. Otherwise
+ * it responds immediately, and only reports errors that prevent the transfer from starting. A follower forwards the
+ * request in both cases, whereas rqlite's silently does nothing without `wait`.
  */
 export async function handleStepdown(context: RequestContext): Promise<HttpReply> {
   const { principal, parameters, server, signal } = context
@@ -30,7 +30,10 @@ export async function handleStepdown(context: RequestContext): Promise<HttpReply
     }
     await checkTarget(node, to)
     node.cluster.transferLeadership(options).catch((error: unknown) => {
-      server.logger.warn({ to, error: errorMessage(error) }, 'the lead was not handed over')
+      server.logger.warn(
+        { to, error: errorMessage(error) },
+        'leadership transfer failed; check which node is the leader, and retry if needed',
+      )
     })
     return emptyReply(200, servedByHeader(server.host.advertised))
   } catch (error) {
@@ -39,8 +42,8 @@ export async function handleStepdown(context: RequestContext): Promise<HttpReply
 }
 
 /**
- * `""` and `null` mean any node. rqlite ignores the body unless it is declared as JSON. But a caller who
- * names a node, with curl for example, does not want another one.
+ * Reads the target node; `""` and `null` mean any. rqlite ignores a body that is not declared as JSON. This does not,
+ * because a caller who names a node, with curl for example, wants that node.
  */
 async function readTarget(context: RequestContext): Promise<string | undefined> {
   const text = await readText(context, MEMBER_BODY_BYTES_MAX)
@@ -65,7 +68,7 @@ function parseMember(text: string): { readonly id?: unknown } {
   throw badRequest(`invalid JSON: ${MEMBER_WANTED}`)
 }
 
-/** Errors that can be detected before anything is started. */
+/** Throws the errors that can be detected before the transfer starts. */
 async function checkTarget(node: HttpNode, to: string | undefined): Promise<void> {
   const leader = node.cluster.leader()
   if (leader === undefined) {

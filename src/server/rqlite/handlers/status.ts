@@ -1,4 +1,4 @@
-/** GET /status: those of rqlite's keys that have a meaningful value here, and some of our own. */
+/** GET /status: rqlite's fields where they apply, and some of our own. */
 
 import { availableParallelism, cpus, hostname } from 'node:os'
 import { NODE } from '../../../api/access/index.ts'
@@ -24,7 +24,7 @@ import { type HttpReply, type HttpTlsInit, jsonReply } from '../../http/index.ts
 import { type RequestContext, type ServerContext, within } from '../context.ts'
 import type { HttpNode } from '../types.ts'
 
-/** Always 200, also before the node is open, because this page is needed when something is wrong. */
+/** Always 200, even before the node is open, because this page is needed when something is wrong. */
 export async function handleStatus(context: RequestContext): Promise<HttpReply> {
   const { server, parameters } = context
   const { store, ...others } = await describeNode(server, parameters.timeoutMs)
@@ -124,7 +124,7 @@ async function describeNode(
       ...describeArchive(node.cluster),
     }
   } catch (error) {
-    // Clients read the leader's members without checking that they exist.
+    // Clients read the fields of `leader` without checking that they exist.
     const leader = describeLeader(node.cluster.leader())
     return { store: { open: true, error: errorMessage(error), leader } }
   }
@@ -382,7 +382,7 @@ const READ_TIMEOUT_MS = 1_000
 export class PragmaReader {
   #known: Readonly<Record<string, string>> | undefined
 
-  /** Undefined while the engine cannot answer. */
+  /** Undefined while the engine is unavailable. */
   async read({ database }: HttpNode): Promise<Readonly<Record<string, string>> | undefined> {
     if (this.#known !== undefined) return this.#known
     const statements = NAMES.map((name) => ({ sql: `PRAGMA ${name}`, positional: [], named: {} }))

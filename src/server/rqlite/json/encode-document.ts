@@ -91,7 +91,7 @@ function* associativeRows(result: Rows, options: DocumentOptions): Generator<str
   yield members.end()
 }
 
-/** Writes one row. */
+/** The template for encoding one row. */
 interface RowForm {
   readonly open: string
   readonly cells: readonly {
@@ -103,8 +103,8 @@ interface RowForm {
 }
 
 /**
- * Writes a field that is a list of rows, in pieces, together with what was written before it. A single row
- * or value can be as large as a whole result.
+ * Yields the object's buffered text, then a field with the list of rows, in chunks. A single row or value can be as
+ * large as a whole result.
  */
 function* list(
   members: ObjectText,
@@ -149,7 +149,7 @@ interface AssociativeColumn {
   readonly encode: (value: SqlValue) => string
 }
 
-/** In byte order of their names. If several columns have the same name, the last one counts. */
+/** In byte order of their names. If several columns have the same name, the last one wins. */
 function associativeColumns(result: Rows, blobArray: boolean): AssociativeColumn[] {
   const lastOf = new Map(result.columns.map((name, index) => [name, index]))
   return [...lastOf]
@@ -184,7 +184,7 @@ function other(result: Exclude<SqlResult, Rows>, options: DocumentOptions): stri
   return members.end()
 }
 
-/** An object being written. Adds the commas, and can be passed on in parts. */
+/** A JSON object builder that inserts the commas, and can be flushed in parts. */
 interface ObjectText {
   add(key: string, json: string): void
   take(): string

@@ -1,7 +1,7 @@
 /**
- * Reads the statements of a large request body in steps. `JSON.parse` would block the thread, which also
- * answers heartbeats, for half a second to many seconds per 50 MB, and take many times the body's size. Here,
- * values are converted as they are read, and nothing else is kept.
+ * Reads the statements of a large request body incrementally. `JSON.parse` would block the thread, which also handles
+ * heartbeats, for half a second to many seconds per 50 MB, and take many times the body's size. Here, values are
+ * converted as they are read, and nothing else is kept.
  *
  * Results and rejections are those of `parseStatements`, except for absurdly deep nesting.
  */
@@ -17,7 +17,7 @@ const SLICE_LENGTH = 128 * 1024
 
 const LITERALS: Readonly<Record<string, SqlParameter>> = { true: true, false: false, null: null }
 
-/** Rejects with a 400 or 413 as soon as the body turns out to be invalid JSON, or at its end. */
+/** Rejects with a 400 or 413: immediately for invalid JSON or an exceeded limit, otherwise at the end of the body. */
 export async function parseLargeBody(text: string): Promise<SqlStatement[]> {
   const steps = new LargeBody(text).read()
   try {
@@ -134,7 +134,7 @@ class LargeBody {
   }
 
   #scalar(): SqlParameter {
-    if (!this.#json.isAtNumber) return LITERALS[this.#json.literal()] as SqlParameter // one of them
+    if (!this.#json.isAtNumber) return LITERALS[this.#json.literal()] as SqlParameter // true, false or null
     const text = this.#json.number()
     try {
       return toNumber(text)
@@ -150,7 +150,7 @@ class LargeBody {
     yield* this.#json.skip()
   }
 
-  /** The statement being read comes after those already read. */
+  /** Records the first error, with the index of the statement being parsed. */
   #refuse(refusal: string): void {
     this.#refusal ??= badRequest(inStatement(refusal, this.#statements.length))
   }

@@ -7,16 +7,13 @@ import { LARGE_BODY_LENGTH } from '../defaults.ts'
 import { parseStatements, textStatement } from '../statements.ts'
 import { parseLargeBody } from './large-body.ts'
 
-/**
- * Roughly the memory that the smallest statement takes, with its parameter lists, and that a parameter takes
- * besides its text.
- */
+/** Approximate memory overhead per statement, including its parameter lists, and per parameter. */
 const STATEMENT_BYTES = 256
 const PARAMETER_BYTES = 32
 
 /**
- * Decodes the body: as UTF-8, or as the Content-Type or a byte-order mark says. Throws a 400, or as reading
- * the body does.
+ * Decodes the body: as UTF-8, or as the Content-Type or a byte-order mark says. Throws a 400, or any error of
+ * `body.read`.
  */
 export async function readText(
   { body, contentType }: RequestContext<unknown>,
@@ -45,7 +42,7 @@ export async function parseBody(
     if (text === '') throw badRequest('no statements')
     return [textStatement(text)]
   }
-  // A large one is parsed in steps, so that it does not block the thread.
+  // A large body is parsed incrementally, so that it does not block the thread.
   const isLarge = text.length > LARGE_BODY_LENGTH
   const statements = isLarge ? await parseLargeBody(text) : parseStatements(text)
   let parameters = 0

@@ -25,7 +25,7 @@ import {
   trimmed,
 } from './cloning.ts'
 
-/** A server passes those that its threads use. */
+/** Each server passes only the services that its workers use. */
 export interface BridgedServices {
   readonly database: Partial<GuardedDatabase>
   readonly batches?: GuardedBatches
@@ -37,7 +37,7 @@ export interface BridgedServices {
   readonly lookups?: LookupService
 }
 
-/** A method of a service. The options are its last parameter. */
+/** A call to a service method. The options are the method's last parameter. */
 export interface ServiceCall {
   readonly service: 'database' | 'batches' | 'storage' | 'pubsub'
   readonly method: string
@@ -59,7 +59,7 @@ export function clientsCallable(server: () => ClientServer) {
   }
 }
 
-/** For one worker. */
+/** Creates the bridge for one worker. */
 export function bridgeTo(services: BridgedServices) {
   const invoke = ({ service, method, args, options }: ServiceCall, signal: AbortSignal | undefined) => {
     const methods = needed(services[service]) as Record<string, (...args: unknown[]) => Promise<unknown>>
@@ -71,7 +71,7 @@ export function bridgeTo(services: BridgedServices) {
       revision: services.identity?.revision,
       hasLookups: services.lookups !== undefined,
     }),
-    /** Results of SQL come from other threads, so their bytes have memory of their own. */
+    /** SQL results need no trimming: they come from other threads, so their byte arrays already own their buffers. */
     use: (call: ServiceCall, signal?: AbortSignal) =>
       call.service === 'storage' || call.service === 'pubsub'
         ? invoke(call, signal).then(trimmed)
@@ -104,7 +104,7 @@ export function bridgeTo(services: BridgedServices) {
       const { promise, resolve } = Promise.withResolvers<Error | undefined>()
       const stop = identity().watch(receivePrincipal(principal), resolve)
       return {
-        /** Rejects when the credential has ended. */
+        /** Rejects when the credential expires or is revoked. */
         untilClosed: async (): Promise<void> => {
           const reason = await promise
           if (reason !== undefined) throw reason

@@ -10,10 +10,10 @@ import type { SqlMode } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 import { receivePrincipal, sendPrincipal } from './cloning.ts'
 
-/** Login providers and a custom authorizer change their decisions without a revision. */
-const KEPT_MS = 1_000
-/** Only results of the last second are kept, so this limits nothing but a flood. */
-const KEPT_MAX = 10_000
+/** The cache's TTL, because login providers and a custom authorizer change decisions without bumping the revision. */
+const TTL_MS = 1_000
+/** Entries live for only a second, so only a flood reaches this limit. */
+const ENTRIES_MAX = 10_000
 
 export class CallerCache {
   readonly #bridge: Remote<Bridge>
@@ -21,10 +21,10 @@ export class CallerCache {
   readonly #principals = new Map<string, Promise<Principal>>()
   readonly #permissions = new Map<string, Promise<boolean>>()
   #deciders = new WeakMap<Principal, Map<string, Promise<Decider>>>()
-  readonly #arrived = new WeakMap<Promise<Decider>, Decider>()
-  #kept = { revision: 0, untilMs: 0, count: 0 }
+  readonly #resolved = new WeakMap<Promise<Decider>, Decider>()
+  #generation = { revision: 0, untilMs: 0, count: 0 }
 
-  /** Without a `revision`, nothing is kept. */
+  /** Without a `revision`, nothing is cached. */
   constructor(bridge: Remote<Bridge>, revision: Int32Array | undefined) {
     this.#bridge = bridge
     this.#revision = revision
@@ -34,27 +34,27 @@ export class CallerCache {
   async authenticate(credential: Credential, address: string): Promise<Principal> {
     const ask = (): Promise<Principal> =>
       this.#bridge.call('authenticate', { credential, address }).then(receivePrincipal)
-    this.#forgetIfOld()
+    this.#clearIfStale()
     const principal = await this.#once(this.#principals, JSON.stringify([address, credential]), ask)
     return hasExpired(principal) ? await ask() : principal
   }
 
-  /** Decides about this caller in this namespace as the main thread does now. Use it immediately. */
+  /** A snapshot of the main thread's authorization decisions for this caller and namespace. Use it immediately. */
   deciderFor(principal: Principal, namespace: string): Promise<Decider> {
     const ask = (): Promise<Decider> => {
-      const asked = this.#bridge
+      const request = this.#bridge
         .call('decide', { principal: sendPrincipal(principal), namespace })
         .then((whole) => {
           const decider: Decider = {
             decide: (_, right, resource) => decideWithin(whole[right], principal, resource),
           }
-          this.#arrived.set(asked, decider)
+          this.#resolved.set(request, decider)
           return decider
         })
-      return asked
+      return request
     }
     if (hasExpired(principal)) return ask()
-    this.#forgetIfOld()
+    this.#clearIfStale()
     const deciders = this.#deciders.get(principal) ?? new Map<string, Promise<Decider>>()
     this.#deciders.set(principal, deciders)
     return this.#once(deciders, namespace, ask)
@@ -63,16 +63,16 @@ export class CallerCache {
   /** The result of {@link deciderFor} if it is cached, which saves a promise for most requests. */
   cachedDecider(principal: Principal, namespace: string): Decider | undefined {
     if (hasExpired(principal)) return undefined
-    this.#forgetIfOld()
-    const asked = this.#deciders.get(principal)?.get(namespace)
-    return asked && this.#arrived.get(asked)
+    this.#clearIfStale()
+    const request = this.#deciders.get(principal)?.get(namespace)
+    return request && this.#resolved.get(request)
   }
 
   /** See `LookupService`. */
   permits(principal: Principal, mode: SqlMode): Promise<boolean> {
-    const asked = { principal: sendPrincipal(principal), mode }
-    this.#forgetIfOld()
-    return this.#once(this.#permissions, JSON.stringify(asked), () => this.#bridge.call('permits', asked))
+    const request = { principal: sendPrincipal(principal), mode }
+    this.#clearIfStale()
+    return this.#once(this.#permissions, JSON.stringify(request), () => this.#bridge.call('permits', request))
   }
 
   /** See `IdentityService`. */
@@ -90,26 +90,27 @@ export class CallerCache {
     }
   }
 
-  #forgetIfOld(): void {
+  #clearIfStale(): void {
     const revision = this.#revision === undefined ? Number.NaN : Atomics.load(this.#revision, 0)
     const nowMs = performance.now()
-    const kept = this.#kept
-    if (revision === kept.revision && nowMs < kept.untilMs && kept.count < KEPT_MAX) return
+    const generation = this.#generation
+    if (revision === generation.revision && nowMs < generation.untilMs && generation.count < ENTRIES_MAX)
+      return
     this.#principals.clear()
     this.#permissions.clear()
     this.#deciders = new WeakMap()
-    this.#kept = { revision, untilMs: nowMs + KEPT_MS, count: 0 }
+    this.#generation = { revision, untilMs: nowMs + TTL_MS, count: 0 }
   }
 
-  /** Rejections are not shared: each wrong password has to count, and a key may have been issued meanwhile. */
-  #once<Value>(answers: Map<string, Promise<Value>>, key: string, ask: () => Promise<Value>): Promise<Value> {
-    const known = answers.get(key)
+  /** Failures are neither cached nor shared: each wrong password has to count, and a key may have been issued meanwhile. */
+  #once<Value>(cache: Map<string, Promise<Value>>, key: string, ask: () => Promise<Value>): Promise<Value> {
+    const known = cache.get(key)
     if (known !== undefined) return known.catch(ask)
-    const asked = ask()
-    answers.set(key, asked)
-    this.#kept.count++
-    return asked.catch((error: unknown) => {
-      if (answers.get(key) === asked) answers.delete(key)
+    const request = ask()
+    cache.set(key, request)
+    this.#generation.count++
+    return request.catch((error: unknown) => {
+      if (cache.get(key) === request) cache.delete(key)
       throw error
     })
   }

@@ -26,7 +26,7 @@ export function receivePrincipal(sent: SentPrincipal): Principal {
     : sent
 }
 
-/** Further options of the method come with it, as they are. */
+/** The options that need conversion. The method's other options are sent unchanged. */
 export interface SentOptions {
   readonly principal?: SentPrincipal
   readonly member?: TopicMemberInit
@@ -65,7 +65,7 @@ export function receiveMember<Member extends TopicMemberInit>(member: Member): M
   return typeof meta === 'string' ? { ...member, meta: JSON.parse(meta) } : member
 }
 
-/** Applies one of the two above to an event of a topic or feed. */
+/** Applies `sendMember` or `receiveMember` to an event of a topic or feed. */
 export function withMember<Event extends object>(
   event: Event,
   convert: (member: TopicMemberInit) => TopicMemberInit,
@@ -78,7 +78,7 @@ const VALUE_BYTES = 8
 
 /** Copies plain data, giving each byte array a buffer of its own size. Cloning a view would clone its whole buffer. */
 class Trimmer {
-  /** About the size of all that was copied. */
+  /** The approximate total size copied. */
   bytes = 0
 
   trim<Value>(value: Value): Value {
@@ -104,7 +104,7 @@ export function trimmed<Value>(value: Value): Value {
   return new Trimmer().trim(value)
 }
 
-/** A thread gets about this much at a time. The rest waits here, where all slow readers share one copy of it. */
+/** The approximate batch size sent to a worker. The backlog stays on the main thread, where slow readers share it. */
 const READ_BYTES = 256 * 1024
 
 /** Subscribers of the same data share event objects, so each is cloned only once per batch of messages to a worker. */

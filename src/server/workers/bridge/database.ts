@@ -41,7 +41,7 @@ import type { ServiceCall } from './bridge.ts'
 import type { CallerCache } from './caller-cache.ts'
 import type { ReadAttempt, WorkerReads } from './reads.ts'
 
-/** The main thread has a limit for a caller's name and claims, which is higher. */
+/** Larger callers (name and claims) go to the main thread, which enforces its own, higher limit. */
 const CALLER_LENGTH_MAX = 4_000
 
 export type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
@@ -80,7 +80,7 @@ export class WorkerDatabase {
     const beganMs = performance.now()
     const { results, isCounted } = await this.#attempt(mode, { statements }, options)
     if (results !== undefined) return { results, raftIndex: undefined, servedBy: lookups?.servedBy ?? '' }
-    return await use('database', mode, [statements], again(options, beganMs, isCounted))
+    return await use('database', mode, [statements], fallbackOptions(options, beganMs, isCounted))
   }
 
   /** See `BatchService.run`. */
@@ -99,7 +99,7 @@ export class WorkerDatabase {
     const { results, isCounted } = await this.#attempt('request', request, linearizable)
     const outcome = results && batchOutcomeOf(results, batch)
     if (outcome !== undefined && outcome.openAt === undefined) return outcome
-    return await use('batches', 'run', [batch], again(options, beganMs, isCounted))
+    return await use('batches', 'run', [batch], fallbackOptions(options, beganMs, isCounted))
   }
 
   /** These reads may never reach the main thread, so they are authorized here. */
@@ -142,12 +142,12 @@ function endsTransaction(steps: readonly SqlStatement[]): boolean {
   return kind === 'commit' || kind === 'rollback'
 }
 
-/** Rare options, and time limits that an attempt here could exceed. */
+/** True for rare options, and for timeouts that an attempt in this worker could exceed. */
 function needsMainThread(options: SqlOptions): boolean {
   const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
   if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
   if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
-  // A read may wait for an earlier request for a version, and then for its own.
+  // A read may wait for two version requests: one already in flight, and then its own.
   return Math.min(timeoutMs, linearizableTimeoutMs) <= 2 * LOOKUP_WAIT_MS
 }
 
@@ -157,7 +157,7 @@ function countedAs({ principal }: SqlOptions, caller: BudgetedRead['caller']): L
 }
 
 /** The options for the main thread, after an attempt here. */
-function again(options: SqlOptions, beganMs: number, isCounted = false): SqlOptions {
+function fallbackOptions(options: SqlOptions, beganMs: number, isCounted = false): SqlOptions {
   const spentMs = Math.floor(performance.now() - beganMs)
   const left = (ms: number | undefined) => ms && Math.max(1, ms - spentMs)
   const linearizableTimeoutMs = left(options.linearizableTimeoutMs)

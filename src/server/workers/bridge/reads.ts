@@ -1,12 +1,13 @@
 /**
- * In an I/O worker: runs reads on a version of the databases that is fresh enough for their level and namespace. The main
- * thread names that version, and counts the reads against request rates. Reads that arrive meanwhile share the next request.
+ * In an I/O worker: runs reads on a database version that is fresh enough for their level and namespace. The worker
+ * requests that version from the main thread, which also counts the reads against rate limits. Reads that arrive
+ * meanwhile are batched into the next request.
  *
- * Its response may include a permit: until a word in shared memory changes, trusted callers need no request at all. The main
- * thread changes that word before it acknowledges a write, so every caller reads its own writes.
+ * The response may include a permit, which lets trusted callers skip the request until a revision counter in shared
+ * memory changes. The main thread bumps the counter before it acknowledges a write, so callers read their own writes.
  *
- * Without a permit, a single trusted read runs speculatively during that round trip. Its result only counts if the main thread
- * then admits it, and names the version that it has read.
+ * Without a permit, a single trusted read runs speculatively during the round trip. Its result is used only if the main
+ * thread admits the read, and grants the version that it ran on.
  */
 
 import { LOOKUP_PERMIT_MS, type LookupCaller, type LookupLevel } from '../../../api/index.ts'
@@ -22,10 +23,10 @@ import type { Bridge } from './bridge.ts'
 
 /** Pending requests per read level and namespace. */
 const REQUESTS_MAX = 2
-/** The time for the reads of untrusted callers that share a request. The others take turns in the reader pool. */
+/** The time budget for untrusted reads per batch. The remaining reads are queued fairly in the reader pool. */
 const UNTRUSTED_MS = 10
 /** How often to drop idle groups, and to update an idle reader, which would otherwise keep unused memory. */
-const TEND_MS = 5_000
+const CLEANUP_MS = 5_000
 
 interface Opened {
   readonly share: Remote<ReturnType<Bridge['lookups']>>
@@ -33,7 +34,7 @@ interface Opened {
   readonly revision: Int32Array
 }
 
-/** Without results, the main thread has to serve the read. `isCounted`: against the request rates. */
+/** Without results, the main thread has to serve the read. `isCounted`: already charged to the rate limits. */
 export interface ReadAttempt {
   readonly results?: readonly SqlResult[] | undefined
   readonly isCounted?: boolean
@@ -68,11 +69,11 @@ export class WorkerReads {
   readonly #bridge: Remote<Bridge>
   readonly #counters: Counters
   readonly #groups = new Map<string, Group>()
-  /** What the main thread has not counted yet, by namespace. */
+  /** Usage not yet reported to the main thread, by namespace. */
   readonly #usage = new Map<string, { requests: number; readTimeMs: number }>()
   #opened: Opened | undefined
   #opening: Promise<void> | undefined
-  #tending: NodeJS.Timeout | undefined
+  #cleanupTimer: NodeJS.Timeout | undefined
   /** The node's name in responses. */
   servedBy = ''
 
@@ -81,7 +82,7 @@ export class WorkerReads {
     this.#counters = counters
   }
 
-  /** The read must be authorized. */
+  /** The caller must have authorized the read. */
   attempt(level: LookupLevel, read: BudgetedRead, caller: LookupCaller): ReadAttempt | Promise<ReadAttempt> {
     const opened = this.#opened
     if (opened === undefined) {
@@ -108,7 +109,7 @@ export class WorkerReads {
 
   /** Call this when the thread no longer serves the port. */
   close(): void {
-    clearInterval(this.#tending)
+    clearInterval(this.#cleanupTimer)
   }
 
   async #open(): Promise<void> {
@@ -116,10 +117,10 @@ export class WorkerReads {
     const { init, revision } = await share.call('describe', undefined)
     const opened = { share, revision, reader: new BudgetedReader(init as BudgetedReaderInit) }
     this.#opened = opened
-    this.#tending = setInterval(() => this.#tend(opened).catch(() => {}), TEND_MS).unref() // the node is stopping
+    this.#cleanupTimer = setInterval(() => this.#cleanUp(opened).catch(() => {}), CLEANUP_MS).unref() // the node is stopping
   }
 
-  async #tend({ share, reader }: Opened): Promise<void> {
+  async #cleanUp({ share, reader }: Opened): Promise<void> {
     for (const [key, group] of this.#groups) {
       if (group.isIdle) this.#groups.delete(key)
       group.isIdle = true
@@ -177,7 +178,7 @@ export class WorkerReads {
         else waiting[0]?.resolve(early)
       })
     } catch {
-      // The main thread reports why it cannot serve them.
+      // The reads fall back to the main thread, which reports the error.
     } finally {
       clearImmediate(speculation?.scheduled)
       for (const { resolve } of waiting) resolve({})
@@ -186,7 +187,7 @@ export class WorkerReads {
     }
   }
 
-  /** Call this after the request for a version, so that the outbox sends that first. */
+  /** Call this after requesting a version, so that the request is sent before the speculative read runs. */
   #speculate(opened: Opened, group: Group, [only, other]: readonly Waiting[]): Speculation | undefined {
     if (!group.isPredictable || group.permit === undefined) return undefined
     if (only === undefined || only.caller !== undefined || other !== undefined) return undefined

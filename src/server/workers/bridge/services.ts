@@ -96,7 +96,7 @@ class RemoteEvents<Event> extends EventStream<Event> {
   async read(): Promise<readonly Event[]> {
     if (this.#isClosed) return []
     const events = await this.#remote.call('read', undefined)
-    return this.#isClosed ? [] : events.map((event) => withMember(event, receiveMember) as Event) // of the method that was called
+    return this.#isClosed ? [] : events.map((event) => withMember(event, receiveMember) as Event) // the called method's event type
   }
 
   async close(): Promise<void> {

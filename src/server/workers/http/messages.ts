@@ -14,7 +14,7 @@ import {
 
 /** Sent to a worker when it starts. */
 export interface HttpWorkerData extends PartData, Pick<SharedServer, 'init' | 'counts'> {
-  /** Those of the main thread's application. */
+  /** The common response headers of the main thread's application. */
   readonly headers: Readonly<Record<string, string>>
   readonly settings: unknown
   readonly logsDebug: boolean
@@ -22,7 +22,7 @@ export interface HttpWorkerData extends PartData, Pick<SharedServer, 'init' | 'c
 
 export type Post<Message> = (message: Message, ...transfer: ArrayBuffer[]) => void
 
-/** An `HttpError`. */
+/** A serialized `HttpError`. */
 interface PassedError {
   readonly status: number
   readonly message: string
@@ -44,7 +44,7 @@ export function errorOf({ status, message, headers, refusesBody }: PassedError):
 
 export interface PassedRequest {
   readonly id: number
-  /** The same for all requests of a connection. */
+  /** Identifies the request's connection. */
   readonly caller: number
   readonly method: string
   readonly url: string
@@ -52,31 +52,31 @@ export interface PassedRequest {
   readonly remoteAddress: string
   /** On the clock that all threads share. */
   readonly receivedMs: number
-  /** The whole body. Undefined: the main thread asks for it if it wants it. */
+  /** The whole body. Undefined: the main thread requests it on demand. */
   readonly body: Uint8Array | undefined
 }
 
 export interface PassedReply extends Omit<HttpReply, 'body'> {
   readonly body?: string | Uint8Array
-  /** The body follows in pieces, when they are asked for. */
+  /** The body follows in chunks, on demand. */
   readonly inPieces?: boolean
 }
 
 /** A worker's counts since its last report. */
 export interface ThreadReport extends Totals {
-  /** Increases, by group and name. */
+  /** Counter deltas, by group and name. */
   readonly counters: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
 
-/** The same, with the parts that are only collected on demand. */
+/** A report that includes the parts that are only collected on demand. */
 export interface FullReport extends ThreadReport {
   readonly connections: readonly OpenConnection[]
-  /** All since the start, in the JSON form of prom-client. */
+  /** Cumulative metrics, in the JSON form of prom-client. */
   readonly metrics: readonly object[]
 }
 
 export type HttpWorkerMessage =
-  /** The thread accepts connections, or cannot. */
+  /** The worker is listening or, with `error`, has failed to. */
   | { readonly kind: 'listening'; readonly error?: string }
   | { readonly kind: 'request'; readonly request: PassedRequest }
   /** The next part of a body. Undefined after the last. */
@@ -88,7 +88,7 @@ export type HttpWorkerMessage =
     }
   /** Asks for the next piece of a response. */
   | { readonly kind: 'more'; readonly id: number }
-  /** The rest of a response is not wanted. */
+  /** Cancels the rest of a response. */
   | { readonly kind: 'enough'; readonly id: number }
   | { readonly kind: 'left'; readonly caller: number; readonly reason: string }
   | { readonly kind: 'report'; readonly report: ThreadReport }
@@ -125,7 +125,7 @@ export type MainMessage =
   | { readonly kind: 'stop' }
   | { readonly kind: 'answer'; readonly answer: CallAnswer }
 
-/** Added to `performance.now()`, which begins when a thread does, this gives a clock that all threads share. */
+/** The offset that converts this thread's `performance.now()` to a monotonic clock shared by all threads. */
 export function sharedClockMs(): number {
   return Number(process.hrtime.bigint()) / 1e6 - performance.now()
 }

@@ -39,7 +39,7 @@ export class PassedRequests {
   readonly #clockMs = sharedClockMs()
   readonly #callers = new Map<number, Caller>()
   readonly #bodies = new TransitMap<number, PassedBody>()
-  readonly #answers = new Map<number, Pieces>()
+  readonly #answers = new Map<number, ResponseStream>()
 
   constructor(server: SharedServer, post: Post<MainMessage>) {
     this.#server = server
@@ -109,7 +109,10 @@ export class PassedRequests {
       this.#reply(id, request.route, reply, finish)
     } catch (error) {
       if (!(error instanceof HttpError))
-        logger.error({ error, path: url.split('?', 1)[0] }, 'a request failed')
+        logger.error(
+          { error, path: url.split('?', 1)[0] },
+          'an HTTP request failed unexpectedly; responding with 500',
+        )
       this.#post({ kind: 'error', id, route: request.route, error: passedError(error) })
       finish()
     }
@@ -129,7 +132,7 @@ export class PassedRequests {
       finish()
       return
     }
-    // A single piece has a known length.
+    // A body with a single chunk is sent whole, so that it gets a Content-Length.
     const begun: string[] = []
     if (!(Symbol.asyncIterator in body)) {
       const pieces = body[Symbol.iterator]()
@@ -142,10 +145,10 @@ export class PassedRequests {
         begun.push(next.value)
         if (begun.length > 1) break
       }
-      this.#answers.set(id, new Pieces(id, begun, pieces, post, finish))
+      this.#answers.set(id, new ResponseStream(id, begun, pieces, post, finish))
     } else {
       const chunks = body[Symbol.asyncIterator]()
-      this.#answers.set(id, new Pieces(id, begun, chunks, post, finish))
+      this.#answers.set(id, new ResponseStream(id, begun, chunks, post, finish))
     }
     post({ kind: 'reply', id, route, reply: { ...head, inPieces: true } })
   }
@@ -168,8 +171,8 @@ export class PassedRequests {
   }
 }
 
-/** A response that is sent in pieces, one for each time that the worker asks. */
-class Pieces {
+/** A streamed response. It sends one chunk each time that the worker requests one. */
+class ResponseStream {
   readonly #id: number
   readonly #begun: string[]
   readonly #rest: Iterator<string> | AsyncIterator<Uint8Array>
@@ -220,7 +223,7 @@ class Pieces {
     return next.done === true ? undefined : next.value
   }
 
-  /** The rest is not wanted. */
+  /** Cancels the rest of the response. */
   async end(): Promise<void> {
     if (this.#isEnded) return
     this.#close()
@@ -238,9 +241,9 @@ class PassedBody implements RequestBody {
   readonly #server: SharedServer
   readonly #post: Post<MainMessage>
   readonly #id: number
-  /** All of it, if it came with the request. */
+  /** The whole body, if it came with the request. */
   readonly #whole: Uint8Array | undefined
-  /** Bytes taken from this thread's budget. The other one counts what it has read. */
+  /** Bytes reserved by the main thread. The worker accounts for the bytes that it has read. */
   #takenBytes = 0
   #isReleased = false
   #waiting: ((part: Part) => void) | undefined
@@ -259,7 +262,7 @@ class PassedBody implements RequestBody {
   }
 
   async read(bytesMax = this.#server.init.limits.bodyBytesMax): Promise<Buffer> {
-    const bytes = this.#whole ?? (await this.#ask('whole', bytesMax)) ?? new Uint8Array(0)
+    const bytes = this.#whole ?? (await this.#requestBody('whole', bytesMax)) ?? new Uint8Array(0)
     this.isOver = true
     checkBodySize(bytes.byteLength, bytesMax)
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -272,7 +275,7 @@ class PassedBody implements RequestBody {
       return
     }
     for (;;) {
-      const part = await this.#ask('part', bytesMax)
+      const part = await this.#requestBody('part', bytesMax)
       if (part === undefined) break
       yield part
     }
@@ -300,7 +303,7 @@ class PassedBody implements RequestBody {
     this.#waiting = undefined
   }
 
-  async #ask(how: 'whole' | 'part', bytesMax: number): Promise<Uint8Array | undefined> {
+  async #requestBody(how: 'whole' | 'part', bytesMax: number): Promise<Uint8Array | undefined> {
     const arrived = new Promise<Part>((resolve) => (this.#waiting = resolve))
     this.#post({ kind: 'read', id: this.#id, how, bytesMax })
     const { chunk, error } = await arrived

@@ -1,13 +1,13 @@
 /**
- * On the main thread: the I/O workers of one HTTP server. Each has its own connections, on which it does all the work of
- * HTTP and TLS. It forwards the requests that it cannot serve itself.
+ * On the main thread: the I/O workers of one HTTP server. Each has its own connections, on which it does all the work
+ * of HTTP and TLS. It forwards the requests that it cannot serve itself.
  *
  * They share the port with the main thread, and the kernel spreads new connections over all listeners. The main thread
  * closes a connection of its own after a request that a worker serves better, so that the client reconnects. It keeps
- * listening, because the kernel would reset the connections that wait to be accepted.
+ * listening, because the kernel would reset the connections in its accept queue.
  *
- * By default, workers start under load, and then stay. Two idle ones would add half to a node's memory and to the CPU time
- * of its start.
+ * By default, workers start under load, and then keep running. Two idle ones would add 50% to a node's memory and
+ * startup CPU time.
  */
 
 import { performance } from 'node:perf_hooks'
@@ -34,15 +34,18 @@ import { type BridgedServices, bridgeTo, type HasServices } from '../bridge/inde
 import type { FullReport, HttpWorkerData, HttpWorkerMessage, MainMessage, ThreadReport } from './messages.ts'
 import { PassedRequests } from './passed-requests.ts'
 
-/** Workers start at this rate of requests that they would serve better. */
+/** Workers start when this many requests per second would benefit from them. */
 export const START_PER_SECOND = 500
-/** With fewer requests in progress, a worker only adds two wake-ups to each one that is not a read. */
-const CROWD = 8
-/** Without cores to spare, a connection that only writes is a quarter faster on the main thread, and is sent back. */
+/** Below this many requests in flight, a worker only helps reads, and adds two wake-ups to other requests. */
+const CONCURRENCY_MIN = 8
+/**
+ * Without spare cores, writes are 25% faster on the main thread, so a worker closes a connection after this many in a
+ * row.
+ */
 export const WRITES_MAX = 64
-/** How long to wait for the threads' reports. A thread without a report is missing in the response. */
+/** How long to wait for the workers' reports. A late report is left out of the response. */
 const COLLECT_MS = 1_000
-/** How much longer than their grace time threads may take to stop. */
+/** How long workers may take to stop after their grace period. */
 const STOP_MS = 1_000
 
 type HttpWorkersInit = IoWorkerPlan &
@@ -75,10 +78,10 @@ interface Worker {
 export class HttpWorkerPool implements HttpWorkers {
   readonly #server: SharedServer
   readonly #init: HttpWorkersInit
-  /** By the thread's row in the shared counts, from 1 on. */
+  /** Keyed by the worker's row in the shared counts, starting at 1. */
   readonly #workers = new Map<number, Worker>()
   /** The sum of the metrics of threads that have ended. */
-  #past: Promise<readonly object[]> = Promise.resolve([])
+  #exitedMetrics: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
   /** Requests that workers would have served better, in the current second. */
   #demand = { sinceMs: 0, requests: 0 }
@@ -91,10 +94,11 @@ export class HttpWorkerPool implements HttpWorkers {
     this.#init = init
   }
 
-  /** Call this for each response of the main thread. Returns whether a worker should have its connection. */
+  /** Call this for each response of the main thread. Returns whether the connection should move to a worker. */
   takeOver(isRead: boolean, inFlight: { readonly total: number }): boolean {
     const { when, count } = this.#init
-    const helps = isRead || when === 'always' || (when === 'for any load' && inFlight.total >= CROWD)
+    const helps =
+      isRead || when === 'always' || (when === 'for any load' && inFlight.total >= CONCURRENCY_MIN)
     if (!helps || this.#isStopping) return false
     if (this.#started < count) {
       const nowMs = performance.now()
@@ -122,11 +126,11 @@ export class HttpWorkerPool implements HttpWorkers {
 
   /** As of the last {@link collect}, in the JSON form of prom-client. */
   async metrics(): Promise<readonly (readonly object[])[]> {
-    const past = await this.#past
+    const past = await this.#exitedMetrics
     return [past, ...[...this.#workers.values()].map(({ report }) => report?.metrics ?? [])]
   }
 
-  /** `id`: see {@link idOf}. `closeOwn` closes one of the main thread. */
+  /** `id`: see {@link idOf}. `closeOwn` closes a connection of the main thread. */
   closeConnection(id: number, closeOwn: (id: number) => boolean): boolean {
     const threads = this.#init.count + 1
     const connection = Math.floor(id / threads)
@@ -137,7 +141,7 @@ export class HttpWorkerPool implements HttpWorkers {
     return true
   }
 
-  /** Starts as many threads as this many WebSockets need. They take their share of the next ones. */
+  /** Starts enough workers for this many WebSockets. Only new connections reach them. */
   provideFor(webSockets: number): void {
     this.#grow(threadsForConnections(this.#init, webSockets))
   }
@@ -148,7 +152,7 @@ export class HttpWorkerPool implements HttpWorkers {
     while (this.#started < count) this.#add(++this.#started)
   }
 
-  /** Threads let running requests finish. Resolves when all have ended. */
+  /** Stops the workers after their running requests finish. Resolves when all have exited. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
     this.#replacements.cancel()
@@ -246,7 +250,10 @@ export class HttpWorkerPool implements HttpWorkers {
   /** The worker cannot share the port, so the main thread keeps serving all connections. */
   #giveUp(worker: Worker, error: string): void {
     if (!this.#isStopping) {
-      this.#server.logger.warn({ error }, 'the HTTP API stays on the main thread: others cannot listen')
+      this.#server.logger.warn(
+        { error },
+        'an I/O worker cannot listen on the HTTP port; the main thread keeps serving it',
+      )
     }
     this.#isStopping = true
     worker.link.close()
@@ -259,11 +266,15 @@ export class HttpWorkerPool implements HttpWorkers {
     worker.calls.close()
     for (const done of worker.collecting) done()
     const { report } = worker
-    if (report !== undefined) this.#past = this.#past.then((past) => sumOfMetrics([past, report.metrics]))
+    if (report !== undefined)
+      this.#exitedMetrics = this.#exitedMetrics.then((past) => sumOfMetrics([past, report.metrics]))
     worker.ended.resolve()
     if (this.#isStopping) return
     const replacedInMs = this.#replacements.schedule(worker.sinceMs, () => this.#add(row))
-    const fields = { error: failure?.message ?? 'it was ended', replacedInMs }
-    this.#server.logger.error(fields, 'a thread of the HTTP API ended, with its connections')
+    const fields = { error: failure?.message ?? 'terminated', replacedInMs }
+    this.#server.logger.error(
+      fields,
+      'an HTTP I/O worker exited and its connections were lost; restarting it',
+    )
   }
 }

@@ -26,9 +26,9 @@ import {
 const REPORT_MS = 250
 
 export interface HttpWorkerContext {
-  /** Answers whatever the thread cannot answer itself. */
-  readonly main: PassingApplication
-  /** Its root is the `callable` of the server's threads. */
+  /** Forwards the requests that the worker cannot serve to the main thread. */
+  readonly main: ForwardingApplication
+  /** Calls the methods of the server's `callable` on the main thread. */
   readonly calls: CallClient
   readonly host: HttpHost
   readonly logger: Logger
@@ -46,7 +46,7 @@ export function serveHttp(
   const post = outbox.add
   const counters = new Counters()
   const logger = loggerOf(post, data.logsDebug)
-  const main = new PassingApplication(post, data.headers)
+  const main = new ForwardingApplication(post, data.headers)
   const calls = new CallClient(post)
   const create = (host: HttpHost) => createApplication({ main, calls, host, logger, counters }, data)
   const server = new ApplicationServer(
@@ -56,7 +56,7 @@ export function serveHttp(
   )
   const reports = new Reports(server, counters)
   const report = (): void => {
-    if (reports.hasNews) post({ kind: 'report', report: reports.next() })
+    if (reports.hasChanges) post({ kind: 'report', report: reports.next() })
   }
   const reporting = setInterval(() => {
     server.makeRoom()
@@ -98,7 +98,7 @@ class Reports {
     this.#counters = counters
   }
 
-  get hasNews(): boolean {
+  get hasChanges(): boolean {
     return this.#server.metrics.totals.requests !== this.#reported.requests
   }
 
@@ -139,7 +139,7 @@ function loggerOf(
       post({ kind: 'log', level, fields: plain({ ...added, ...fields }), message })
   return {
     debug: logsDebug ? at('debug') : () => {},
-    info: () => {}, // the main thread says the same for all
+    info: () => {}, // the main thread logs the same messages
     warn: at('warn'),
     error: at('error'),
     child: (fields) => loggerOf(post, logsDebug, { ...added, ...fields }),
@@ -158,12 +158,12 @@ function plain(fields: object): object {
 }
 
 /**
- * A body up to this size is sent with its request, if it is here. The main thread asks for others, if it wants them. It
- * also decides how long to wait for them.
+ * A body up to this size is forwarded with its request if it has already arrived. The main thread requests other bodies
+ * on demand, and decides how long to wait for them.
  */
 const SENT_BYTES_MAX = 64 * 1024
 const NOTHING = new Uint8Array(0)
-/** How many pieces of a response are requested ahead. */
+/** How many response chunks are prefetched. */
 const PIECES_MAX = 4
 
 interface Passed {
@@ -175,13 +175,13 @@ interface Passed {
 }
 
 /** Forwards requests to the main thread's application, and receives its responses. */
-class PassingApplication implements HttpApplication {
+class ForwardingApplication implements HttpApplication {
   readonly #post: Post<HttpWorkerMessage>
   readonly #clockMs = sharedClockMs()
   readonly headers: HttpApplication['headers']
   readonly #passed = new TransitMap<number, Passed>()
-  readonly #answers = new Map<number, PiecedAnswer>()
-  /** Connections have one signal each. */
+  readonly #answers = new Map<number, StreamedResponse>()
+  /** Connection ids, keyed by each connection's abort signal. */
   readonly #callers = new WeakMap<AbortSignal, number>()
   #lastId = 0
   #lastCaller = 0
@@ -246,7 +246,7 @@ class PassingApplication implements HttpApplication {
 
   #replyOf(id: number, { inPieces, ...reply }: PassedReply): HttpReply {
     if (inPieces !== true) return reply
-    const answer = new PiecedAnswer(
+    const answer = new StreamedResponse(
       () => this.#post({ kind: 'more', id }),
       (isOver) => {
         this.#answers.delete(id)
@@ -269,7 +269,7 @@ class PassingApplication implements HttpApplication {
 
   async #read({ id, how, bytesMax }: Extract<MainMessage, { kind: 'read' }>): Promise<void> {
     const passed = this.#passed.get(id)
-    if (passed === undefined) return // it was answered
+    if (passed === undefined) return // the response has already arrived
     const { body } = passed.request
     try {
       let chunk: Uint8Array | undefined
@@ -294,17 +294,17 @@ function lengthOf({ headers }: HttpRequest): number {
   return Number(headers['content-length'] ?? 0)
 }
 
-/** A response that comes in pieces, as fast as it is read. */
-class PiecedAnswer implements AsyncIterableIterator<Uint8Array> {
-  readonly #ask: () => void
+/** A response streamed from the main thread, with backpressure. */
+class StreamedResponse implements AsyncIterableIterator<Uint8Array> {
+  readonly #requestChunk: () => void
   readonly #onEnd: (isOver: boolean) => void
   readonly #pieces: Extract<MainMessage, { kind: 'piece' }>[] = []
   #waiting: (() => void) | undefined
-  #asked = 0
+  #requested = 0
   #isEnded = false
 
   constructor(ask: () => void, onEnd: (isOver: boolean) => void) {
-    this.#ask = ask
+    this.#requestChunk = ask
     this.#onEnd = onEnd
   }
 
@@ -319,10 +319,10 @@ class PiecedAnswer implements AsyncIterableIterator<Uint8Array> {
 
   async next(): Promise<IteratorResult<Uint8Array>> {
     if (this.#isEnded) return { done: true, value: undefined }
-    for (; this.#asked < PIECES_MAX; this.#asked++) this.#ask()
+    for (; this.#requested < PIECES_MAX; this.#requested++) this.#requestChunk()
     if (this.#pieces.length === 0) await new Promise<void>((resolve) => (this.#waiting = resolve))
     const next = this.#pieces.shift()
-    this.#asked--
+    this.#requested--
     if (next?.piece === undefined) {
       this.#end(true)
       if (next?.failed !== undefined) throw new Error(next.failed)

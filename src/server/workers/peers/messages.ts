@@ -1,6 +1,6 @@
 /**
- * Between the main thread and the I/O workers that accept connections of clients. Each connection and each of its streams
- * has an id in their relay. Only streams carry bytes.
+ * Messages between the main thread and the I/O workers that accept connections of clients. Each connection and each of
+ * its streams has an id in their relay. Only streams carry bytes.
  */
 import type { CallAnswer, CallMessage } from '../../../base/index.ts'
 import type { PartData } from '../../../base/system/index.ts'
@@ -26,7 +26,7 @@ export interface SecuredPeer {
   readonly isStrangePage: boolean
 }
 
-/** From the I/O worker: the peer has opened it. From the main thread: it is to be opened. */
+/** From the I/O worker: the peer has opened a stream. From the main thread: a request to open one. */
 export interface NewStream {
   readonly kind: 'stream'
   readonly id: number
@@ -44,7 +44,7 @@ export type PeerWorkerMessage =
   | NewStream
   | CallMessage
   | { readonly kind: 'cannot-listen'; readonly error: string }
-  /** A call that the thread has answered itself has failed unexpectedly. */
+  /** A call that the worker served itself has failed unexpectedly. */
   | { readonly kind: 'failed'; readonly fields: object; readonly message: string }
   | { readonly kind: 'stopped' }
 
@@ -54,7 +54,7 @@ export type PeerMainMessage =
   | { readonly kind: 'answer'; readonly answer: CallAnswer }
   | { readonly kind: 'stop' }
 
-/** Returns ids of 32 bits for one side, which the other never uses. */
+/** Generates 32-bit ids: even for the main thread and odd for the worker, so that they never collide. */
 export function relayIds(side: 'main' | 'front'): () => number {
   let last = side === 'main' ? 0 : 1
   return () => {

@@ -1,7 +1,7 @@
 /**
- * I/O workers that share the ports for clients with the main thread. The system spreads new connections over all that
- * listen. A thread has the sockets, handshakes, encryption and multiplexers of its connections, and libp2p treats their
- * streams like any other. The port for members stays with the main thread.
+ * I/O workers that share the client ports with the main thread. The kernel spreads new connections over all listeners.
+ * A worker handles the sockets, handshakes, encryption and multiplexing of its connections, and libp2p treats their
+ * streams like any other. The port for members stays on the main thread.
  */
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import {
@@ -37,14 +37,14 @@ import {
 import { RelayedConnection } from './relayed-connection.ts'
 
 interface SharedListenerInit {
-  /** Creates libp2p's listener. That for TCP passes unknown options on to `net.Server.listen`. */
+  /** Creates libp2p's listener. The TCP listener passes unknown options on to `net.Server.listen`. */
   readonly create: (options: Partial<CreateListenerOptions> & { readonly reusePort: boolean }) => Listener
   readonly mayShare: (address: Multiaddr) => boolean
-  /** Other threads can listen on this address, too. It has the bound port. */
+  /** Called with an address that workers can listen on too, including the bound port. */
   readonly onShared: (address: string) => void
 }
 
-/** Lets other threads share its port. libp2p creates listeners before it tells them their address. */
+/** A listener whose port workers can share. It creates the real one in `listen`, when libp2p supplies the address. */
 class SharedListener extends TypedEventEmitter<ListenerEvents> implements Listener {
   readonly #init: SharedListenerInit
   #listener: Listener | undefined
@@ -112,7 +112,7 @@ interface Worker {
   readonly ended: PromiseWithResolvers<void>
 }
 
-/** For one start of a host. */
+/** Each start of a host needs a new instance. */
 export class PeerThreads {
   readonly #components: PeerThreadsComponents
   readonly #init: PeerThreadsInit & Pick<PeerWorkerData, 'trustedOrigins'>
@@ -132,7 +132,7 @@ export class PeerThreads {
     this.#init = init
   }
 
-  /** Makes a transport of libp2p listen so that threads can share its ports, except the one at `own`. */
+  /** Patches a libp2p transport so that workers can share its ports, except the one at `own`. */
   share(transport: Transport, own: Multiaddr): Transport {
     const create = transport.createListener.bind(transport)
     transport.createListener = (options) => {
@@ -146,16 +146,16 @@ export class PeerThreads {
     return transport
   }
 
-  /** Starts as many threads as this many connections of clients need. Call it once the host listens, and for each new one. */
+  /** Starts enough workers for this many client connections. Call it once the host listens, and for each new connection. */
   provideFor(connections: number): void {
     if (this.#addresses.length === 0 || this.#accepting.signal.aborted) return
     const count = threadsForConnections(this.#init, connections)
     if (count <= this.#count) return
-    this.#components.logger.info({ threads: count }, 'further threads accept connections of clients')
+    this.#components.logger.info({ threads: count }, 'starting I/O workers for client connections')
     while (this.#count < count) this.#add(++this.#count)
   }
 
-  /** Resets new connections from now on. Open ones go on. */
+  /** Resets new connections from now on. Existing ones stay open. */
   refuse(): void {
     this.#accepting.abort()
     this.#replacements.cancel()
@@ -187,7 +187,7 @@ export class PeerThreads {
     }
     const link = this.#init.open(data, {
       onMessage: (messages) => {
-        for (const message of messages as readonly PeerWorkerMessage[]) this.#receive(worker, message) // of serve-peers.ts
+        for (const message of messages as readonly PeerWorkerMessage[]) this.#receive(worker, message) // sent by serve-peers.ts
       },
       onEnded: (failure) => this.#ended(thread, worker, failure),
     })
@@ -213,7 +213,10 @@ export class PeerThreads {
     else if (message.kind === 'stopped') worker.link.close()
     else if (message.kind === 'failed') logger.error(message.fields, message.message)
     else if (message.kind === 'cannot-listen')
-      logger.warn({ error: message.error }, 'a thread cannot listen for clients')
+      logger.warn(
+        { error: message.error },
+        'an I/O worker cannot listen on a client port; the main thread keeps serving it',
+      )
     else worker.calls.receive(message)
   }
 
@@ -245,12 +248,15 @@ export class PeerThreads {
     ended.resolve()
     if (this.#accepting.signal.aborted) return
     const replacedInMs = this.#replacements.schedule(sinceMs, () => this.#add(thread))
-    const fields = { error: failure?.message ?? 'it was ended', replacedInMs }
-    this.#components.logger.error(fields, 'a thread for clients ended, with its connections')
+    const fields = { error: failure?.message ?? 'terminated', replacedInMs }
+    this.#components.logger.error(
+      fields,
+      'an I/O worker exited and its client connections were lost; restarting it',
+    )
   }
 }
 
-/** If the connection was closed here meanwhile, the thread ends the stream with it. */
+/** If the main thread has already closed the connection, the worker closes the stream along with it. */
 function acceptStream({ connections }: Worker, { id, connection }: NewStream): void {
   connections.get(connection)?.acceptStream(id)
 }

@@ -47,7 +47,7 @@ export class RelayedConnection extends AbstractMultiaddrConnection {
     keepingRequests(this.#muxer)
   }
 
-  /** The peer has opened it. */
+  /** Accepts a stream that the peer has opened. */
   acceptStream(id: number): void {
     this.#muxer.accept(id)
   }
@@ -118,7 +118,7 @@ class RelayedStream extends AbstractStream {
     this.#end.end()
   }
 
-  /** Yamux cannot tell the peer. */
+  /** A no-op, because Yamux cannot signal a closed read side. */
   async sendCloseRead(): Promise<void> {}
 
   sendReset(error: Error): void {

@@ -1,6 +1,6 @@
 /**
- * In an I/O worker: accepts connections of clients, makes their Noise handshakes, and encrypts and decrypts. The main
- * thread gets their streams, with the peer that the handshake has proven.
+ * In an I/O worker: accepts client connections, and handles their Noise handshakes and encryption. The main thread gets
+ * their streams, with the authenticated peer id.
  */
 import type { MessagePort } from 'node:worker_threads'
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
@@ -25,13 +25,13 @@ import type { PeerMainMessage, PeerWorkerData, PeerWorkerMessage } from './messa
 import { type WorkerProtocol, WorkerStreams } from './worker-streams.ts'
 
 /**
- * For each TCP address. The system spreads connections evenly over all listeners, so the main thread gets few with its only one.
- * It cannot stop listening, because that would reset connections that wait to be accepted.
+ * Listeners per TCP address. The kernel spreads connections evenly over all listeners, so the main thread's single
+ * listener gets few. That one cannot be closed, because the connections in its accept queue would be reset.
  */
 const LISTENERS = 16
 
 export interface PeerWorkerContext {
-  /** Its root is the `callable` of the host's threads. */
+  /** Calls the methods of the host's `callable` on the main thread. */
   readonly calls: CallClient
   /** Only errors reach the log. */
   readonly logger: Logger
@@ -77,14 +77,14 @@ async function listen(
   onFailed: (error: unknown) => void,
 ): Promise<Listener[]> {
   const listeners: Listener[] = []
-  const components = { logger: NO_LOGS, events: new EventTarget() } as WebSocketsComponents // it only listens to these
+  const components = { logger: NO_LOGS, events: new EventTarget() } as WebSocketsComponents // the transport only subscribes to these events
   try {
     for (const address of addresses.map((text) => multiaddr(text))) {
       const isWeb = isWebAddress(address)
       const transport = isWeb
         ? (await pageTransport(trustedOrigins))(components)
         : tcp(TCP_OPTIONS)(components)
-      // Each listener for web pages has a limit of its own.
+      // Only one WebSocket listener, because each has its own limit.
       for (let i = 0; i < (isWeb ? 1 : LISTENERS); i++) {
         const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
         await listener.listen(address)
@@ -99,7 +99,7 @@ async function listen(
 
 class Handshakes {
   readonly #yamux = muxer()
-  /** All that libp2p's listener and Noise use of one. */
+  /** The subset of `Upgrader` that libp2p's listener and Noise use. */
   readonly upgrader = {
     getStreamMuxers: () => new Map([[this.#yamux.protocol, this.#yamux]]),
     upgradeInbound: (socket: MultiaddrConnection) => this.#queue.run(socket, () => this.#accept(socket)),
@@ -121,7 +121,7 @@ class Handshakes {
     const signal = AbortSignal.timeout(HOST_DEFAULTS.handshakeTimeoutMs)
     await handle(socket, this.#encrypter.protocol, { signal })
     const { connection, remotePeer, streamMuxer } = await this.#encrypter.secureInbound(socket, { signal })
-    // Not every library can agree on the multiplexer within the handshake.
+    // Not every library can negotiate the multiplexer within the handshake.
     if (streamMuxer === undefined) await handle(connection, this.#yamux.protocol, { signal })
     if (socket.status !== 'open') throw new Error('the peer has left')
     const peer = { source: socket, peerId: remotePeer.toString() }

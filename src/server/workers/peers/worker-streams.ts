@@ -7,12 +7,12 @@ import { framePrefix } from '../../../wire/index.ts'
 import { pauseReading, resumeReading, takeShortcuts } from '../../../wire/rpc/index.ts'
 import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
 
-/** A protocol of which an I/O worker does a part. */
+/** A protocol that an I/O worker serves in part. */
 export interface WorkerProtocol {
   readonly name: string
   /**
-   * The main thread has been asked for this protocol, and serves the stream as it would any other. `main` carries what it
-   * reads, and the result gets what it writes, beginning with its two responses to the negotiation.
+   * Called after the protocol proposal was relayed to the main thread, which serves the stream as usual. `main` writes
+   * to the main thread. The returned listener gets its output, starting with two negotiation responses.
    */
   serve(stream: Stream, main: RelayEnd, source: Source): RelayListener
 }
@@ -25,15 +25,15 @@ interface WorkerStreamsComponents {
 
 export class WorkerStreams {
   readonly #components: WorkerStreamsComponents
-  /** How a peer asks for the protocol with multistream-select. Those that send it in parts are only relayed. */
-  readonly #asking: Buffer
+  /** The multistream-select proposal for the protocol. If a peer sends it in parts, its stream is only relayed. */
+  readonly #proposal: Buffer
   readonly #muxers = new Map<number, StreamMuxer>()
   readonly #nextId = relayIds('front')
 
   constructor(components: WorkerStreamsComponents) {
     this.#components = components
     const lines = ['/multistream/1.0.0', components.protocol.name].map((line) => Buffer.from(`${line}\n`))
-    this.#asking = Buffer.concat(lines.flatMap((line) => [framePrefix(line.length), line]))
+    this.#proposal = Buffer.concat(lines.flatMap((line) => [framePrefix(line.length), line]))
   }
 
   /** Tells the main thread about a connection whose handshake is complete. */
@@ -67,7 +67,7 @@ export class WorkerStreams {
     })
   }
 
-  /** Opens a stream for the main thread, whose first bytes follow at once. */
+  /** Opens a stream for the main thread, buffering the bytes that arrive before it is open. */
   open({ id, connection }: NewStream): void {
     const early: ((listener: RelayListener) => void)[] = []
     let listener: RelayListener | undefined
@@ -83,7 +83,7 @@ export class WorkerStreams {
     )
   }
 
-  /** Whoever opens a stream speaks first. */
+  /** Waits for the peer's first message, which names the protocol. */
   #accept(stream: Stream, connection: number, source: Source): void {
     const late = setTimeout(
       () => stream.abort(new Error('no protocol was named')),
@@ -97,15 +97,15 @@ export class WorkerStreams {
       this.#components.post({ kind: 'stream', id, connection })
       const end = this.#relay(id, (event) => event(listener))
       const first = data.subarray()
-      const isServed = this.#asking.equals(first.subarray(0, this.#asking.length))
-      end.write(isServed ? this.#asking : first)
+      const isServed = this.#proposal.equals(first.subarray(0, this.#proposal.length))
+      end.write(isServed ? this.#proposal : first)
       const listener = isServed ? this.#components.protocol.serve(stream, end, source) : carry(stream, end)
-      if (isServed) stream.unshift(first.subarray(this.#asking.length))
+      if (isServed) stream.unshift(first.subarray(this.#proposal.length))
     }
     stream.addEventListener('message', begin)
   }
 
-  /** For a listener that needs the end before it exists. */
+  /** Opens a relay end with a late-bound listener, because creating the listener needs that end. */
   #relay(id: number, deliver: (event: (listener: RelayListener) => void) => void): RelayEnd {
     return this.#components.relay.open(id, {
       onData: (bytes) => deliver((listener) => listener.onData(bytes)),
@@ -122,18 +122,18 @@ function carry(stream: Stream, end: RelayEnd): RelayListener {
   stream.addEventListener('message', ({ data }) => {
     if (!end.write(data.subarray())) pauseReading(stream)
   })
-  // Yamux drains with every bit of credit, even if more than that still waits.
+  // Yamux emits `drain` on every window update, even if data is still buffered.
   const takeMore = (): void => {
     if (stream.writeBufferLength === 0) end.resume()
   }
   stream.addEventListener('drain', takeMore)
   stream.addEventListener('idle', takeMore)
-  // Bytes that were buffered during a pause go first. They are no more than the stream's window.
+  // Flush the bytes buffered during a pause first. The stream's window bounds their size.
   stream.addEventListener('remoteCloseWrite', () => {
     resumeReading(stream)
     end.end()
   })
-  if (stream.remoteWriteStatus === 'closed') end.end() // by its first frame
+  if (stream.remoteWriteStatus === 'closed') end.end() // the first frame already closed it
   stream.addEventListener('close', ({ error }) => {
     resumeReading(stream)
     end.close(error)
