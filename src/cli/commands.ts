@@ -1,4 +1,4 @@
-/** All commands of `debros`. Each is imported when it is needed, so that none waits for the modules of others. */
+/** All `debros` commands. Each is imported lazily, to keep startup fast. */
 import { Command } from 'commander'
 import type { BuildInfo } from './build-info.ts'
 import { type Io, prettyJson } from './io.ts'
@@ -9,7 +9,7 @@ export interface CommandContext {
   readonly build: BuildInfo
   /** Call this with the exit code if it is not 0. */
   readonly finish: (code: number) => void
-  /** Adds the options of commands that connect as clients, unless the whole program has them. */
+  /** Adds the client connection options to a command, unless the program defines them globally. */
   readonly clientOptions: (command: Command) => Command
 }
 

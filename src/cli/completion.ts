@@ -77,7 +77,7 @@ const FORMATS: Readonly<Record<Shell, (candidate: Candidate) => string>> = {
   fish: ({ text, description }) => `${text}\t${description}`,
 }
 
-/** The words that can replace the last one. */
+/** Returns the completions for the last word. */
 export function nextWords(program: Command, words: readonly string[]): readonly Candidate[] {
   const before = words.slice(0, -1)
   const word = words.at(-1) ?? ''

@@ -1,6 +1,6 @@
 /**
- * Exit codes. Wrong use has its own, as in shells, whoever notices it: the parser of the command line, a command, or a
- * node. Nothing was done then.
+ * Exit codes. A usage error has its own code, whether the argument parser, a command or a node detects it, and means
+ * that nothing was changed.
  */
 import { DebrosError } from '../base/index.ts'
 
@@ -13,7 +13,7 @@ export const EXIT_NO = 3
 export const EXIT_UNKNOWN = 4
 
 /** An argument, an option, a variable or a settings file has a value that cannot be used. */
-const WRONG_USE = new Set([
+const USAGE_ERRORS = new Set([
   'CLIENT_CONFIG_INVALID',
   'CONFIG_INVALID',
   'CONFIG_UNREADABLE',
@@ -33,5 +33,5 @@ const WRONG_USE = new Set([
 ])
 
 export function exitCodeOf(error: unknown): number {
-  return error instanceof DebrosError && WRONG_USE.has(error.code) ? EXIT_USAGE : EXIT_FAILURE
+  return error instanceof DebrosError && USAGE_ERRORS.has(error.code) ? EXIT_USAGE : EXIT_FAILURE
 }

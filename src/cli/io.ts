@@ -17,7 +17,7 @@ export interface Io {
   readonly streams?: Streams
 }
 
-/** Each a terminal, a pipe or a file. */
+/** Standard streams. Each may be a terminal, a pipe or a file. */
 export interface Streams {
   readonly input: Readable & { readonly isTTY?: boolean }
   readonly output: Writable & { readonly isTTY?: boolean }

@@ -11,14 +11,14 @@ export interface Logging {
   readonly logger: Logger
   /** The signals that reopen the log file, for rotation. They must not stop the process. */
   readonly signals: readonly string[]
-  /** From now on, less important lines are left out. */
+  /** Changes the minimum log level. */
   setLevel(level: LoggingSettings['level']): void
-  /** Writes out all waiting lines. */
+  /** Flushes buffered lines, and closes the log. */
   close(): Promise<void>
 }
 
-/** If more text than this is waiting, lines are dropped, so that a stalled reader does not block the node. */
-const WAITING_BYTES_MAX = 16 * 2 ** 20
+/** Lines are dropped once this many bytes are buffered, so that a stalled reader does not block the node. */
+const BUFFER_BYTES_MAX = 16 * 2 ** 20
 
 const CLOSE_TIMEOUT_MS = 2_000
 
@@ -70,7 +70,7 @@ export function openLogging(
       retired = Promise.all([retired, closeDestination(destination)])
       destination = next
     } catch (error) {
-      logger.error({ error }, 'the log file could not be reopened, so the old one stays in use')
+      logger.error({ error }, 'failed to reopen the log file; still writing to the old one')
     }
   }
   // On a terminal, SIGHUP means that the terminal has been closed.
@@ -92,8 +92,8 @@ export function openLogging(
 type Destination = ReturnType<typeof pino.destination>
 
 function openDestination(descriptor: number): Destination {
-  const destination = pino.destination({ dest: descriptor, sync: false, maxLength: WAITING_BYTES_MAX })
-  // If the disk is full or the reader has left, lines are lost, but the node continues.
+  const destination = pino.destination({ dest: descriptor, sync: false, maxLength: BUFFER_BYTES_MAX })
+  // If the disk is full or the pipe is closed, lines are lost, but the node keeps running.
   return destination.on('error', () => {})
 }
 
@@ -102,11 +102,11 @@ async function closeDestination(destination: Destination): Promise<void> {
     for (const event of ['close', 'error']) destination.once(event, () => resolve())
   })
   destination.end()
-  // The reader may have left, so do not wait for it.
-  const patience = new AbortController()
-  const { signal } = patience
+  // The reader may be gone, so wait only for a limited time.
+  const timer = new AbortController()
+  const { signal } = timer
   await Promise.race([over, setTimeout(CLOSE_TIMEOUT_MS, undefined, { signal }).catch(() => {})])
-  patience.abort()
+  timer.abort()
 }
 
 function openFile(file: string): number {
@@ -130,7 +130,7 @@ function describeError(error: unknown, withStack: boolean): object | string {
 
 const LEVELS: readonly LoggingSettings['level'][] = ['debug', 'info', 'warn', 'error']
 
-/** `threshold` holds for all children as well, and may change. */
+/** `threshold` is shared with all child loggers, and may change. */
 function toLogger(target: pino.Logger, threshold: { readonly level: LoggingSettings['level'] }): Logger {
   const at =
     (level: LoggingSettings['level']): Logger['info'] =>
@@ -213,7 +213,7 @@ function isError(value: unknown): value is LoggedError {
   )
 }
 
-/** As JSON, in which some control characters are not escaped. */
+/** Quotes a value as JSON, and escapes the control characters that JSON leaves alone. */
 function quoted(value: unknown): string {
   return printable(String(JSON.stringify(value)))
 }

@@ -12,7 +12,7 @@ export async function runProcess(run: (io: Io) => Promise<number>): Promise<void
   setDefaultAutoSelectFamilyAttemptTimeout(Math.max(getDefaultAutoSelectFamilyAttemptTimeout(), timeoutMs))
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error) => {
-      // The reader of our output has left (`| head`): it has what it wanted.
+      // The reader closed the pipe (`| head`), which is not an error.
       if (hasErrorCode(error, 'EPIPE')) process.exit()
       // Usually a full disk.
       if (stream === process.stdout)

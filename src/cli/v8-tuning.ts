@@ -2,7 +2,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/** How much the heap may grow, in percent of what the last full collection left. */
+/** Allowed heap growth, as a percentage of the heap size after the last full collection. */
 const GROWTH_PERCENT = { min: 30, max: 200 }
 const ADJUST_MS = 1_000
 
@@ -34,7 +34,7 @@ export function growHeapBeforeCollecting(heapGrowthBytes: number): void {
     setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
 
-/** What bin/debros asks for. */
+/** The semi-space size that bin/debros sets. */
 const SEMI_SPACE_MB = 16
 
 /** On a small machine, shrinks the young generations of threads that start later. The flag overrides their own limits. */
@@ -54,7 +54,7 @@ export function optimizeSqliteLater(): void {
   setFlagsFromString(`--wasm-tiering-budget=${WASM_TIERING_BUDGET}`)
 }
 
-/** The first minor version of each line whose `BaselineOutOfLinePrologue` was checked to have the fix. */
+/** For each major version of Node, the first minor version verified to have the `BaselineOutOfLinePrologue` fix. */
 const BASELINE_FIXED_IN: Readonly<Record<number, number>> = { 24: 24, 26: 15 }
 
 /** Whether V8's baseline compiler can crash the garbage collector: https://github.com/nodejs/node/issues/62393. */

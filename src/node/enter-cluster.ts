@@ -20,7 +20,7 @@ import { invalidInit, type ResolvedNodeInit } from './init.ts'
 import { rememberForeignKeys } from './legacy/older-settings.ts'
 import type { Network } from './open-network.ts'
 
-/** How long other nodes have to answer. They are asked again soon. */
+/** Timeout for polling another node during bootstrap. The next round retries. */
 const ASK_TIMEOUT_MS = 2_000
 
 const ROUND_MS_MAX = 1_000
@@ -50,8 +50,8 @@ export interface Entered {
 }
 
 /**
- * A node without a cluster bootstraps one or joins one. A node that has a cluster does not ask again, unless it
- * joined and lost contact before it received a log; see {@link askToJoin}.
+ * A node without a cluster bootstraps one or joins one. A node that has a cluster sends no join request, unless it lost
+ * contact after joining and before receiving any log entries; see {@link askToJoin}.
  */
 export async function enterCluster(
   components: EnterComponents,
@@ -71,14 +71,14 @@ export async function enterCluster(
     return { clusterId: claimedId ?? randomUUID(), bootstraps: true, accepted: undefined }
   }
   if (init.bootstrapExpect > 0) {
-    const outcome = await startTogether(components, init, self, signal)
+    const outcome = await bootstrapTogether(components, init, self, signal)
     if (outcome.type === 'bootstraps')
       return { clusterId: outcome.clusterId, bootstraps: true, accepted: undefined }
-    return await takenIn(outcome.accepted)
+    return await recordJoin(outcome.accepted)
   }
-  return await takenIn(await askToJoin(components, init, { self, clusterId: undefined, signal }))
+  return await recordJoin(await askToJoin(components, init, { self, clusterId: undefined, signal }))
 
-  async function takenIn(accepted: Accepted): Promise<Entered> {
+  async function recordJoin(accepted: Accepted): Promise<Entered> {
     await rememberForeignKeys(dataDir, accepted.olderForeignKeys ?? init.foreignKeys)
     await dataDir.writeIdentity({ nodeId: self.id, clusterId: accepted.clusterId })
     return { clusterId: accepted.clusterId, bootstraps: false, accepted }
@@ -87,12 +87,12 @@ export async function enterCluster(
 
 export interface AskToJoinOptions {
   readonly self: Member
-  /** The cluster it has to join. Undefined: any. */
+  /** The cluster that the node must join. Undefined accepts any cluster. */
   readonly clusterId: string | undefined
   readonly signal: AbortSignal
 }
 
-/** Asks until this node has joined. Errors: `JOIN_*`, `NODE_INIT_INVALID`. */
+/** Retries join requests until one is accepted. Errors: `JOIN_*`, `NODE_INIT_INVALID`. */
 export async function askToJoin(
   { network, joinAddresses, secret: clusterSecret, logger }: EnterComponents,
   init: ResolvedNodeInit,
@@ -112,7 +112,7 @@ export async function askToJoin(
     )
   }
   const addresses = async () => (await joinAddresses.now()).filter((one) => one !== address)
-  logger.info({ addresses: await addresses() }, 'joining')
+  logger.info({ addresses: await addresses() }, 'joining the cluster')
   return await joinCluster(
     { ...network, logger },
     {
@@ -127,7 +127,7 @@ export async function askToJoin(
 }
 
 /** Connects {@link Bootstrap} to network and disk. Resolves once this node has won the bootstrap, or has joined. */
-async function startTogether(
+async function bootstrapTogether(
   components: EnterComponents,
   init: ResolvedNodeInit,
   self: Member,
@@ -181,7 +181,10 @@ async function startTogether(
   )
   await bootstrap.open()
   joinHandler.onBootstrap((asked) => bootstrap.answer(asked))
-  logger.info({ expect: init.bootstrapExpect }, 'waiting for others to found a cluster with, or to join')
+  logger.info(
+    { expect: init.bootstrapExpect },
+    'waiting for the expected nodes before bootstrapping or joining a cluster',
+  )
   const outcome = await bootstrap.run()
   joinHandler.onBootstrap(async () => {
     throw new DebrosError('JOIN_NOT_MEMBER', 'the node that was asked is just becoming a member', {

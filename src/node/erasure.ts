@@ -1,6 +1,6 @@
 /**
  * Makes deletions permanent (see `NamespaceService.erase`). Log entries first remove all traces from the replicated
- * state. Then each member replaces its own files that were written before, and reports those that it could not.
+ * state. Then each member rewrites its older files, and reports any that it could not rewrite.
  */
 import { MAINTAINER } from '../api/access/index.ts'
 import { type CallOptions, ERASE_TIMEOUT_MS, type Erased, type GuardedDatabase } from '../api/index.ts'
@@ -16,8 +16,8 @@ import type { Raft } from './open-raft.ts'
 import type { Outbound } from './outbound.ts'
 
 const METHOD = 'namespaces/erase'
-/** Members give up after this part of the timeout, so that their reasons arrive in time. */
-const MEMBER_PART = 0.8
+/** Members give up after this fraction of the timeout, so that their errors reach the caller in time. */
+const MEMBER_TIMEOUT_FRACTION = 0.8
 const RETRY_MS = 100
 /** Each FTS5 table has a shadow table `NAME_config`, and each FTS3 or FTS4 table `NAME_segdir`. */
 const FTS_TABLES = `SELECT substr(name, 1, length(name) - 7) FROM pragma_table_list
@@ -40,13 +40,13 @@ interface ErasureComponents {
 export class Erasure {
   readonly #components: ErasureComponents
   readonly #selfId: string
-  #turn: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
 
   constructor(components: ErasureComponents, selfId: string) {
     this.#components = components
     this.#selfId = selfId
     components.rpc.handle(METHOD, 'member', async (bytes, { signal }) =>
-      MemberErased.encode(await this.#inTurn(MemberErasure.decode(bytes), signal)),
+      MemberErased.encode(await this.#enqueue(MemberErasure.decode(bytes), signal)),
     )
   }
 
@@ -56,11 +56,11 @@ export class Erasure {
     await this.#vacuum(namespace, limits)
     await namespaceChanges.erase(namespace, limits)
     const index = await catchUp.applied(limits)
-    const request = { index, timeoutMs: Math.ceil(limits.timeoutMs * MEMBER_PART) }
+    const request = { index, timeoutMs: Math.ceil(limits.timeoutMs * MEMBER_TIMEOUT_FRACTION) }
     const responses = await Promise.all(
       raft.consensus.config.members.map(async (member): Promise<MemberErased> => {
         try {
-          if (member.id === this.#selfId) return await this.#inTurn(request, limits.signal)
+          if (member.id === this.#selfId) return await this.#enqueue(request, limits.signal)
           return MemberErased.decode(await rpc.call(member, METHOD, MemberErasure.encode(request), limits))
         } catch (error) {
           const reason = `erase again when this member responds: ${errorMessage(error)}`
@@ -100,10 +100,10 @@ export class Erasure {
       throw new DebrosError('SQL_FAILED', `nothing was erased, because VACUUM failed: ${failure.message}`)
   }
 
-  #inTurn({ index, timeoutMs }: MemberErasure, aborted: AbortSignal | undefined): Promise<MemberErased> {
+  #enqueue({ index, timeoutMs }: MemberErasure, aborted: AbortSignal | undefined): Promise<MemberErased> {
     const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(aborted ? [aborted] : [])])
-    const erased = this.#turn.then(() => this.#eraseFiles(index, { timeoutMs, signal }))
-    this.#turn = erased.catch(() => {})
+    const erased = this.#queue.then(() => this.#eraseFiles(index, { timeoutMs, signal }))
+    this.#queue = erased.catch(() => {})
     return erased
   }
 
@@ -127,7 +127,7 @@ export class Erasure {
     return { remaining, cleared: cleared ?? '' }
   }
 
-  /** The pages and the key-value store keep what their last two snapshots need, and the log what followers need. */
+  /** The page and key-value stores retain data for their last two snapshots, and the log retains entries for followers. */
   async #replaceSnapshots(index: number, limits: Deadline): Promise<void> {
     const { raft, system, dataDir } = this.#components
     const { consensus, stateMachine, sql } = raft
@@ -140,7 +140,7 @@ export class Erasure {
       if (snapshot && (stateMachine.isOwn(snapshot) || !stateMachine.hasOwnSnapshots)) ownSnapshots++
     }
     const version = await sql.pagesVersion()
-    await takeSnapshot() // also makes sure that the old entries are written, so that none gets into a new log file
+    await takeSnapshot() // also flushes the old entries, so that none ends up in a new log file
     const isLogErased = raft.retireLog()
     ownSnapshots = 0
     for (let round = 0; ; round++) {

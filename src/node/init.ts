@@ -30,8 +30,8 @@ import type { CreateServer } from './lifecycle.ts'
 import type { MaintenanceIntervals } from './status/maintenance.ts'
 
 /**
- * The options that are settings, too. Their types and defaults come from the table of settings. In the published types,
- * each has its description (scripts/option-types.ts).
+ * The options that are also config settings. Their types and defaults come from the settings table, and
+ * scripts/option-types.ts adds their descriptions to the published types.
  */
 type Settings = OptionsOf<'node'>
 
@@ -73,16 +73,16 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly certificate?: NodeCertificateInit
   readonly raft?: Partial<RaftSettings>
   /**
-   * Serve the node to the outside. They start before everything else, in this order, so that a node whose port is taken
-   * does not join. They also stop before everything else, in reverse. The URL of the first one is the node's `apiUrl`.
+   * Servers that expose the node, such as the HTTP API. They start first, in this order, so that a node whose port is
+   * taken does not join. They also stop first, in reverse order. The first server's URL is the node's `apiUrl`.
    * @default none
    */
   readonly servers?: readonly CreateServer[]
-  /** Started after them, and stopped before. Its URL is the node's `gatewayUrl`. @default none */
+  /** Starts after `servers`, and stops before them. Its URL is the node's `gatewayUrl`. @default none */
   readonly gateway?: CreateServer
   /** @internal @deprecated For servers: threads that also accept clients. `threads`: see `http.threads`. @default none */
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
-  /** The apps that this node hosts. Only the program can, because it starts itself for their code. @default none */
+  /** The apps that this node hosts. CLI only, because app code runs in child processes of `debros`. @default none */
   readonly hosting?: Hosting
   /** Shown in `/nodes`. @default 'unknown' */
   readonly version?: string
@@ -114,7 +114,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly linkFilter?: LinkFilter
 }
 
-/** `dataDir` has to be given. */
+/** `dataDir` is required, so its default is dropped. */
 const { dataDir: _, raft, ...SETTINGS } = defaultOptions('node')
 
 const RAFT: Checked<typeof raft, RaftSettings> = raft
@@ -135,7 +135,7 @@ const DEFAULTS = {
 
 type Defaults = typeof DEFAULTS
 
-/** Complete with defaults. */
+/** A node's options with all defaults filled in. */
 export interface ResolvedNodeInit
   extends Omit<NodeInit, keyof Defaults | 'counters' | 'raft'>,
     Omit<Defaults, 'bootstrapPeers' | 'loginProviders'> {

@@ -5,7 +5,7 @@ import { errorMessage, type Logger } from '../base/index.ts'
 
 type Undo = () => Promise<void> | void
 
-/** The steps that undo a start, and the errors of those that failed. */
+/** A stack of cleanup steps, and the errors of any that failed. */
 export class Cleanup {
   readonly #logger: Logger
   readonly #steps: { readonly what: string; readonly undo: Undo }[] = []
@@ -15,7 +15,7 @@ export class Cleanup {
     this.#logger = logger
   }
 
-  /** `what` names the part in the log. */
+  /** `what` names the component in log messages. */
   add(what: string, undo: Undo): void {
     this.#steps.push({ what, undo })
   }
@@ -32,7 +32,7 @@ export class Cleanup {
     try {
       await undo()
     } catch (error) {
-      this.#logger.error({ error: errorMessage(error) }, `closing the ${what} failed`)
+      this.#logger.error({ error: errorMessage(error) }, `failed to close the ${what}; continuing shutdown`)
       this.#failures.push(error)
     }
   }
@@ -43,7 +43,7 @@ export class Cleanup {
   }
 }
 
-/** Serves a node to the outside, as the HTTP API does. */
+/** Exposes a node to clients, as the HTTP API does. */
 export interface Server {
   /** Starts to serve, possibly while the node is still opening; see {@link NodeAccess}. */
   start(): Promise<void>
@@ -68,10 +68,7 @@ export class Servers {
     this.#cleanup = cleanup
   }
 
-  /**
-   * Starts them one after the other. If one fails, rejects with its error; the others keep running until
-   * `stop`.
-   */
+  /** Starts the servers in order. If one fails, rejects with its error; those already started run until `stop`. */
   async start(servers: readonly CreateServer[], node: NodeAccess): Promise<void> {
     for (const create of servers) {
       const server = create(node)

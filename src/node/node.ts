@@ -32,11 +32,9 @@ import { beginSql, openRaft, type Raft } from './open-raft.ts'
 import { openServices, type Services } from './open-services.ts'
 import { recoverAtStart } from './recovery/recovery.ts'
 
-/**
- * The driver gives up after two election timeouts, so there is no point in waiting longer if these are long.
- */
-const HANDOVER_TIMEOUT_MS = 10_000
-/** The successor may need this node's vote and acknowledgement, and on a shared machine the CPU that closing takes. */
+/** Caps the wait for a leadership transfer. The driver gives up after two election timeouts, which may be longer. */
+const TRANSFER_TIMEOUT_MS = 10_000
+/** Wait before closing: the new leader may need this node's vote and acknowledgement, and may share its CPU. */
 const SUCCESSOR_WAIT_MS = 250
 
 /** Properties of a node that exist only while it runs. Otherwise, reading one throws `NODE_NOT_STARTED`. */
@@ -63,7 +61,7 @@ const PART_NAMES = [
 
 type OwnParts = Pick<DebrosNode, (typeof PART_NAMES)[number]>
 
-/** The services for servers, and in `own` those for the application that embeds the node. */
+/** The services that servers use. `own` has the variants for the application that embeds the node. */
 interface Parts extends NodeServices {
   readonly own: OwnParts
 }
@@ -107,7 +105,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
   readonly #stopped = Promise.withResolvers<void>()
   readonly #joinHandler = new JoinHandler()
   readonly #joinAddresses: JoinAddresses
-  /** The configured addresses to join, and those where members were seen. */
+  /** The configured join addresses, plus the addresses at which members were last seen. */
   readonly #knownAddresses: JoinAddresses
   readonly #servers: Servers
   readonly #gateway: Servers
@@ -129,9 +127,9 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       { logger: this.#logger },
       { given: init.joinAddresses, discover: init.discoverAddresses },
     )
-    // Callers who want to know can ask. Nobody has to handle the stop of a node.
+    // Awaiting `stopped` is optional, so prevent an unhandled rejection.
     this.#stopped.promise.catch(() => {})
-    // Members may have moved since this node was last in touch.
+    // Members may have changed their addresses since this node last contacted them.
     const seen = async (): Promise<readonly string[]> => {
       return [...(await this.#joinAddresses.now()), ...(this.#services?.discovery.addresses() ?? [])]
     }
@@ -149,7 +147,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     } catch (error) {
       // Failures to close have been logged. The reason why the start failed matters more.
       await this.stop().catch(() => {})
-      // A node may fail while it is still starting. It is closed while other parts are being opened.
+      // A fatal error during startup closes the node while other parts are still opening, so clean up again.
       await this.#cleanup.run()
       throw this.#fatal ?? error
     } finally {
@@ -172,7 +170,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { peerId } = dataDir.identity
     const nodeId = init.nodeId ?? stored?.nodeId ?? init.firstNodeId ?? `node-${peerId.slice(-8)}`
     await dataDir.writeIdentity({ nodeId, clusterId: stored?.clusterId })
-    // Nothing would ever expire the deleted rows in it.
+    // Delete a disabled archive, because the deleted rows in it would never expire.
     if (init.archiveKeepMs === 0 && dataDir.kind !== 'memory')
       await rm(join(dataDir.location, 'archive'), { recursive: true, force: true })
 
@@ -185,7 +183,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
         hasOthers: stored?.clusterId !== undefined || this.#joinAddresses.exist,
       },
     )
-    // Threads only call it for clients that were welcomed.
+    // I/O workers only call this after a client's handshake, by which time `#clients` is set.
     const callable = clientsCallable(() => this.#clients as ClientServer)
     const network = await openNetwork({ dataDir, secret, joinHandler, cleanup, callable }, init)
     this.#network = network
@@ -238,7 +236,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     cleanup.add('apps', async () => await init.hosting?.stop())
 
     if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
-    // A member no longer needs its consent to a bootstrap.
+    // The stored bootstrap vote is obsolete once the node is a member.
     if (await dataDir.readBootstrap()) await dataDir.writeBootstrap(undefined)
     joinHandler.onBootstrap(async () => ({
       type: 'waiting',
@@ -254,16 +252,16 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     void secret.share(network, { selfId: nodeId, members: () => raft.driver.config.members, signal })
     logger.info(
       { id: nodeId, peerId, clusterId, address, dataDir: dataDir.location },
-      bootstraps ? `node ${nodeId} founds a cluster` : `node ${nodeId} is a member`,
+      bootstraps ? `node ${nodeId} bootstrapped a new cluster` : `node ${nodeId} is a member`,
     )
     const { driver, consensus } = raft
-    const isBack = stored?.clusterId !== undefined
+    const isRestart = stored?.clusterId !== undefined
     const contact = this.#keepInTouch(
       { network, driver, consensus, cluster, reach: services.reach },
       { self, clusterId, secret, dataDir: dataDir.location },
-      { isBack },
+      { isRestart },
     )
-    const company = isBack ? 0 : init.bootstrapExpect
+    const company = isRestart ? 0 : init.bootstrapExpect
     void this.#becomeReady(raft, services, { contact, company, selfId: nodeId })
   }
 
@@ -274,25 +272,25 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { nodeId } = this.#init
     const stored = await dataDir.readIdentity()
     if (dataDir.kind === 'memory') return { stored, ancestors: [] }
-    // Refuses to recover the directory of another node.
+    // Throws if the directory belongs to another node, before recovery can modify it.
     if (stored !== undefined && nodeId !== undefined) await dataDir.writeIdentity({ ...stored, nodeId })
     const { peerId } = dataDir.identity
     const ancestors = await recoverAtStart({ ...dataDir, peerId }, this.#logger)
     return { stored: await dataDir.readIdentity(), ancestors }
   }
 
-  /** Acts on what the cluster says about this node, and reports this node's address after a restart. */
+  /** Tracks this node's membership as the cluster reports it, and announces the node's address after a restart. */
   #keepInTouch(
     components: Omit<ContactComponents, 'logger'>,
     where: Pick<ContactInit, 'self' | 'clusterId' | 'secret' | 'dataDir'>,
-    { isBack }: { readonly isBack: boolean },
+    { isRestart }: { readonly isRestart: boolean },
   ): Contact {
     const { discoverAddresses, joinAddresses, bootstrapExpect } = this.#init
     const { joinCredentials, joinIntervalMs } = this.#init
     const { electionTimeoutMs } = this.#init.raft
     const { self } = where
     const hasOthers = discoverAddresses !== undefined || joinAddresses.some((one) => one !== self.address)
-    const rejoin = isBack && hasOthers
+    const rejoin = isRestart && hasOthers
     if (rejoin && bootstrapExpect === 0) checkNotAlone(self, components.driver.config.members)
     const contact = new Contact(
       { ...components, logger: this.#logger },
@@ -306,7 +304,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       },
     )
     void contact.announce({ rejoin })
-    void contact.keepInTouch({ now: isBack })
+    void contact.keepInTouch({ now: isRestart })
     return contact
   }
 
@@ -372,12 +370,12 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     this.#lifetime.abort(new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true }))
     // Otherwise, leadership could return while this node drains its requests.
     void this.#services?.leaderPriority.stop()
-    // While this node still answers: its clients then only wait for the next leader, and find it when they move.
-    const isFollower = await this.#handOver()
-    // So that their owners move to other nodes.
+    // Transfer leadership while still serving requests, so that clients find a new leader when they fail over.
+    const isFollower = await this.#transferLeadership()
+    // End subscriptions, so that subscribers fail over to other nodes.
     this.#services?.topics.end()
     this.#services?.feeds.end()
-    // No new requests are accepted. Those in progress are answered while the node can still do so.
+    // Stop accepting requests, and drain those in flight while the node can still serve them.
     await this.#gateway.stop()
     await this.#servers.stop()
     if (this.#fatal === undefined) await this.#services?.queuedWrites.stop(WRITE_QUEUE_DRAIN_MS)
@@ -387,25 +385,25 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     if (removeOnShutdown && parts !== undefined && parts.cluster.detached === undefined) {
       await leaveCluster({ cluster: parts.cluster, logger: this.#logger }, parts.id)
     }
-    // The next leader may have failed or stopped meanwhile.
-    if (isFollower) await this.#handOver()
+    // This node may be the leader again if its successor has failed or stopped.
+    if (isFollower) await this.#transferLeadership()
     await this.#close()
   }
 
-  /** Saves the others an election timeout. Returns false if nobody took over. */
-  async #handOver(): Promise<boolean> {
+  /** Transfers leadership, which saves the cluster an election timeout. Returns false if the transfer failed. */
+  async #transferLeadership(): Promise<boolean> {
     const consensus = this.#fatal === undefined ? this.#raft?.consensus : undefined
     if (!this.#init.stepdownOnShutdown || consensus?.isLeader !== true) return true
     try {
       const successors = this.#services?.leaderPriority.successors()
-      await consensus.transferLeadership(successors, { timeoutMs: HANDOVER_TIMEOUT_MS })
+      await consensus.transferLeadership(successors, { timeoutMs: TRANSFER_TIMEOUT_MS })
       await consensus.untilTermApplied(SUCCESSOR_WAIT_MS)
       return true
     } catch (error) {
       const level = consensus.config.voters.length > 1 ? 'warn' : 'debug'
       this.#logger[level](
         { error: errorMessage(error) },
-        'leadership transfer failed; the others will hold an election',
+        'leadership transfer failed; the remaining voters will hold an election',
       )
       return false
     }

@@ -19,7 +19,7 @@ export interface Network {
   readonly rpc: RpcService
   readonly members: MemberTable
   readonly logger: Logger
-  /** The most I/O workers that accept connections. */
+  /** Maximum number of I/O workers that accept connections. */
   readonly threads: number
   /** Undefined: connections are direct. */
   readonly proxy: SocksProxy | undefined
@@ -32,7 +32,7 @@ export async function openNetwork(
     readonly secret: ClusterSecret
     readonly joinHandler: JoinHandler
     readonly cleanup: Cleanup
-    /** For I/O workers. */
+    /** The methods that I/O workers can call. */
     readonly callable: object
   },
   init: ResolvedNodeInit,
@@ -63,7 +63,7 @@ export async function openNetwork(
   // Counted like rqlite does: a pooled connection was found dead and replaced.
   const onReconnected = () => init.counters.add('cluster', 'num_client_force_new_conn')
   const rpc = new RpcService({ host, members, logger, onReconnected })
-  // Before anybody can call: a node that is rejected for good stops asking.
+  // Register before listening: an early join request would be rejected permanently, and not be retried.
   createJoinServer(
     { rpc, host, logger },
     { secret: () => secret.value, onJoin: (request, context) => joinHandler.handle(request, context) },
@@ -82,6 +82,9 @@ async function openProxy(
   if (socksProxy === undefined) return undefined
   const proxy = new SocksProxy(components, hostPortOf(socksProxy.address))
   if ((await proxy.probe()) || !socksProxy.optional) return proxy
-  components.logger.warn({ proxy: socksProxy.address }, 'no SOCKS5 proxy answers, so connections are direct')
+  components.logger.warn(
+    { proxy: socksProxy.address },
+    'the SOCKS5 proxy is unreachable; using direct connections',
+  )
   return undefined
 }

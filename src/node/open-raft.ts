@@ -44,9 +44,7 @@ import type { Cleanup } from './lifecycle.ts'
 import type { Network } from './open-network.ts'
 import type { Outbound } from './outbound.ts'
 
-/**
- * Listeners for Raft's events. They are built on Raft themselves, so each is set after it has been created.
- */
+/** Listeners for Raft events. They depend on Raft, so they are filled in after it has been opened. */
 export interface RaftListeners {
   router?: Router
   writeLeases?: WriteLeases
@@ -73,13 +71,13 @@ export interface Raft {
   readonly listeners: RaftListeners
   /** See `SegmentFiles.retire`. Includes the catch-up log. */
   readonly retireLog: () => () => boolean
-  /** Undefined if it is off, or everything is in memory. */
+  /** Undefined if archiving is disabled, or the node runs in memory. */
   readonly archive: Archive | undefined
   /** Whether entries before feature level 5 enforce foreign keys. */
   readonly olderForeignKeys: boolean
 }
 
-/** This node's place in its cluster. */
+/** The identity of this node and of its cluster. */
 export interface ClusterPlace {
   readonly self: Member
   readonly clusterId: string
@@ -126,7 +124,7 @@ export async function openRaft(
   const listeners: RaftListeners = {}
 
   const appliedNote = dataDir.openAppliedNote(clusterId)
-  cleanup.add('note of what is applied', async () => appliedNote.close())
+  cleanup.add('applied index file', async () => appliedNote.close())
   if (bootstraps) await rememberForeignKeys(dataDir, init.foreignKeys)
   const foreignKeys = await olderForeignKeys(dataDir, init)
   const archive = openArchive(dataDir, { ...init, foreignKeys }, { id: clusterId, ancestors })
@@ -238,7 +236,7 @@ export async function openRaft(
   transport.onConnectionLost = (id) => driver.connectionLost(id)
   await promised<void>((done) => driver.start(done))
   cleanup.add('raft', () => new Promise((resolve) => driver.stop(resolve)))
-  // Before the state machines, from which it may be reading a state.
+  // Stop the archive before the state machines, because it may be reading a base snapshot from them.
   if (archive !== undefined) cleanup.add('archive', () => archive.stop())
   await transport.start()
   cleanup.add('raft transport', () => transport.stop())
@@ -281,7 +279,7 @@ function openArchive(
   )
 }
 
-/** Other members cannot use the snapshots that are only for this node. */
+/** The snapshot store for transfers to other members. Rejects local-only snapshots, which they cannot use. */
 function forMembers(
   store: Snapshots,
   { isOwn }: Pick<NodeStateMachine, 'isOwn'>,

@@ -92,8 +92,8 @@ export interface OpenServicesInit extends ClusterPlace {
 }
 
 /**
- * Opens the services for clients and other nodes, and the leader's background jobs. All of them are created first, each
- * from earlier ones. Then they learn of Raft's events, and start.
+ * Opens the services for clients and other nodes, and the leader's background jobs. All are created in dependency order,
+ * then subscribed to Raft events, and then started.
  */
 export async function openServices(
   components: OpenServicesComponents,
@@ -123,7 +123,7 @@ type Core = LogParts['core']
 type Access = ReturnType<typeof createAccess>
 type Data = ReturnType<typeof createData>
 
-/** The path into the log, and the jobs that maintain the state machine. */
+/** The write path, and the jobs that maintain the state machine. */
 function createLogParts(
   { dataDir, network: { rpc }, raft, logger: nodeLogger }: OpenServicesComponents,
   init: ResolvedNodeInit,
@@ -263,7 +263,7 @@ function createData(
   }
 }
 
-/** The cluster and its members, and what the leader does for all of them. */
+/** Cluster membership and status, and the leader's cluster-wide jobs. */
 function createCluster(
   { dataDir, network, raft, clusterSecret }: OpenServicesComponents,
   init: ResolvedNodeInit,
@@ -310,7 +310,7 @@ function createCluster(
     init,
     { selfId, stagingDirectory },
   )
-  const past =
+  const archiveService =
     archive && new NodeArchiveService({ archive, backups, copy: archiveCopy, consensus, router }, staging)
   const outbound = new Outbound(
     {
@@ -354,7 +354,7 @@ function createCluster(
       dataDir,
       backups,
       database: parts.database,
-      archive: past,
+      archive: archiveService,
       hosting: init.hosting,
       archiveCopy,
       outbound,
@@ -425,7 +425,7 @@ function createPeers(
   { authorizer, bootstrapPeers, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
   { self: { address }, clusterId, seeds }: OpenServicesInit,
 ) {
-  // Members know each other by their keys, also without it.
+  // Members authenticate each other by their keys, even without the secret.
   const secret = clusterSecret.value ?? randomUUID()
   const book = new PeerBook({ store: dataDir.seenNodes, logger: network.logger })
   const discovery = new Discovery(
@@ -436,7 +436,7 @@ function createPeers(
   return { discovery, peers }
 }
 
-/** In this order. They are stopped in reverse. */
+/** Starts the services in order. They are stopped in reverse order. */
 async function startServices(
   { raft: { stateMachine }, cleanup }: OpenServicesComponents,
   parts: LogParts & Core & Access & Data & ReturnType<typeof createCluster> & ReturnType<typeof createPeers>,
@@ -463,26 +463,26 @@ async function startServices(
   parts.leaderPriority.start()
   cleanup.add('leader priority', () => parts.leaderPriority.stop())
   outcomeExpiry.start()
-  cleanup.add('forgetting', () => outcomeExpiry.stop())
-  cleanup.add('followed rows', () => tableHistories.stop())
-  cleanup.add('followed keys', () => keyFeeds.stop())
+  cleanup.add('deduplication expiry job', () => outcomeExpiry.stop())
+  cleanup.add('row change feeds', () => tableHistories.stop())
+  cleanup.add('key change feeds', () => keyFeeds.stop())
   cleanup.add('log time', () => logTime.stop())
   cleanup.add('write queue', () => queuedWrites.stop(0))
   maintenance.start()
   cleanup.add('maintenance', () => maintenance.stop())
   await outbound.start()
-  cleanup.add('backups and changes', () => outbound.stop())
-  cleanup.add('copies of databases', () => database.close())
+  cleanup.add('backup and CDC jobs', () => outbound.stop())
+  cleanup.add('SQL service', () => database.close())
   cleanup.add('transactions', () => parts.batches.stop())
   archiveCopy?.start()
-  cleanup.add('copy of the archive', async () => await archiveCopy?.stop())
+  cleanup.add('off-site archive writer', async () => await archiveCopy?.stop())
   await topics.start()
   cleanup.add('topics', () => topics.stop())
   await discovery.start()
   cleanup.add('discovery', () => discovery.stop())
 }
 
-/** Created when it is needed. */
+/** The staging directory for transfers, which is created on demand. */
 function transfersDirectory({ kind, location }: DataDir): string {
   return kind === 'memory' ? join(tmpdir(), `debros-${randomUUID()}`) : join(location, 'transfers')
 }

@@ -1,4 +1,4 @@
-/** Everything a node sends on its own: backups and changes. */
+/** A node's background traffic to external systems: automatic backups, automatic restore and CDC. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BackupState, ClusterService, DatabaseService, OutboundStatus } from '../api/index.ts'
 import {
@@ -37,7 +37,7 @@ export interface OutboundComponents {
   readonly backups: Pick<ClusterService, 'backup' | 'restore'>
   /** Index of the last log entry that has changed anything. */
   readonly changedIndex: () => number
-  /** Undefined if this node has none that is secret. */
+  /** Undefined if this node has no private cluster secret. */
   readonly clusterSecret: () => string | undefined
   readonly counters: Counters
   readonly logger: Logger
@@ -46,27 +46,27 @@ export interface OutboundComponents {
 
 export interface OutboundInit extends Omit<Owners, 'takeOver'> {
   readonly nodeId: string
-  /** Whether the secret of the cluster can protect something. */
+  /** Whether the cluster secret is private, and so can encrypt backups. */
   readonly hasSecret: boolean
-  /** For files on their way to or from a storage. */
+  /** Holds files being uploaded to or downloaded from an object store. */
   readonly stagingDirectory: string
   readonly autoBackup: AutoBackupConfig | undefined
   readonly autoRestore: AutoRestoreConfig | undefined
   readonly changeCapture: ChangeCaptureConfig | 'off' | undefined
 }
 
-/** Reading everything costs more than a copy of one database, which may be made every few minutes. */
+/** Minimum interval between full backups, which cost more than backing up one database every few minutes. */
 const FULL_BACKUP_MS_MIN = 3_600_000
 
 const READ_NOTHING = { bytesMax: 0, messagesMax: 0 }
-/** Operators need the status most while the SQL thread is busy. After this long, it has the previous CDC figures. */
+/** Status must stay available while the SQL thread is busy. After this timeout, it reports the previous CDC figures. */
 const STATUS_WAIT_MS = 500
 
 export class Outbound {
   readonly #components: OutboundComponents
   readonly #init: OutboundInit
   readonly #backup: AutoBackup | undefined
-  /** Of the whole cluster. */
+  /** Backs up the whole cluster. */
   readonly #fullBackup: AutoBackup | undefined
   #changes: ChangeSender | ChangeSwitch | undefined
   #endpoint: string | undefined
@@ -150,12 +150,12 @@ export class Outbound {
     this.#changes?.applied()
   }
 
-  /** Call this before this node transfers leadership: it records for the next leader what was delivered. */
+  /** Call this before a leadership transfer. It records the CDC delivery position for the next leader. */
   async prepareHandover(): Promise<void> {
     if (this.#components.consensus.isLeader) await this.#changes?.pause()
   }
 
-  /** Leadership was not handed over. */
+  /** Call this after a failed leadership transfer, to resume CDC. */
   handoverFailed(): void {
     this.#changes?.resume()
   }
@@ -165,7 +165,7 @@ export class Outbound {
     return this.#backup?.status.failure ?? this.#fullBackup?.status.failure
   }
 
-  /** When the newest good one was made: if there are two kinds, that of the whole cluster. */
+  /** Time of the last successful backup. If full backups are enabled, only those count. */
   get newestBackupMs(): number | undefined {
     return (this.#fullBackup ?? this.#backup)?.status.newestMs
   }
@@ -178,7 +178,7 @@ export class Outbound {
     ]
   }
 
-  /** Whether automatic backups have everything. */
+  /** Whether automatic backups cover the whole cluster. */
   get backsUpAll(): boolean {
     return this.#fullBackup !== undefined
   }
@@ -221,7 +221,7 @@ export class Outbound {
 
   #createFullBackup(config: AutoBackupConfig): AutoBackup {
     const { consensus, changedIndex, logger, backups: cluster, clusterSecret } = this.#components
-    const counters = new Counters() // rqlite's are about the other one
+    const counters = new Counters() // rqlite's counters only cover the single-database backup
     declareUploaderCounters(counters)
     const intervalMs = Math.max(config.intervalMs, FULL_BACKUP_MS_MIN)
     const location = withSuffix(config, FULL_BACKUP_SUFFIX)
@@ -252,7 +252,7 @@ export class Outbound {
   #createBackup(config: AutoBackupConfig, { isFull }: { readonly isFull: boolean }): AutoBackup {
     const { consensus, database, sql, dbAppliedIndex, counters, logger } = this.#components
     const store = this.#createStore(config)
-    logger.info({ to: store.url, every: formatDuration(config.intervalMs) }, 'automatic backups')
+    logger.info({ to: store.url, every: formatDuration(config.intervalMs) }, 'automatic backups are enabled')
     return new AutoBackup(
       {
         store,
@@ -260,7 +260,7 @@ export class Outbound {
         isLeader: () => consensus.isLeader,
         logIndex: () => consensus.commitIndex,
         dbAppliedIndex,
-        // The backup can be opened where the reader may not create files next to it.
+        // Avoid WAL mode, so that the backup can be opened in a read-only directory.
         backup: async ({ vacuum, signal }) => {
           const backup = await database.backup({ ...(vacuum ? { vacuum } : { format: 'delete' }), signal })
           return isFull ? { ...backup, leftOut: [] } : backup
@@ -291,7 +291,7 @@ export class Outbound {
   }
 }
 
-/** In a thread of its own, because it takes about as long as reading the whole file. */
+/** Verifies a database file in a separate thread, because the check reads the whole file. */
 async function checkDatabase(path: string, signal: AbortSignal, featureLevel: number): Promise<void> {
   await using scratch = createSqlScratch({ featureLevel })
   const end = (): void => void scratch.end()

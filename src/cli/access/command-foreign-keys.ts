@@ -50,7 +50,7 @@ async function turnOn(call: Call): Promise<number> {
     return EXIT_NO
   }
   await store(call.client, 'ON')
-  // Again, for rows that were written in between.
+  // Check again, in case rows were written since the first check.
   const code = await check(call)
   return call.options.force ? EXIT_OK : code
 }

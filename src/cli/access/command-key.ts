@@ -59,7 +59,7 @@ export function addKeyCommand(context: CommandContext): void {
     .option('--tables <patterns>', 'with --keys or --topics: * also allows the SQL database', commaList)
     .option('--expires <duration>', 'validity period (default: until revoked)', timeoutMs)
   onCluster(out(issue), context, async (call: CommandCall<IssueOptions>) =>
-    handOut(call, () => call.client.keys().issue(keyInit(call.options))),
+    issueAndPrint(call, () => call.client.keys().issue(keyInit(call.options))),
   )
 
   const list = add('list', 'Lists the API keys of the namespace, newest first.')
@@ -79,7 +79,7 @@ export function addKeyCommand(context: CommandContext): void {
     'Issues a new API key with the same rights, and lets the old key expire.',
   ).addOption(durationOption('--overlap <duration>', 'how long the old key stays valid', DAY_MS))
   onCluster(out(rotate), context, async (call: CommandCall<RotateOptions>, id: string) =>
-    handOut(call, () => call.client.keys().rotate(id, { overlapMs: call.options.overlap })),
+    issueAndPrint(call, () => call.client.keys().rotate(id, { overlapMs: call.options.overlap })),
   )
 }
 
@@ -96,10 +96,10 @@ function keyInit({ name, rights, keys, topics, tables, expires }: IssueOptions):
 }
 
 /**
- * Creates a key with `make`, and shows it. Only the key goes to standard output, so that a script can read it from
- * there. A file is opened first, so that no key is created that nobody receives.
+ * Creates an API key with `make` and prints it. Only the key goes to standard output, so that scripts can capture it.
+ * The output file is opened first, so that a bad path does not leave an orphaned key.
  */
-async function handOut(
+async function issueAndPrint(
   { options, json, io }: CommandCall<{ readonly out?: string }>,
   make: () => Promise<IssuedKey>,
 ): Promise<void> {

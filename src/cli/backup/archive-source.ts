@@ -1,6 +1,6 @@
 /**
- * Finds and rebuilds restore points, from the archives of the nodes or from an off-site one. A node that was down for a
- * while has gaps, so all of them are asked. The log is replayed in this process, to keep that load off the nodes.
+ * Finds and rebuilds restore points from the nodes' archives or an off-site archive. A node that was down for a while
+ * has gaps, so every node is tried. The log is replayed in this process, to keep that load off the nodes.
  */
 import type { FoundMoment } from '../../api/index.ts'
 import { checkNotFuture, NEWEST_MS } from '../../backup/format/index.ts'
@@ -14,11 +14,14 @@ import type { BackupCall } from './backup-call.ts'
 import { formatLocalTime, type GivenRestorePoint } from './restore-point.ts'
 import { withTemporaryDirectory } from './temporary-directory.ts'
 
-const NOT_HERE = 404
-/** An archive drops a corrupt file when it sends it, so the next attempt gets an earlier base, or another node. */
+const NOT_FOUND = 404
+/**
+ * An archive deletes a file that proves corrupt while being sent, so a retry uses an earlier base snapshot or another
+ * node.
+ */
 const REPLAY_ATTEMPTS = 5
 
-/** A log entry. The time is known if it was found by that. */
+/** A log index, with its timestamp if the entry was looked up by time. */
 export type RestorePoint = Pick<FoundMoment, 'index'> & Partial<FoundMoment>
 
 export interface ArchiveSource {
@@ -33,12 +36,12 @@ export function nodeArchives(call: BackupCall): ArchiveSource {
   return {
     find: async (given) => {
       if ('index' in given) return given
-      const answer = await askArchives(call, { at: new Date(given.atMs).toISOString() })
-      return asObject(await readJson(answer)) as unknown as FoundMoment // as the node sends it
+      const response = await fetchFromArchives(call, { at: new Date(given.atMs).toISOString() })
+      return asObject(await readJson(response)) as unknown as FoundMoment // as the node sends it
     },
     open: async (index) => {
-      const answer = await askArchives(call, { index: String(index) })
-      return { chunks: answer.body, close: () => answer.discard() }
+      const response = await fetchFromArchives(call, { index: String(index) })
+      return { chunks: response.body, close: () => response.discard() }
     },
   }
 }
@@ -50,7 +53,7 @@ interface OfflineArchiveOptions {
   readonly signal: AbortSignal
 }
 
-/** Uses an off-site archive, or that of a stopped node, for as long as `use` needs it. */
+/** Keeps an off-site archive, or a stopped node's archive, open while `use` runs. */
 export async function withOfflineArchive<T>(
   { from, ...init }: OfflineArchiveOptions,
   io: Io,
@@ -97,7 +100,7 @@ async function* buffersOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buf
     yield Buffer.from(buffer, byteOffset, byteLength)
 }
 
-/** Rejects a time in the future, and warns if the time has several places in the log. */
+/** Rejects a time in the future, and warns if the time is ambiguous because clocks were set back. */
 export async function resolveRestorePoint(
   source: ArchiveSource,
   given: GivenRestorePoint,
@@ -114,7 +117,7 @@ export async function resolveRestorePoint(
   return point
 }
 
-/** Rebuilds the state after a log entry, for as long as `use` needs it. `newWatch` is called for each attempt. */
+/** Rebuilds the state as of a log index, and passes it to `use`. `newWatch` is called for each attempt. */
 export async function withReplay<T>(
   { signal, showProgress }: Pick<BackupCall, 'signal' | 'showProgress'>,
   { source, index, newWatch }: { source: ArchiveSource; index: number; newWatch?: () => TableWatch },
@@ -142,22 +145,22 @@ export async function withReplay<T>(
   }
 }
 
-/** The response of the first node that has it. */
-async function askArchives(
+/** Returns the response of the first node whose archive has the restore point. */
+async function fetchFromArchives(
   { endpoint, signal }: Pick<BackupCall, 'endpoint' | 'signal'>,
   query: Readonly<Record<string, string>>,
 ): Promise<NodeResponse> {
   const first = await endpoint.call({ path: 'archive', query, timeout: 'silence', signal })
-  if (first.status !== NOT_HERE) return await succeeded(first)
+  if (first.status !== NOT_FOUND) return await succeeded(first)
   const reason = (await responseText(first)).trim()
   const nodes = Object.values(asObject(await readJson(await endpoint.call({ path: 'nodes', signal }))))
   for (const { api_addr: api } of nodes.map(asObject)) {
     if (typeof api !== 'string' || !URL.canParse(api)) continue
     const url = new URL('archive', api.endsWith('/') ? api : `${api}/`)
     url.search = new URLSearchParams(query).toString()
-    const answer = await endpoint.get(url, signal).catch(() => undefined) // another one may have it
-    if (answer?.status === 200) return answer
-    answer?.discard()
+    const response = await endpoint.get(url, signal).catch(() => undefined) // try the next node
+    if (response?.status === 200) return response
+    response?.discard()
   }
-  throw new DebrosError('ARCHIVE_MOMENT_MISSING', `${reason}. Nor does any other node that answers`)
+  throw new DebrosError('ARCHIVE_MOMENT_MISSING', `${reason}. No other reachable node has this restore point`)
 }

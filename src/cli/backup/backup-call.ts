@@ -29,14 +29,19 @@ export async function withEndpoint(
   }
 }
 
-/** Whether the node says that there is no such namespace. Older versions never do. */
+/** Whether the node reports that the namespace does not exist. Older versions never report this. */
 export async function isUnknownNamespace(
   { endpoint, signal }: BackupCall,
   namespace: string,
 ): Promise<boolean> {
-  const answer = await endpoint.call({ path: 'db/backup', query: { namespace }, timeout: 'silence', signal })
-  answer.discard()
-  return answer.status === 404
+  const response = await endpoint.call({
+    path: 'db/backup',
+    query: { namespace },
+    timeout: 'silence',
+    signal,
+  })
+  response.discard()
+  return response.status === 404
 }
 
 export const SAVE_NEW_SECRET =

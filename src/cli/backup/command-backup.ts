@@ -1,4 +1,4 @@
-/** `debros backup`: saves a database, or everything, to a file, and says what is in one. */
+/** `debros backup`: backs up a database or the whole cluster to a file, and verifies backups. */
 import { createReadStream } from 'node:fs'
 import { type Command, Option } from 'commander'
 import {
@@ -114,7 +114,7 @@ export function readKey(file: string | undefined): string | undefined {
   return file === undefined ? undefined : readGivenText(file)
 }
 
-/** Checks it as a load would. Returns its size. */
+/** Validates a SQLite file as an import would, and returns its size. */
 async function checkDatabase(
   name: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -141,7 +141,7 @@ async function checkDatabase(
 async function saveAll(call: BackupCall, file: string, options: BackupOptions, io: Io): Promise<void> {
   const { namespace, at } = options
   if (at !== undefined) {
-    // It needs all parts of a node, which take a while to load.
+    // Imported lazily, because it pulls in all of a node's modules.
     const { resolveRestorePoint, nodeArchives, withReplay } = await import('./archive-source.ts')
     const source = nodeArchives(call)
     const point = await resolveRestorePoint(source, at, io)
@@ -154,18 +154,18 @@ async function saveAll(call: BackupCall, file: string, options: BackupOptions, i
   }
   const { endpoint, signal, showProgress } = call
   const query: Record<string, string> = namespace === undefined ? {} : { namespace }
-  const answer = await succeeded(await endpoint.call({ path: 'backup', query, timeout: 'silence', signal }))
+  const response = await succeeded(await endpoint.call({ path: 'backup', query, timeout: 'silence', signal }))
   using progress = new TransferProgress(showProgress)
-  await saveBackup(progress.count(answer.body), file, io)
+  await saveBackup(progress.count(response.body), file, io)
 }
 
 async function saveBackup(backup: AsyncIterable<Buffer>, file: string, io: Io): Promise<void> {
   const checked = new CheckedCopy()
   const chunks = checked.of(backup)
-  // The check is made before the file gets its name.
+  // `CheckedCopy` already verifies the stream before the file is renamed into place.
   const check = { add: () => {}, problem: () => undefined }
   await saveWhole(file, file.endsWith('.gz') ? gzipped(chunks) : chunks, check, { mode: 0o600 })
-  const { namespaces } = checked.summary as BackupSummary // it was read to its end
+  const { namespaces } = checked.summary as BackupSummary // set once the stream has ended
   const what = namespaces.length === 1 ? '1 namespace' : `${namespaces.length} namespaces`
   io.out(`Backed up ${what} to ${file}`)
   io.error('Keep the file secret: it contains API keys and token signing keys.')
@@ -199,14 +199,14 @@ async function saveDatabase(
     ...(sql && { fmt: 'sql' }),
     ...(namespace !== undefined && { namespace }),
   }
-  const answer = await succeeded(
+  const response = await succeeded(
     await endpoint.call({ path: 'db/backup', query, timeout: 'silence', signal }),
   )
-  using progress = new TransferProgress(showProgress, Number(answer.headers['content-length']) || undefined)
+  using progress = new TransferProgress(showProgress, Number(response.headers['content-length']) || undefined)
   const check = sql ? dumpCheck() : sqliteCheck()
   let bytes = 0
   const counted = async function* () {
-    for await (const chunk of progress.count(answer.body)) {
+    for await (const chunk of progress.count(response.body)) {
       bytes += chunk.length
       check.add(chunk)
       yield chunk
@@ -214,5 +214,5 @@ async function saveDatabase(
   }
   // The check sees the content, not the compressed file.
   await saveWhole(file, file.endsWith('.gz') ? gzipped(counted()) : counted(), { ...check, add: () => {} })
-  return { bytes, leftOut: describeLeftOut(answer) }
+  return { bytes, leftOut: describeLeftOut(response) }
 }

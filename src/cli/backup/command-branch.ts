@@ -4,7 +4,7 @@ import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { requestFailed, responseText, succeeded } from '../shell/responses.ts'
 import { withEndpoint } from './backup-call.ts'
 
-const REFUSED = 409
+const CONFLICT = 409
 
 const BRANCH_HELP = `
 A branch is copy-on-write: it is created almost instantly at any size, and only later changes to either database use
@@ -34,10 +34,10 @@ export function addBranchCommand({ program, io }: CommandContext): void {
   withApi(command).action(async (from: string, to: string, options: BranchOptions) => {
     await withEndpoint(options, io, async ({ endpoint, signal }) => {
       const query = { from, to, ...(options.replace === true && { replace: '' }) }
-      const answer = await endpoint.call({ method: 'POST', path: 'branch', query, signal })
-      if (answer.status === REFUSED) throw requestFailed((await responseText(answer)).trim())
-      await succeeded(answer)
-      answer.discard()
+      const response = await endpoint.call({ method: 'POST', path: 'branch', query, signal })
+      if (response.status === CONFLICT) throw requestFailed((await responseText(response)).trim())
+      await succeeded(response)
+      response.discard()
       io.out(`${to} is now a copy of ${from}`)
     })
   })

@@ -64,7 +64,7 @@ export function addHistoryCommand({ program, io }: CommandContext): void {
   })
 }
 
-/** Newest first. Goes back one base snapshot at a time until there are enough. */
+/** Lists the changes, newest first. Goes back one base snapshot at a time until it has `count` changes. */
 async function changesOf(
   call: BackupCall,
   table: string,
@@ -85,7 +85,7 @@ async function changesOf(
         { source, index: through, newWatch },
         async (replay, _, watch) => {
           if (tables.size === 0) await replay.checkKnown(namespace)
-          return { baseIndex: replay.baseIndex, watch: watch as TableWatch } // it was asked for
+          return { baseIndex: replay.baseIndex, watch: watch as TableWatch } // set, because `newWatch` was given
         },
       )
       oneByOne = watch.hasMissed

@@ -80,7 +80,7 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     for (const name of [options.namespace, as]) if (name !== undefined) checkNamespace(name)
     await withEndpoint(options, io, async (call) => {
       if (file === undefined) {
-        // It needs all parts of a node, which take a while to load.
+        // Imported lazily, because it pulls in all of a node's modules.
         const { restoreFromArchive } = await import('./restore-archive.ts')
         const restoreFile = async (path: string, { replace }: { readonly replace: boolean }) =>
           Number((await sendBackup(call, path, { replace }, io)).beforeIndex)
@@ -112,7 +112,7 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   const what = names.length === 1 ? `the namespace ${names[0]}` : `${names.length} namespaces`
   const access =
     restored.access === 'taken'
-      ? `API keys and rights are those of ${made} UTC. Repeat any later revocations ("debros key list").\n${SAVE_NEW_SECRET}`
+      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("debros key list").\n${SAVE_NEW_SECRET}`
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
 }
@@ -131,7 +131,7 @@ async function sendBackup(
   const chunks = async function* () {
     yield* await opened(file, keyFile)
   }
-  // The leader restores fastest.
+  // Request a redirect to the leader, where a restore is fastest.
   const query = {
     redirect: '',
     ...(replace && { replace: '' }),
@@ -139,22 +139,22 @@ async function sendBackup(
   }
   const headers = { 'Content-Type': 'application/x-tar' }
   const body = (): Readable => Readable.from(chunks(), { objectMode: false })
-  const answer = await endpoint
+  const response = await endpoint
     .call({ method: 'POST', path: 'restore', query, headers, body, timeout: 'none', signal })
     .catch((error: unknown) => {
       if (signal.aborted)
         io.error('The restore was interrupted, so the data may be incomplete. Retry with --replace.')
       throw error
     })
-  if (answer.status === 409) {
-    const reason = (await responseText(answer)).trim()
-    const hint = '. --replace replaces it, and "debros backup --all" saves it first'
+  if (response.status === 409) {
+    const reason = (await responseText(response)).trim()
+    const hint = '. Save the data with "debros backup --all", then use --replace to overwrite it'
     throw requestFailed(reason.includes('would be replaced') ? reason + hint : reason)
   }
-  return asObject(await readJson(answer))
+  return asObject(await readJson(response))
 }
 
-/** Returns whether it was loaded. */
+/** Returns whether the file was imported. */
 async function restoreDatabase(
   call: BackupCall,
   file: string,
@@ -171,7 +171,7 @@ async function restoreDatabase(
     },
   })
   if (result?.kind !== 'error') return true
-  io.error(`debros: ${file} was not loaded: ${result.message}`)
+  io.error(`debros: ${file} was not restored: ${result.message}`)
   return false
 }
 
@@ -181,16 +181,13 @@ async function checkEmpty(call: BackupCall, namespace: string | undefined): Prom
   if (count === 0) return
   throw new DebrosError(
     'SHELL_INPUT_INVALID',
-    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. --replace replaces them; "debros backup" saves them first`,
+    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "debros backup", then use --replace to overwrite it`,
   )
 }
 
-/**
- * Statements that empty the database, to run together with those that fill it. On one line, so that errors name the
- * right one.
- */
+/** SQL that empties the database, to prepend to a dump. It has no line breaks, so line numbers in errors stay correct. */
 async function dropAll(call: BackupCall, namespace: string | undefined): Promise<string> {
-  // The tables of a virtual one disappear with it.
+  // Virtual tables are dropped before ordinary ones, because that also drops their shadow tables.
   const rows = await rowsOf(
     call,
     `SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~'
@@ -212,8 +209,8 @@ async function rowsOf(
   const query: Record<string, string> = namespace === undefined ? {} : { namespace }
   const headers = { 'Content-Type': 'application/json' }
   const body = JSON.stringify([sql])
-  const answer = asObject(
+  const response = asObject(
     await askJson(endpoint, { method: 'POST', path: 'db/query', query, headers, body, signal }),
   )
-  return asArray(asObject(asArray(answer.results)[0]).values)
+  return asArray(asObject(asArray(response.results)[0]).values)
 }

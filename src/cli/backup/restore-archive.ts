@@ -35,7 +35,7 @@ interface Restoring {
   readonly call: BackupCall
   readonly options: PitrOptions
   readonly io: Io
-  /** Restores a backup, and returns an index before that. */
+  /** Restores a backup file, and returns a log index from before the restore. */
   readonly restoreFile: (file: string, options: { readonly replace: boolean }) => Promise<number>
 }
 
@@ -65,7 +65,7 @@ async function restoreFrom(
 ): Promise<void> {
   const { call, io, options } = restoring
   const point = await resolveRestorePoint(source, given, io)
-  // A new cluster gets everything.
+  // --from without a namespace restores the whole cluster.
   const isWhole = options.from !== undefined && options.namespace === undefined && options.as === undefined
   await withReplay(call, { source, index: point.index }, async (replay, directory) => {
     const restore = isWhole ? restoreAll : restoreNamespace
@@ -84,7 +84,7 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
   const { namespaces } = await writeReplayed(call, replayed, {})
   await restoreFile(replayed.file, { replace: options.replace ?? false })
   const names = namespaces.map(({ name }) => name).join(', ')
-  io.out(`Restored everything as it was after ${describe(replayed)}: ${names || 'nothing was there'}`)
+  io.out(`Restored all namespaces as of ${describe(replayed)}: ${names || 'none existed'}`)
   io.out('Repeat any later revocations ("debros key list").')
   io.out(SAVE_NEW_SECRET)
 }
@@ -98,7 +98,8 @@ async function restoreNamespace(
   if (!(await replayed.replay.hasData(namespace))) {
     const similar = suggest(namespace, await replayed.replay.databases())
     const nothing = `the namespace ${namespace} had no data after ${when}`
-    // Going back to before its first write is only possible in place, where a misspelt name destroys nothing.
+    // Restoring to before the first write is only allowed in place, on an existing namespace, so a typo destroys
+    // nothing.
     if (as !== undefined || (await isUnknownNamespace(call, namespace))) {
       const hint = similar === undefined ? 'Check --namespace and the time' : `Did you mean ${similar}?`
       throw new DebrosError('NAMESPACE_NOT_FOUND', `${nothing}, so nothing was changed. ${hint}`)
@@ -109,12 +110,12 @@ async function restoreNamespace(
   if (as === undefined && !yes)
     await confirm(
       io,
-      `After ${when}, the namespace ${namespace} had ${content}. This replaces everything that it has now. Continue?`,
+      `After ${when}, the namespace ${namespace} had ${content}. Restoring replaces all of its current data. Continue?`,
       { signal: call.signal },
     )
   const beforeIndex = await restoreFile(replayed.file, { replace: replace || as === undefined })
   const target = as ?? namespace
-  io.out(`${target} now has what ${namespace} had after ${when}: ${content}`)
+  io.out(`Restored ${target} from ${namespace} as of ${when}: ${content}`)
   if (as === undefined || replace)
     io.out(`To undo this: debros restore --at ${beforeIndex} --namespace ${target}`)
 }
@@ -130,7 +131,7 @@ async function writeReplayed(
 }
 
 function describe({ replay, point }: Replayed): string {
-  return `log entry ${point.index}, of ${formatLocalTime(replay.timeMs)}`
+  return `log entry ${point.index} (${formatLocalTime(replay.timeMs)})`
 }
 
 function describeContent({ namespaces }: BackupSummary): string {

@@ -4,18 +4,18 @@ import { parseTime } from '../../backup/format/index.ts'
 
 export type GivenRestorePoint = { readonly index: number } | { readonly atMs: number }
 
-const WANTED =
+const FORMAT_HINT =
   'Use a time such as "2026-12-24 09:41", 09:41 or 2026-12-24T09:41:30Z, or the index of a log entry.'
 
 /** See {@link parseTime}. A number with a leading zero, such as 0941, is a mistyped time rather than an index. */
 export function parseRestorePoint(text: string, now = new Date()): GivenRestorePoint {
   if (/^(?:0|[1-9]\d{0,14})$/.test(text)) return { index: Number(text) }
   const atMs = parseTime(text, now.getTime())
-  if (atMs === undefined) throw new InvalidArgumentError(WANTED)
+  if (atMs === undefined) throw new InvalidArgumentError(FORMAT_HINT)
   return { atMs }
 }
 
-/** In the local zone, as `--at` takes it. */
+/** Formats a time in the local time zone, in a form that `--at` accepts. */
 export function formatLocalTime(timeMs: number): string {
   const date = new Date(timeMs)
   const joined = (separator: string, ...parts: number[]): string =>

@@ -15,14 +15,14 @@ const COLUMNS: readonly Column[] = [
     'ROLE',
     ({ leader, voter }, io) => (leader ? paint(io, 'green', 'leader') : voter ? 'follower' : 'non-voter'),
   ],
-  ['ANSWERS', ({ reachable, time }, io) => (reachable ? responseTime(time) : paint(io, 'red', 'no'))],
+  ['RESPONDS', ({ reachable, time }, io) => (reachable ? responseTime(time) : paint(io, 'red', 'no'))],
   ['HTTP API', ({ apiUrl }) => apiUrl],
-  ['NODE TO NODE', ({ address }) => address],
+  ['RAFT ADDRESS', ({ address }) => address],
   ['VERSION', ({ version }) => version],
 ]
 
 /** Columns to leave out on a narrow terminal, in this order. */
-const OPTIONAL = ['VERSION', 'NODE TO NODE', 'HTTP API']
+const OPTIONAL = ['VERSION', 'RAFT ADDRESS', 'HTTP API']
 
 /** The table of members, followed by the reasons why some do not respond. */
 export function formatMembers(
@@ -42,7 +42,7 @@ export function formatMembers(
     table = render()
   }
   const silent = members.filter(({ reachable }) => !reachable)
-  const reasons = silent.map(({ id, error }) => `${id} does not answer: ${reasonOf(error)}`)
+  const reasons = silent.map(({ id, error }) => `${id} is unreachable: ${reasonOf(error)}`)
   return [table, ...(reasons.length > 0 ? ['', ...reasons] : [])].join('\n')
 }
 
@@ -60,15 +60,15 @@ function reasonOf(error: string): string {
 }
 
 const POLL_MS = 50
-/** Time limit for one node while waiting. The next one may respond. */
-const LOOK_TIMEOUT_MS = 2_000
+/** Per-node timeout while polling, after which the next node is tried. */
+const POLL_TIMEOUT_MS = 2_000
 
-/** Imported when a client is needed. Help and invalid command lines need none. */
+/** Imports the client lazily, because help and usage errors do not need it. */
 export async function openClusterClient(init: ClusterClientInit): Promise<ClusterClient> {
   return (await import('../../client/index.ts')).createClusterClient(init)
 }
 
-/** `url` is that of the first node that responds. Rejects with `NODE_UNREACHABLE` if none does. */
+/** Connects to the first node that responds. Rejects with `NODE_UNREACHABLE` if none does. */
 export async function reachCluster(
   urls: readonly string[],
   init: Omit<ClusterClientInit, 'url'>,
@@ -80,22 +80,22 @@ export async function reachCluster(
   return { url, ...answer }
 }
 
-/** How far the cluster is from a stable state. */
+/** Describes whether the cluster has a quorum, and how many more failures it can tolerate. */
 export function describeQuorum(members: readonly ClusterMember[], io: Pick<Io, 'colors'>): string {
   const voters = members.filter(({ voter }) => voter)
   const answering = voters.filter(({ reachable }) => reachable).length
   const needed = Math.floor(voters.length / 2) + 1
   const voted = `${voters.length} voter${voters.length === 1 ? '' : 's'}`
-  const count = `${answering} of ${voted} ${answering === 1 ? 'answers' : 'answer'}`
+  const count = `${answering} of ${voted} ${answering === 1 ? 'is' : 'are'} reachable`
   if (answering < needed) {
-    const back = `${needed - answering} more must come back`
-    return paint(io, 'red', `${count}: no majority, so nothing can be written; ${back}`)
+    const back = `start or reconnect ${needed - answering} more`
+    return paint(io, 'red', `${count}: no quorum, so writes are unavailable; ${back}`)
   }
   const spare = answering - needed
-  return `${count}; ${spare === 0 ? 'none' : spare} of them may fail before writing stops`
+  return `${count}; ${spare === 0 ? 'none' : spare} can fail without losing quorum`
 }
 
-/** Throws `RAFT_NO_LEADER` if too few voters respond: then nothing can be changed, the members included. */
+/** Throws `RAFT_NO_LEADER` if there is no quorum, which membership changes need too. */
 export function requireMajority(members: readonly ClusterMember[]): void {
   const voters = members.filter(({ voter }) => voter)
   const silent = voters.filter(({ reachable }) => !reachable).map(({ id }) => id)
@@ -107,7 +107,7 @@ export function requireMajority(members: readonly ClusterMember[]): void {
   throw new DebrosError('RAFT_NO_LEADER', message, { retryable: true })
 }
 
-/** Throws `NODE_UNKNOWN`, with the existing names. */
+/** Finds a member by id. Throws `NODE_UNKNOWN`, which lists the valid ids. */
 export function memberNamed(id: string, members: readonly ClusterMember[]): ClusterMember {
   const found = members.find((member) => member.id === id)
   if (found !== undefined) return found
@@ -132,8 +132,8 @@ export function leaderOf(members: readonly ClusterMember[], url: string): Cluste
 }
 
 /**
- * Asks this node, then the other known ones, again and again, until one of them reports the expected change.
- * A node that was just removed does not learn about changes, so asking only the first one may not be enough.
+ * Polls this node and the other members until one of them reports the expected change. A node that was just removed gets
+ * no more updates, so polling it alone may not be enough.
  */
 export async function awaitView(
   { url, connection }: { readonly url: string; readonly connection: ConnectionInit },
@@ -147,8 +147,8 @@ export async function awaitView(
   const deadlineMs = performance.now() + timeoutMs
   for (;;) {
     for (const one of urls) {
-      const client = await openClusterClient({ url: one, timeoutMs: LOOK_TIMEOUT_MS, ...connection })
-      // A node that does not respond now may do so later. Until then, the others are asked.
+      const client = await openClusterClient({ url: one, timeoutMs: POLL_TIMEOUT_MS, ...connection })
+      // Skip an unreachable node until the next round.
       const seen = await client.members().catch(() => [])
       if (seen.length > 0 && holds(seen)) return seen
     }

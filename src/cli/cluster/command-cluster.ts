@@ -176,7 +176,10 @@ function addFinalize(parent: Command, io: Io): void {
     })
 }
 
-/** Returns the level reached. Success alone proves nothing: an older node reports it once its own newest level is in force. */
+/**
+ * Returns the feature level reached. Success alone is not enough: an older node reports success at the highest level it
+ * knows.
+ */
 async function finalize(init: ClusterClientInit): Promise<number> {
   let level = 0
   const client = await openClusterClient({

@@ -65,17 +65,18 @@ interface Examined {
 
 async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   const settings = settingsOf(options, io)
-  const isWrong = 'kind' in settings
-  // Without a file, they may be meant for clients alone, which take addresses that nodes reject.
-  if (isWrong && options.config !== undefined) return { findings: [settings] }
+  const isInvalid = 'kind' in settings
+  // Without --config, invalid settings may be client variables: clients accept addresses that nodes reject.
+  if (isInvalid && options.config !== undefined) return { findings: [settings] }
   // Imported here, so that help and invalid command lines do not wait for the servers.
   const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
   const given = clientConfig(options, io)
   // Without --peers, the file determines which node to examine.
-  const asksFile = !isWrong && options.config !== undefined && (options.peers ?? given.url) === undefined
+  const usesConfigFile =
+    !isInvalid && options.config !== undefined && (options.peers ?? given.url) === undefined
   await using client = await openClient(
-    asksFile ? { ...given, bootstrapPeers: ownAddresses(settings) } : given,
-    isWrong ? [] : ownAddresses(settings),
+    usesConfigFile ? { ...given, bootstrapPeers: ownAddresses(settings) } : given,
+    isInvalid ? [] : ownAddresses(settings),
   )
   try {
     await connect(client)
@@ -96,7 +97,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
     if (slow.length > 0) return silent(`${slow.join(', ')} ${NO_RESPONSE}`, NO_RESPONSE_ADVICE)
     // The default settings say nothing about a node at an address that the user gave.
     if (options.config !== undefined || (options.peers ?? given.url) === undefined) {
-      const found = isWrong ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
+      const found = isInvalid ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
       if (found.length > 0) return { findings: found }
     }
     if (isRunning) return silent('the node runs, but is not a member yet', 'wait, and see its log')
@@ -104,14 +105,14 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
       const next = 'see the log of that server; --peers takes the port for clients (4001 by default)'
       return silent(`${other.join(', ')} responds with an error: ${error.message}`, next)
     }
-    const next = asksFile
+    const next = usesConfigFile
       ? 'start it: its settings are fine'
       : 'check the address, or start the node; if it does not start: debros doctor --config FILE'
     return silent(`no node answers: ${error.message}`, next)
   }
 }
 
-/** A node that listens may only be slow, so it gets more time. */
+/** Retries with the full timeout if a node accepts connections, because it may just be slow. */
 async function connect(client: NetworkClient): Promise<void> {
   const { bootstrapPeers, timeoutMs } = client.config()
   try {
@@ -133,7 +134,7 @@ function settingsOf({ config: file }: DoctorOptions, io: Io): NodeConfig | Findi
   }
 }
 
-/** Clients can also use the listener for other nodes. */
+/** The node's listen addresses, including the Raft listener, which also accepts clients. */
 function ownAddresses({ node, raft }: NodeConfig): string[] {
   return [...node.listenAddresses, tcpMultiaddr(formatHostPort(raft)) ?? []].flat().map(reachable)
 }
@@ -147,7 +148,7 @@ function formatFindings(findings: readonly Finding[], io: Io): string {
     .join('\n')
 }
 
-/** How long a server on this machine may take to say what it is. */
+/** Timeout for probing a local HTTP server. */
 const RESPONSE_MS = 2_000
 
 /** Finds out why a node does not run or join. `isRunning`: it already uses its ports, but is not a member yet. */
@@ -204,9 +205,9 @@ function explained(address: string, error: unknown): Finding {
   return { kind: 'address', problem, next }
 }
 
-/** The listeners of another node, or of one with other settings, are no mistake. */
+/** Reports port conflicts. If a running node holds the ports, suggests how to reach that node instead. */
 async function takenPorts(config: NodeConfig): Promise<Finding[]> {
-  const findings = await ownPorts(config)
+  const findings = await portConflicts(config)
   if (findings.length === 0 || !(await isNode(config.http))) return findings
   const at = formatHostPort(config.http)
   const problem = `a node runs here, with its HTTP API at ${at}, but this command does not reach its libp2p listener`
@@ -215,7 +216,7 @@ async function takenPorts(config: NodeConfig): Promise<Finding[]> {
   return [{ kind: 'address', problem, next }]
 }
 
-/** Only nodes name a version of rqlite in their responses. */
+/** Recognizes a node by its X-RQLITE-VERSION response header. */
 async function isNode({ host, port }: HostPort): Promise<boolean> {
   const place = formatHostPort({ host: isUnspecified(host) ? 'localhost' : host, port })
   const asked = ['http', 'https'].map(async (scheme) => {
@@ -231,7 +232,7 @@ async function isNode({ host, port }: HostPort): Promise<boolean> {
   )
 }
 
-async function ownPorts({ http, raft, node }: NodeConfig): Promise<Finding[]> {
+async function portConflicts({ http, raft, node }: NodeConfig): Promise<Finding[]> {
   const multiaddrs = node.listenAddresses.flatMap((address) => {
     const [, host, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? []
     return host === undefined ? [] : [{ setting: 'node.listen_addresses', host, port: Number(port) }]

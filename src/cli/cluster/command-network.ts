@@ -123,7 +123,7 @@ export function addDisconnectCommand(context: CommandContext): void {
   })
 }
 
-/** JSON has the field names and units of the original network's command line, which scripts rely on. */
+/** JSON output keeps the field names and units of the original DeBros CLI, which scripts rely on. */
 export const NS_PER_MS = 1_000_000
 
 /** `response_time` is in nanoseconds. */
@@ -131,7 +131,7 @@ function healthToJson({ status, checks, lastUpdated, responseTimeMs }: HealthSta
   return { status, checks, last_updated: lastUpdated, response_time: Math.round(responseTimeMs * NS_PER_MS) }
 }
 
-/** `last_seen` is null if that is unknown. */
+/** `last_seen` is null if unknown. */
 function peerToJson({ apiUrl, peerId, ...peer }: PeerInfo): object {
   const { id, addresses, connected, lastSeen = null, leader, voter, version } = peer
   const { health, load, uptimeMs, wallet = null } = peer

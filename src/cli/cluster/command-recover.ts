@@ -95,7 +95,7 @@ function formatReport(report: DataDirReport): string {
   if (pending) lines.push('', 'raft/peers.json exists: the next start replaces the membership with its list.')
   if (members.length > 0) {
     const rows = members.map(({ id, votes, address, peerId }) => [id, votes ? 'yes' : 'no', address, peerId])
-    lines.push('', formatTable(['MEMBER', 'VOTES', 'NODE TO NODE', 'KEY'], rows))
+    lines.push('', formatTable(['MEMBER', 'VOTES', 'RAFT ADDRESS', 'KEY'], rows))
   }
   return lines.join('\n')
 }

@@ -47,7 +47,7 @@ interface StatusReport {
   readonly nodes: readonly Record<string, unknown>[]
 }
 
-/** Errors: `NODE_UNREACHABLE` if there is no response at `url`, or not from a node; `NODE_ACCESS_DENIED`. */
+/** Errors: `NODE_UNREACHABLE` if no node responds at `url`; `NODE_ACCESS_DENIED`. */
 async function fetchStatus(
   url: string,
   timeoutMs: number,
@@ -60,13 +60,13 @@ async function fetchStatus(
     const response = await fetch(base + path, { signal: AbortSignal.timeout(timeoutMs) })
     return { ok: response.ok, status: response.status, text: await response.text() }
   }
-  // The node must give up on a frozen member before this command gives up on the node.
-  const patience = `timeout=${Math.ceil(timeoutMs / 2)}ms`
+  // The node's requests to a frozen member must time out before our request to the node does.
+  const timeoutParam = `timeout=${Math.ceil(timeoutMs / 2)}ms`
   try {
     const [status, nodes, readyz] = await Promise.all([
       ask('/status'),
-      ask(`/nodes?ver=2&nonvoters&${patience}`),
-      ask(`/readyz?${patience}`),
+      ask(`/nodes?ver=2&nonvoters&${timeoutParam}`),
+      ask(`/readyz?${timeoutParam}`),
     ])
     if (status.status === 401) {
       const message = `${base} shows its status only to users with the permission status; name one with --user-file or DEBROS_USER`
@@ -104,14 +104,14 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
   const facts: readonly (readonly [string, unknown])[] = [
     ['Node', `${text(at('store.node_id')) || '(not open yet)'} at ${report.url}: ${state}`],
     ['Version', text(at('build.version'))],
-    // Until it has caught up, a node knows only an earlier level.
+    // A node that is still catching up may report an outdated feature level.
     ['Features', report.ready ? featuresLine(asObject(at('store.feature_level'))) : ''],
     ['Leader', text(at('store.leader.node_id')) || paint(io, 'red', 'none')],
     ['Raft', raftLine(at)],
     ['Applying', applyingLine(asObject(at('store.applying')))],
     ['Database', text(at('store.sqlite3.db_size_friendly'))],
     ['Data', text(at('store.dir'))],
-    ['Up for', text(at('node.uptime'))],
+    ['Uptime', text(at('node.uptime'))],
     ['Backups', backupLine(at, io)],
     ['Off-site', offSiteLine(asObject(at('archive.off_site')), io)],
   ]
@@ -168,7 +168,7 @@ function offSiteLine(
   { destination, behind, last_error: error }: Readonly<Record<string, unknown>>,
   io: Pick<Io, 'colors'>,
 ): string {
-  const failure = error === undefined ? '' : `; ${paint(io, 'red', `uploads fail: ${text(error)}`)}`
+  const failure = error === undefined ? '' : `; ${paint(io, 'red', `upload failed: ${text(error)}`)}`
   return destination === undefined ? '' : `${text(destination)}, ${text(behind)} behind${failure}`
 }
 
@@ -176,8 +176,8 @@ function offSiteLine(
 function backupLine(at: (path: string) => unknown, io: Pick<Io, 'colors'>): string {
   const error = text(at('auto_backups.last_error'))
   if (error !== '') {
-    const next = `tried again every ${text(at('auto_backups.upload_interval'))}; by hand: debros backup FILE`
-    return `${paint(io, 'red', `the last one failed: ${error}`)} (${next})`
+    const next = `retrying every ${text(at('auto_backups.upload_interval'))}; to back up manually: debros backup FILE`
+    return `${paint(io, 'red', `the last backup failed: ${error}`)} (${next})`
   }
   const time = text(at('auto_backups.newest_time')) || text(at('auto_backups.last_upload_time'))
   if (time === '') return ''
@@ -187,8 +187,8 @@ function backupLine(at: (path: string) => unknown, io: Pick<Io, 'colors'>): stri
   const late = asArray(backups)
     .map((one) => text(asObject(one).overdue))
     .find(Boolean)
-  const overdue = late ? `; ${paint(io, 'red', `the next one is ${late} late`)}` : ''
-  return `the last one at ${time}, to ${text(at('auto_backups.upload_destination'))}${without}${overdue}`
+  const overdue = late ? `; ${paint(io, 'red', `the next backup is ${late} overdue`)}` : ''
+  return `last backup at ${time}, to ${text(at('auto_backups.upload_destination'))}${without}${overdue}`
 }
 
 function memberOf(node: Record<string, unknown>): ClusterMember {

@@ -1,9 +1,9 @@
-/** Asks the HTTP APIs of several nodes, one after the other, until one responds. */
+/** Tries the HTTP APIs of several nodes in turn until one responds. */
 import { AttemptFailure, DebrosError, Failover, hasErrorCode } from '../../base/index.ts'
 import { adviseOnApi, describeConnectionError, isTimeout } from './connection-errors.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probe } from './probe.ts'
 
-/** Rejects with `NODE_UNREACHABLE` if none of them responds, and with any other error of `ask` immediately. */
+/** Rejects with `NODE_UNREACHABLE` if no node responds. Other errors from `ask` are rethrown without failover. */
 export function askAnyNode<T>(
   urls: readonly string[],
   ask: (url: string) => Promise<T>,

@@ -7,7 +7,7 @@ import { readGivenText, toCredentials } from '../option-values.ts'
 import { localOperator, ownsDefaultApi } from './open-client.ts'
 import { createTlsFetch } from './tls-fetch.ts'
 
-/** The HTTP APIs of the nodes that `debros dev` starts on this machine. A single node has the first. */
+/** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */
 export const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
 export const LOCAL_APIS = '127.0.0.1, ports 5001 to 5003'
 
@@ -23,7 +23,7 @@ export interface ConnectionOptions {
 
 /** The options that {@link withApi} adds. */
 export interface ApiOptions extends ConnectionOptions {
-  /** The first that responds is used. At least one. */
+  /** One or more node URLs. The first node that responds is used. */
   readonly api: readonly string[]
 }
 
@@ -38,7 +38,7 @@ function httpUrls(value: string): readonly string[] {
 function httpUrl(value: string): string {
   const url = /^https?:\/\//.test(value) ? value : `http://${value}`
   if (!URL.canParse(url)) throw new InvalidArgumentError('Use http://127.0.0.1:5001, or 127.0.0.1:5001.')
-  // Messages would show it, and fetch does not accept it.
+  // Credentials in a URL would leak into messages, and fetch rejects them.
   const { username, password } = new URL(url)
   if (username !== '' || password !== '') throw new InvalidArgumentError('Give the user with --user.')
   return url
@@ -101,7 +101,7 @@ export function connectionInit(
   }
 }
 
-/** The local node's operator is never sent to an address that the user has named. */
+/** The local node's operator credentials are only sent to the default address, never to one given by the user. */
 export function defaultUser(api: readonly string[] | undefined, env: Environment): string | undefined {
   return env.DEBROS_USER ?? (api === LOCAL_API_URLS && ownsDefaultApi() ? localOperator() : undefined)
 }

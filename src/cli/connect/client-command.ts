@@ -22,7 +22,7 @@ export interface CommandCall<Options> {
 interface ClientActionInit<Options> {
   /** Runs instead if no node can be reached. Returns the exit code, or undefined to report the failure. */
   readonly offline?: (call: CommandCall<Options>, why: string) => number | undefined
-  /** Whether to keep trying while there is no leader, also without an explicit time limit. @default false */
+  /** Whether to keep retrying while there is no leader, even without an explicit timeout. @default false */
   readonly waitsForLeader?: boolean
 }
 
@@ -45,30 +45,30 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
     const options = command.optsWithGlobals<Options & ClientOptions>()
     const config = clientConfig(options, io)
     // With an explicit time limit, the caller may be waiting for a node to start.
-    const isPatient = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
-    await using client = await openClient({ ...config, waitsForLeader: waitsForLeader || isPatient })
+    const hasExplicitTimeout = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
+    await using client = await openClient({ ...config, waitsForLeader: waitsForLeader || hasExplicitTimeout })
     const call = { client, options, json: wantsJson(options), io, streams: io.streams ?? processStreams() }
     try {
-      await (isPatient ? client.connect() : connectSoon(client))
-      // Commander has checked their number.
+      await (hasExplicitTimeout ? client.connect() : connectOrFailFast(client))
+      // Commander has checked the number of arguments.
       finish((await act(call, ...(command.processedArgs as unknown as Arguments))) ?? EXIT_OK)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
       const why = await explain(error, client.config())
-      const answered = error.code === 'PEER_UNREACHABLE' ? offline(call, why) : undefined
-      if (answered === undefined) io.error(`debros: ${why}`)
-      finish(answered ?? (error.outcome === 'unknown' ? EXIT_UNKNOWN : exitCodeOf(error)))
+      const offlineCode = error.code === 'PEER_UNREACHABLE' ? offline(call, why) : undefined
+      if (offlineCode === undefined) io.error(`debros: ${why}`)
+      finish(offlineCode ?? (error.outcome === 'unknown' ? EXIT_UNKNOWN : exitCodeOf(error)))
     }
   })
 }
 
-/** If no address has a listener, this is reported soon: usually the address is wrong, or no node was started. */
-async function connectSoon(client: NetworkClient): Promise<void> {
+/** Fails fast if nothing is listening, which usually means a wrong address or that no node was started. */
+async function connectOrFailFast(client: NetworkClient): Promise<void> {
   try {
     await client.connect({ timeoutMs: LISTENER_TIMEOUT_MS })
   } catch (error) {
     if (!(error instanceof DebrosError)) throw error
-    // Without a cause, nobody has refused the connection: a busy machine takes longer to accept it.
+    // An error without a cause is a timeout, not a refused connection: the machine may just be busy.
     const isSlow = error.code === 'PEER_UNREACHABLE' && error.cause === undefined
     if (!isSlow && error.code !== 'PEER_CALL_TIMEOUT') throw error
     const { timeoutMs } = client.config()
@@ -87,7 +87,7 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
     'A majority of the nodes must be running and connected. "debros doctor" says which are missing, and what to do.',
 }
 
-/** The messages of nodes that say no more than the code does. */
+/** Node error messages that add nothing to the error code. */
 const SHORT = /^(?:leader not found|no leader)$/
 
 /** The errors of libp2p if the other side speaks another protocol, such as HTTP. */
@@ -126,7 +126,7 @@ async function explain(
   return next === undefined ? message : `${message}\n${next}`
 }
 
-/** libp2p repeats the address. */
+/** Strips the redundant address from libp2p's error messages. */
 function withoutAddress(message: string): string {
   return message.replace(/connection error \S+: /, '')
 }

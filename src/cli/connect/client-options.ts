@@ -56,7 +56,7 @@ export function addClientOptions(command: Command): Command {
     )
 }
 
-/** The original network's command line calls `--peers` this. */
+/** `--bootstrap`: the original DeBros CLI's name for `--peers`. */
 class BootstrapOption extends Option {
   override attributeName(): string {
     return 'peers'

@@ -1,4 +1,4 @@
-/** Says in words why a connection failed. */
+/** Turns connection errors into readable messages. */
 import { errorMessage, hasErrorCode } from '../../base/index.ts'
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
@@ -18,7 +18,7 @@ export function describeConnectionError(error: unknown): string {
   return errorMessage(reason)
 }
 
-/** Advice for when the HTTP API of no node responds. Only suggests starting a node if nothing listens. */
+/** Advice for when no node's HTTP API responds. Suggests starting a node only if nothing is listening. */
 export function adviseOnApi(errors: readonly unknown[]): string {
   const codes = errors.map(codeOf).filter((code) => !/^(?:ECONNREFUSED|EADDRNOTAVAIL)$/.test(code))
   if (codes.length === 0)
@@ -30,7 +30,7 @@ export function adviseOnApi(errors: readonly unknown[]): string {
   return 'Check --api, the network, and the logs of the node and of any proxy in front of it.'
 }
 
-/** A server ended the connection without an HTTP response, as other protocols do. */
+/** Error codes for a connection that ended without an HTTP response, which suggests another protocol. */
 const NO_HTTP = /^(?:ECONNRESET|EPIPE|UND_ERR_\w+(?<!TIMEOUT)|HPE_\w+)$/
 
 export function isTimeout(error: unknown): boolean {
@@ -43,7 +43,7 @@ function codeOf(error: unknown): string {
   return reason instanceof Error && 'code' in reason ? String(reason.code) : ''
 }
 
-/** `fetch` and our own errors wrap the reason. If all addresses of a name were tried, the first stands for all. */
+/** Unwraps an error to its root cause. If several addresses of a host failed, uses the first error. */
 function rootOf(error: unknown): unknown {
   if (error instanceof AggregateError && error.errors.length > 0) return rootOf(error.errors[0])
   return error instanceof Error && error.cause !== undefined ? rootOf(error.cause) : error

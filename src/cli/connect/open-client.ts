@@ -1,10 +1,10 @@
-/** Finds nodes for clients that were told of none: those at the usual ports, and the one whose data is here. */
+/** Finds nodes when no address is given: at the default ports, and through a local data directory. */
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { ClientConfig, NetworkClient } from '../../client/index.ts'
 import { toCredentials } from '../option-values.ts'
 
-/** `others`: where a node may be as well, if the user named none. */
+/** `others`: more addresses to try if the user gave none. */
 export async function openClient(
   config: ClientConfig,
   others: readonly string[] = [],
@@ -16,38 +16,38 @@ export async function openClient(
   if (operator !== undefined) {
     const credentials =
       config.apiKey === undefined ? (config.credentials ?? toCredentials(operator)) : undefined
-    // Only at that node, whose addresses include its peer id.
-    return newClient({ ...config, credentials, bootstrapPeers: addressesHere().toReversed() })
+    // Send the credentials only to the local node, whose addresses pin its peer id.
+    return newClient({ ...config, credentials, bootstrapPeers: localAddresses().toReversed() })
   }
   const usual = defaultBootstrapPeers()
-  // It may listen at one address only, which is not that of the loopback.
-  const local = [...others, ...addressesHere()]
+  // The local node may be bound only to a non-loopback address.
+  const local = [...others, ...localAddresses()]
   const unusual = local.filter((address) => !usual.includes(address.replace(/\/p2p\/\w+$/, '')))
   return newClient({ ...config, bootstrapPeers: [...new Set([...usual, ...unusual])] })
 }
 
 /**
- * The addresses of the node whose data is here. It requires an API key from callers at its other addresses. So the
- * usual address for other nodes comes first, which clients can use as well.
+ * The local node's addresses. The default Raft address on loopback, which also accepts clients, comes first, because
+ * callers at non-loopback addresses need an API key.
  */
-function addressesHere(): readonly string[] {
+function localAddresses(): readonly string[] {
   const found = findLocalPeer()
   return found === undefined ? [] : [`/ip4/127.0.0.1/tcp/7001/p2p/${found.peerId}`, ...found.addresses]
 }
 
-/** In the data directory of a node with an app. */
+/** The operator's credentials, in the data directory of a node that hosts an app. */
 export const OPERATOR_FILE = 'operator.user'
 
-/** `name:password` for the node whose data is here, if it hosts an app. */
+/** The operator's `name:password` for the local node, if it hosts an app. */
 export function localOperator(): string | undefined {
   const found = findLocalPeer()
   return (found && contentOf(join(dirname(found.source), OPERATOR_FILE)).trim()) || undefined
 }
 
-/** Next to it: the node's process id, and the address of its HTTP API. */
+/** A file in the same directory, with the node's process id and HTTP API address. */
 export const LISTENER_FILE = 'api.info'
 
-/** Whether that node runs, and is the one on the default HTTP port. HTTP cannot verify that, as libp2p does. */
+/** Whether the local node is running and owns the default HTTP port. Unlike libp2p, HTTP cannot authenticate the node. */
 export function ownsDefaultApi(): boolean {
   const found = findLocalPeer()
   const text = found ? contentOf(join(dirname(found.source), LISTENER_FILE)) : ''
@@ -64,13 +64,13 @@ const DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
 
 interface LocalPeer {
   readonly peerId: string
-  /** Multiaddrs at which this machine reaches it, if it runs. */
+  /** Multiaddrs for reaching the node from this machine. */
   readonly addresses: readonly string[]
-  /** The file that contains it. A node writes it at each start. */
+  /** Path of the `peer.info` file, which the node rewrites at each start. */
   readonly source: string
 }
 
-/** Finds a node on this machine by its data, even while it is not running. */
+/** Finds a local node through its data directory, even if it is not running. */
 export function findLocalPeer(): LocalPeer | undefined {
   for (const source of ROOTS.flatMap((root) => DIRECTORIES.map((name) => join(root, name, 'peer.info')))) {
     const content = contentOf(source)
@@ -84,7 +84,7 @@ export function findLocalPeer(): LocalPeer | undefined {
   return undefined
 }
 
-/** A listener on all addresses is reached at the loopback. */
+/** Replaces a wildcard listen address with the loopback address. */
 export function reachable(address: string): string {
   return address.replace('/0.0.0.0/', '/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
 }

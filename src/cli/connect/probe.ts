@@ -6,7 +6,7 @@ import type { DebrosError } from '../../base/index.ts'
 type ListenerState = 'unreachable' | 'silent' | 'libp2p' | 'other'
 
 const PROBE_MS = 500
-/** libp2p echoes it. HTTP and TLS servers reject it immediately. */
+/** libp2p echoes this greeting. HTTP and TLS servers reject it immediately. */
 const GREETING = '\x13/multistream/1.0.0\n'
 
 export const NO_RESPONSE = 'accepts connections, but does not respond in time'
@@ -33,17 +33,17 @@ export function probe(address: string): Promise<ListenerState> {
   })
 }
 
-/** The addresses of a client that could not connect, by what is there. */
+/** Probes the addresses that a client failed to connect to, and groups them by how they respond. */
 export async function probePeers(
   addresses: readonly string[],
   { code, cause }: DebrosError,
 ): Promise<{ readonly slow: string[]; readonly other: string[] }> {
   const states = await Promise.all(addresses.map(probe))
-  const those = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
-  // A node that responds now was slow, unless it gave a reason, such as another peer id.
+  const inState = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
+  // A node that responds to the probe was just slow, unless the error had a specific cause, such as a wrong peer id.
   const isTimedOut = code === 'PEER_CALL_TIMEOUT' || (code === 'PEER_UNREACHABLE' && cause === undefined)
-  if (!isTimedOut) return { slow: those('silent'), other: those('other', 'libp2p') }
-  return { slow: those('silent', 'libp2p'), other: those('other') }
+  if (!isTimedOut) return { slow: inState('silent'), other: inState('other', 'libp2p') }
+  return { slow: inState('silent', 'libp2p'), other: inState('other') }
 }
 
 function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {

@@ -122,7 +122,7 @@ function addSecretCommands(secret: Command, context: CommandContext): void {
   }
 }
 
-/** Not an argument, which other users and the shell's history would see. */
+/** Reads a secret from standard input. An argument would be visible to other users and in the shell's history. */
 async function readValue(io: Io): Promise<string> {
   const { input } = io.streams ?? processStreams()
   if (input.isTTY) io.error('Enter the value, and then press Ctrl-D.')

@@ -10,10 +10,10 @@ import { devPortsOf, type Project, readProject } from './project.ts'
 
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
-/** Starting the new version on all nodes takes the longest. */
+/** Long enough for the slowest call, which starts the new version on all nodes. */
 const CALL_MS = 120_000
 const READ_MS = 20_000
-/** Repeating these could roll back twice, or undo somebody else's change. */
+/** Retrying these calls could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set(['deploy', 'rollback', 'activate', 'secret'])
 
 export interface DeployTarget {
@@ -37,7 +37,7 @@ export class DeployClient {
     if (dev) {
       if (!existsSync(DEV_SECRET))
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
-      // The key only fits this project's cluster, whatever listens on the port.
+      // The key is only valid for this project's cluster, so another cluster on that port rejects it.
       this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
@@ -62,7 +62,7 @@ export class DeployClient {
       )
   }
 
-  /** Retries while the cluster is unavailable, as it is until it has its first certificate. */
+  /** Retries while the cluster is unavailable, for example before it has its first certificate. */
   async call<Name extends keyof DeployCalls>(
     name: Name,
     request: DeployCalls[Name][0],

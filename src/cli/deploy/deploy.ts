@@ -9,10 +9,10 @@ import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
 import { type AppPackage, packageOf } from './package.ts'
 
-const UPLOADS_AT_ONCE = 8
+const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
 
-/** Undefined if the rehearsal of the migrations has stopped it. `io` gets the progress. */
+/** Returns undefined if the migration rehearsal stopped the deployment. Prints progress to `io`. */
 export async function deployProject(
   client: DeployClient,
   options: DeployTarget & MigrateOptions,
@@ -46,7 +46,7 @@ async function upload(client: DeployClient, chunks: AppPackage['chunks'], io: Io
       show(describeProgress(sent, total, performance.now() - sinceMs))
     }
   }
-  await Promise.all(Array.from({ length: UPLOADS_AT_ONCE }, work)).finally(() => show(''))
+  await Promise.all(Array.from({ length: UPLOAD_CONCURRENCY }, work)).finally(() => show(''))
   io.out(`Uploaded ${formatBytes(total)} that the cluster did not have.`)
 }
 

@@ -75,7 +75,7 @@ function checkPaths({ files, server }: Project): void {
     throw deployFailed(`"files" would publish ${exposed}; give the static files a folder of their own`)
 }
 
-/** Not for dotfiles, or for targets of links outside the folder. */
+/** False for dotfiles, and for symlinks that point outside the folder. */
 function isPublic(root: string, file: string): boolean {
   const parts = relative(realpathSync(root), realpathSync(file)).split(/[/\\]/)
   return !parts.some(isHidden)

@@ -1,6 +1,6 @@
 /**
- * The services of a gateway without a node: those of one client for each caller. So the nodes check each caller's
- * rights, and the gateway needs none of its own.
+ * The services of a standalone gateway, backed by one client per caller. The nodes therefore check each caller's rights,
+ * and the gateway needs none of its own.
  */
 import { hash } from 'node:crypto'
 import { ANONYMOUS, isLoopback, type Principal } from '../../api/access/index.ts'
@@ -17,16 +17,16 @@ import {
 import type { GatewayServices } from '../../server/gateway/index.ts'
 
 /**
- * Connections kept for callers with credentials. Nodes of the version before accept 64 from one machine. The one that
- * has been idle longest is closed, unless it has subscriptions.
+ * Maximum connections for callers with credentials; nodes of the previous version accept 64 per machine. Beyond this,
+ * the least recently used connection without subscriptions is closed.
  */
 const CLIENTS_MAX = 60
 
-/** The longest wait for a page that only lists the nodes. */
+/** Timeout for fetching the list of nodes for the console's landing page. */
 const ADDRESSES_MS = 3_000
 
-/** How long the gateway remembers a caller's identity. Nodes reject a revoked credential immediately. */
-const KNOWN_MS = 1_000
+/** How long the gateway caches a caller's identity. Nodes still reject a revoked credential immediately. */
+const IDENTITY_TTL_MS = 1_000
 
 export class CallerServices implements GatewayServices {
   readonly #config: ClientConfig
@@ -34,17 +34,20 @@ export class CallerServices implements GatewayServices {
   readonly #own: NetworkClient
   /** By a digest of the credential, least recently used first. */
   readonly #clients = new Map<string, NetworkClient>()
-  readonly #of = new WeakMap<Principal, NetworkClient>()
-  readonly #known = new WeakMap<NetworkClient, { readonly principal: Principal; readonly atMs: number }>()
+  readonly #clientsByPrincipal = new WeakMap<Principal, NetworkClient>()
+  readonly #identities = new WeakMap<
+    NetworkClient,
+    { readonly principal: Principal; readonly atMs: number }
+  >()
   readonly #watch = new CredentialWatch()
 
-  readonly database = this.#callersOwn('database')
-  readonly batches = this.#callersOwn('batches')
-  readonly storage = this.#callersOwn('storage')
-  readonly pubsub = this.#callersOwn('pubsub')
-  readonly login = this.#callersOwn('login')
-  readonly apps = this.#callersOwn('apps')
-  readonly peers = this.#callersOwn('peers')
+  readonly database = this.#perCaller('database')
+  readonly batches = this.#perCaller('batches')
+  readonly storage = this.#perCaller('storage')
+  readonly pubsub = this.#perCaller('pubsub')
+  readonly login = this.#perCaller('login')
+  readonly apps = this.#perCaller('apps')
+  readonly peers = this.#perCaller('peers')
   readonly network: GatewayServices['network']
 
   constructor(config: ClientConfig) {
@@ -63,8 +66,8 @@ export class CallerServices implements GatewayServices {
     return peers.flatMap(({ id, apiUrl }) => (apiUrl === '' ? [] : [{ id, url: apiUrl }]))
   }
 
-  /** A service whose calls go through the client of their principal. Its name is in the options, the last argument. */
-  #callersOwn<Name extends keyof ClientServices>(name: Name): ClientServices[Name] {
+  /** Returns a proxy that routes each call through the client of `options.principal` (the last argument). */
+  #perCaller<Name extends keyof ClientServices>(name: Name): ClientServices[Name] {
     const call = (method: PropertyKey, ...given: readonly unknown[]): unknown => {
       const options = given.at(-1) as CallOptions | undefined
       const service: object = this.#clientOf(options?.principal).services()[name]
@@ -76,7 +79,7 @@ export class CallerServices implements GatewayServices {
   #clientOf(principal: Principal | undefined): NetworkClient {
     if (principal === undefined || principal.kind === 'anonymous' || principal.kind === 'node')
       return this.#own
-    const client = this.#of.get(principal)
+    const client = this.#clientsByPrincipal.get(principal)
     if (client === undefined)
       throw new DebrosError('AUTH_INVALID', 'the gateway does not know this credential')
     return client
@@ -86,16 +89,16 @@ export class CallerServices implements GatewayServices {
     const id = hash('sha256', JSON.stringify(credential))
     const { apiKey: _apiKey, credentials: _credentials, namespace, ...config } = this.#config
     // Tokens and most keys contain their namespace.
-    const isFor = credential.accessToken !== undefined || credential.apiKey?.includes(':') === true
-    const where = namespace === undefined || isFor ? {} : { namespace }
+    const hasNamespace = credential.accessToken !== undefined || credential.apiKey?.includes(':') === true
+    const where = namespace === undefined || hasNamespace ? {} : { namespace }
     const client = this.#clients.get(id) ?? newClient({ ...config, ...where, ...credential })
     this.#clients.delete(id)
     this.#clients.set(id, client)
-    if (this.#clients.size > CLIENTS_MAX) this.#endIdle()
+    if (this.#clients.size > CLIENTS_MAX) this.#evictIdle()
     return client
   }
 
-  #endIdle(): void {
+  #evictIdle(): void {
     for (const [id, client] of this.#clients) {
       if (client.isFollowing) continue
       this.#clients.delete(id)
@@ -111,11 +114,11 @@ export class CallerServices implements GatewayServices {
         throw new DebrosError('AUTH_REQUIRED', 'callers on other machines need an API key')
       }
       const client = this.#clientFor(presentedBy(credential))
-      const known = this.#known.get(client)
-      if (known !== undefined && performance.now() - known.atMs < KNOWN_MS) return known.principal
+      const known = this.#identities.get(client)
+      if (known !== undefined && performance.now() - known.atMs < IDENTITY_TTL_MS) return known.principal
       const principal = principalOf(await client.keys().whoAmI())
-      this.#known.set(client, { principal, atMs: performance.now() })
-      this.#of.set(principal, client)
+      this.#identities.set(client, { principal, atMs: performance.now() })
+      this.#clientsByPrincipal.set(principal, client)
       return principal
     },
     // The node that receives the call decides.
@@ -138,7 +141,7 @@ function principalOf(identity: NetworkIdentity): Principal {
   const namespace = credentialNamespace ?? identity.namespace
   if (kind === 'key') return { kind, id: name, namespace, rights, patterns, expiresMs }
   if (kind === 'wallet') return { kind, wallet: name, namespace, keyNumber: undefined, expiresMs }
-  // The gateway itself does not use what the login says of them.
+  // The gateway does not use the end user's claims.
   if (kind === 'person') return { kind, name, namespace, claims: {}, expiresMs: expiresMs ?? 0 }
   if (kind === 'anonymous') return ANONYMOUS
   return { kind: 'user', username: name, salt: '', digest: new Uint8Array() }
@@ -148,7 +151,7 @@ const WATCH_MS = 1_000
 
 type Ended = (reason: Error) => void
 
-/** Notices that a credential was revoked or has expired, even if its socket only listens. */
+/** Polls for revoked or expired credentials, so that even a socket that sends no requests is closed. */
 class CredentialWatch {
   readonly #watched = new Map<NetworkClient, Set<Ended>>()
   #isRunning = false
@@ -169,12 +172,12 @@ class CredentialWatch {
     this.#isRunning = true
     while (this.#watched.size > 0) {
       await new Promise((resolve) => setTimeout(resolve, WATCH_MS).unref())
-      await Promise.all([...this.#watched].map(([client, callbacks]) => this.#ask(client, callbacks)))
+      await Promise.all([...this.#watched].map(([client, callbacks]) => this.#check(client, callbacks)))
     }
     this.#isRunning = false
   }
 
-  async #ask(client: NetworkClient, callbacks: Set<Ended>): Promise<void> {
+  async #check(client: NetworkClient, callbacks: Set<Ended>): Promise<void> {
     try {
       await client.keys().whoAmI()
     } catch (error) {

@@ -47,7 +47,7 @@ export async function runGateway(
   )
   try {
     await server.start()
-    logger.info({ peers: bootstrapPeers.join(', ') }, 'the gateway uses these nodes')
+    logger.info({ peers: bootstrapPeers.join(', ') }, 'the gateway forwards requests to these nodes')
     void watchNodes((limit) => services.network.getStatus({ signal: limit }), { logger, signal })
     await untilAborted(signal)
     logger.info({}, 'stopping')
@@ -74,8 +74,9 @@ export async function watchNodes(
       (error: unknown) => errorMessage(error),
     )
     if (signal.aborted) return
-    if (isServed && failure !== undefined) logger.warn({ error: failure }, 'no node serves the gateway')
-    if (!isServed && failure === undefined) logger.info({}, 'a node serves the gateway again')
+    if (isServed && failure !== undefined)
+      logger.warn({ error: failure }, 'no node is available to the gateway; requests fail until one is')
+    if (!isServed && failure === undefined) logger.info({}, 'the gateway reconnected to the cluster')
     isServed = failure === undefined
     await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => {}) // aborted
   }

@@ -45,7 +45,7 @@ async function migrate(
   { client, options, json, io }: CommandCall<MigrateOptions>,
   folder: string,
 ): Promise<number> {
-  // Imported here, so that help does not wait for them.
+  // Imported lazily, to keep --help fast.
   const [{ readMigrations }, { migrateDatabase }] = await Promise.all([
     import('./folder.ts'),
     import('./migrator.ts'),

@@ -24,12 +24,12 @@ import {
 
 export interface MigrationStep {
   readonly sql: string
-  /** The file and line, for errors. Only steps without one return rows. */
+  /** The file and line, for errors. Only steps without a `place` return rows. */
   readonly place?: string
 }
 
 const IN_TRANSACTION: StepCondition = { type: 'not', cond: { type: 'is_autocommit' } }
-/** The draft's node has failed, or has too many drafts because many runners have started together. */
+/** Retryable errors: the draft's node failed, or has too many drafts because many runners started together. */
 const RERUN = new Set(['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY', 'SQL_BUSY'])
 const ATTEMPTS_MAX = 8
 const BACKOFF = { delayMs: 150, delayMaxMs: 10_000 }

@@ -6,11 +6,14 @@ import { z } from 'zod'
 import { DebrosError, decodeText, errorMessage } from '../../base/index.ts'
 
 export interface MigrationFile {
-  /** That of the file without `.sql`, or of its folder. */
+  /** The file name without `.sql`, or the name of the migration's folder. */
   readonly name: string
   readonly path: string
   readonly text: string
-  /** SHA-256 with LF line ends, then with CRLF and as saved: Git converts them, and other tools hash what they find. */
+  /**
+   * SHA-256 of the file with LF, CRLF and its actual line endings. Git converts line endings, and other tools hash the
+   * raw file.
+   */
   readonly checksums: readonly [string, ...string[]]
   /** When drizzle-kit generated it, according to the journal. */
   readonly when: number | undefined
@@ -23,7 +26,7 @@ const SQL = /(?:\.up)?\.sql$/i
 const IGNORED = /^\.|(?:^|\.)down\.sql$|^U[\d._]+__/i
 const NUMBERED = /^\d/
 
-/** In the order in which they are applied. */
+/** Returns the migrations in the order in which they are applied. */
 export function readMigrations(folder: string, warn: (message: string) => void): MigrationFile[] {
   const entries = reading(folder, () => readdirSync(folder))
     .filter((entry) => !IGNORED.test(entry))

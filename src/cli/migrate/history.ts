@@ -108,7 +108,7 @@ export async function readMigrationHistory(
   }
 }
 
-/** Pairs the remaining rows by content, because files get renamed, for example by `drizzle-kit up`. */
+/** Matches history rows to files by name, and then by checksum, because tools such as `drizzle-kit up` rename files. */
 function paired(rows: readonly Applied[], files: Files) {
   const free = new Set(files)
   const take = (fits: (file: MigrationFile) => unknown): MigrationFile | undefined => {

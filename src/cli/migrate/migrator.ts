@@ -21,7 +21,7 @@ const SLOWDOWN_MAX = 5
 
 type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'database'>
 
-/** Resolves with false if a finding has stopped it. */
+/** Resolves with false if a finding stopped the migration. */
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
@@ -90,11 +90,11 @@ export async function migrateDatabase(
     return { migrations, recorded, edited, next: pending[migrations.length] }
   }
 
-  /** Resolves with false if another runner has applied something else, which outdates the rehearsal. */
+  /** Resolves with false if another runner applied a different migration, which invalidates the rehearsal. */
   async function apply(migration: Migration & { rehearsalMs: number }, recorded: number): Promise<boolean> {
     const { name, path, statements, rehearsalMs } = migration
     const timeoutMs = Math.min(timeout + SLOWDOWN_MAX * rehearsalMs, TIMER_MS_MAX)
-    // A strong read has its own place in the log.
+    // A strong read goes through the log, so its index serves as a restore point.
     const { raftIndex: restorePoint } = await database.query(['SELECT 1'], { level: 'strong' })
     // Printed first, because a migration continues if the command is interrupted.
     if (!baselined.has(name)) observer.say(`Applying ${name} (restore point ${restorePoint})`)
@@ -104,16 +104,16 @@ export async function migrateDatabase(
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
       const history = await readMigrationHistory(connection, files).catch(() => undefined)
-      const isThere =
+      const isApplied =
         history?.pending.every((file) => file.name !== name) &&
         history.findings.every((finding) => finding.migration !== name)
       if (error.outcome === 'not-applied') {
         if (history === undefined || history.recorded === recorded) throw error
-        if (isThere) observer.progress({ name, status: 'skipped' })
-        return isThere === true && history.findings.length === 0
+        if (isApplied) observer.progress({ name, status: 'skipped' })
+        return isApplied === true && history.findings.length === 0
       }
-      if (!isThere) {
-        // The entry may still be on its way.
+      if (!isApplied) {
+        // The log entry may still be committed.
         observer.progress({ name, status: 'unknown', restorePoint })
         throw error
       }

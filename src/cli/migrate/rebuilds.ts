@@ -49,7 +49,7 @@ function withoutSelfReferences(sql: string, table: string, finalName: string): s
     if (words[at - 1]?.word === 'references') return text.slice(0, start) + finalName + text.slice(end)
     const [dot, column] = words.slice(at + 1, at + 3)
     if (dot?.symbol !== '.' || column === undefined) return text
-    // Without its table, an unknown "column" would become a string.
+    // Use backticks: without the table qualifier, an unknown double-quoted "column" would become a string.
     return `${text.slice(0, start)}\`${column.name.replaceAll('`', '``')}\`${text.slice(column.end)}`
   }, sql)
 }
@@ -68,7 +68,7 @@ export function keepingCounters(statements: Statements, path: string): Statement
       formerNames.set(to, table)
       return [statement, ...added(...RESTORE)]
     }
-    // A file that sets a counter itself has the last word.
+    // Restore first, so that a counter set by the migration itself takes precedence.
     if (namesIn(statement.sql).has('sqlite_sequence')) return [...added(...RESTORE), statement]
     if (verb !== 'drop') return statement
     const saves = [table, formerNames.get(table) ?? []].flat().map(

@@ -1,6 +1,6 @@
 /**
- * Runs migrations on a draft, and finds the damage that each does. Problems that the database already had do not count. Nor
- * do those that a later migration repairs, unless existing rows or triggers are lost: so a folder's whole history can be
+ * Runs migrations on a draft, and finds the damage that each does. Pre-existing problems are ignored. So are problems
+ * that a later migration repairs, unless existing rows or triggers are lost. This lets a folder's whole history be
  * applied to a new database.
  */
 import { queryResultOfStep } from '../../api/index.ts'
@@ -15,7 +15,7 @@ import type { Migration } from './script.ts'
 import { type DatabaseSurvey, surveyDatabase } from './survey.ts'
 
 interface Rehearsed {
-  /** Fewer than were given if they exceed the limits of one draft together. */
+  /** The migrations that were rehearsed: only the first ones if all together exceed the limits of a draft. */
   readonly migrations: readonly (Migration & { readonly rehearsalMs: number })[]
   readonly findings: readonly MigrationFinding[]
 }
@@ -23,7 +23,7 @@ interface Rehearsed {
 interface Change {
   readonly before: DatabaseSurvey
   readonly after: DatabaseSurvey
-  /** The later name of each earlier table. Undefined if it was dropped, and not rebuilt. */
+  /** Maps each table's old name to its new name, or to undefined if it was dropped and not rebuilt. */
   readonly successors: ReadonlyMap<string, string | undefined>
   /** Named by DROP TRIGGER or DROP INDEX, so their removal is intended. */
   readonly dropped: ReadonlySet<string | undefined>
@@ -31,7 +31,7 @@ interface Change {
 }
 
 interface Damage extends Omit<MigrationFinding, 'migration'> {
-  /** Called for each later migration, with the table's name after it. */
+  /** Whether a later migration repairs the damage. `table` is the table's name after that migration. */
   readonly isRepaired?: (change: Change, table: string) => boolean
   readonly table: string
 }

@@ -36,7 +36,7 @@ export function parseMigration(file: MigrationFile, warn: (message: string) => v
     const names = wordsOf(sql).flatMap(({ kind, name }) => (kind === 'symbol' || name === 'main' ? [] : name))
     const [verb, subject = ''] = names
     if (kind === 'begin' || kind === 'commit') {
-      // Without its semicolon, it would take the next statement with it.
+      // A BEGIN or COMMIT without a semicolon would swallow the next statement.
       if (!names.slice(1).every((name) => /^(?:deferred|immediate|exclusive|transaction)$/.test(name)))
         throw invalidMigration(`${place}: expected a semicolon after ${verb?.toUpperCase()}`)
       begunAt = kind === 'begin' ? place : undefined
@@ -50,7 +50,7 @@ export function parseMigration(file: MigrationFile, warn: (message: string) => v
   return { ...file, statements }
 }
 
-/** Keeps the line numbers. */
+/** Blanks out the down sections, preserving line numbers. */
 function upSections({ text, path }: MigrationFile): string {
   let isUp: boolean | undefined
   const lines = withLineFeeds(text)

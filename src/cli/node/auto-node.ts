@@ -33,13 +33,13 @@ export interface AutoNodeInit {
   readonly configs: string | undefined
   readonly flags: FlagValues
   readonly env: Environment
-  /** Called if another node has to finish its start first, and takes long. */
+  /** Called if this node has to wait a while for another node to finish starting. */
   readonly onWaiting: () => void
 }
 
 interface AutoNodePlan {
   readonly resolved: ResolvedConfig
-  /** Ends once the node listens, or when the caller reports that it will not. */
+  /** The startup lock. Released once the node is listening, or by the caller if startup fails. */
   readonly turn: StartTurn
   /** Says what will happen, for the user. */
   readonly message: string
@@ -62,13 +62,13 @@ interface Slot {
 }
 
 /**
- * Also writes the node's ports to its data directory. Nodes that are started at the same moment plan one after the other,
- * each when the previous one is visible.
+ * Picks a slot and ports, and writes the ports to the data directory. Nodes that start concurrently take turns: each
+ * waits until the previous one is listening.
  */
 export async function planAutoNode(init: AutoNodeInit): Promise<AutoNodePlan> {
   const turn = await StartTurn.take(join(slotAt(0, init).config.node.dataDir, TURN_DIRECTORY), init.onWaiting)
   try {
-    const plan = await planAlone(init)
+    const plan = await planLocked(init)
     turn.endOnceListening(plan.resolved.config.raft)
     return { ...plan, turn }
   } catch (error) {
@@ -77,7 +77,7 @@ export async function planAutoNode(init: AutoNodeInit): Promise<AutoNodePlan> {
   }
 }
 
-async function planAlone(init: AutoNodeInit): Promise<Omit<AutoNodePlan, 'turn'>> {
+async function planLocked(init: AutoNodeInit): Promise<Omit<AutoNodePlan, 'turn'>> {
   const slots = Array.from({ length: SLOTS }, (_, i) => slotAt(i, init))
   const running = await Promise.all(slots.map(({ config }) => isInUse(config.node.dataDir)))
   const i = Math.max(0, running.indexOf(false))
@@ -100,7 +100,7 @@ async function planAlone(init: AutoNodeInit): Promise<Omit<AutoNodePlan, 'turn'>
       'rqlite-join-address': others.map((other) => `${HOST}:${lastPortsOf(other).raft}`).join(','),
     }),
     ...(secretFile !== undefined && { 'cluster-secret-file': secretFile }),
-    // Otherwise a cluster of two would stop when one of them does.
+    // Otherwise a two-node cluster would lose its quorum when this node stops.
     ...(joins && i > 0 && { 'remove-on-shutdown': init.flags['remove-on-shutdown'] ?? true }),
   }
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
@@ -131,14 +131,14 @@ function slotAt(i: number, { configs, flags: given, env }: AutoNodeInit): Slot {
   const base = isDefault ? `./data/${name}` : first.config.node.dataDir
   const data = i > 1 ? `${base}${i + 1}` : base
   const hasData = existsSync(join(data, 'raft'))
-  // A node keeps the name of its first start. If several nodes use one file, only the first can have the name in it.
+  // A node's id is fixed at its first start. If nodes share a config file, only the first can use the id in that file.
   const needsName = i > 1 || (!hasData && first.config.node.nodeId === undefined)
   const flags = { ...given, data, ...(needsName && { id: `node${i + 1}` }) }
   const { config } = readConfig({ file, flags, env })
   return { file, flags, config, hasData, ports: portsOf(config, file === undefined ? i : Math.max(0, i - 1)) }
 }
 
-/** With an offset for nodes that share a configuration. */
+/** The configured ports, plus an offset for nodes that share a configuration. */
 function portsOf({ http, raft, node }: NodeConfig, offset: number): Ports {
   const p2p = Number(/\/tcp\/(\d+)/.exec(node.listenAddresses[0] ?? '')?.[1] ?? 4001)
   return { http: http.port + offset, raft: raft.port + offset, p2p: p2p + offset }
@@ -184,12 +184,12 @@ function secretFileFor({ config }: Slot, others: readonly Slot[]): string | unde
 }
 
 const POLL_MS = 50
-/** If a node does not listen by then, the others may try. */
+/** The lock is released after this long, even if the node is not listening yet. */
 const LISTENING_MS_MAX = 60_000
-/** Most turns are shorter. */
-const PATIENCE_MS = 1_000
+/** How long to wait for the lock before telling the user. */
+const WAIT_NOTICE_MS = 1_000
 
-/** Serializes the starts of nodes on this machine. The lock is LevelDB's, so it ends with the process that holds it. */
+/** Serializes node startups on this machine. Uses a LevelDB lock, which is released if the process exits. */
 export class StartTurn {
   readonly #lock: Level
   readonly #ended = new AbortController()
@@ -204,7 +204,7 @@ export class StartTurn {
    */
   static async take(directory: string, onWaiting: () => void): Promise<StartTurn> {
     await mkdir(directory, { recursive: true, mode: 0o700 })
-    const reportMs = performance.now() + PATIENCE_MS
+    const reportMs = performance.now() + WAIT_NOTICE_MS
     let isReported = false
     for (;;) {
       const lock = new Level(directory)
@@ -222,11 +222,11 @@ export class StartTurn {
     }
   }
 
-  /** By then, the node's data directory is locked, too, so others see that its slot is taken. */
+  /** Releases the lock once the node is listening. By then its data directory is locked, so its slot shows as taken. */
   endOnceListening(address: HostPort): void {
     this.#waitFor(address)
       .then(() => this.end())
-      // The lock then ends with the process. The node does not need it.
+      // If releasing fails, the lock is released on exit. This node is unaffected.
       .catch(() => {})
   }
 

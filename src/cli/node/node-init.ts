@@ -20,7 +20,7 @@ import { type GatewayInit, parseConfiguredKeys } from '../../server/gateway/inde
 import type { RqliteLimits, RqliteServerInit } from '../../server/rqlite/index.ts'
 import type { BuildInfo } from '../build-info.ts'
 
-/** Short enough for timing elections. A shorter heartbeat needs a shorter tick. */
+/** Maximum Raft tick: fine enough for election timers. A shorter heartbeat interval lowers the tick. */
 export const TICK_MS_MAX = 20
 
 interface NodeInitContext {
@@ -46,7 +46,7 @@ export function toNodeInit(
   }
 }
 
-/** All request bodies together may take four times the limit for one. */
+/** In-flight request bodies may total this multiple of the per-request limit. */
 const BODIES_IN_FLIGHT = 4
 
 export function toHttpInit({ http }: NodeConfig, build: BuildInfo): RqliteServerInit {
@@ -69,8 +69,8 @@ export function toGatewayInit(settings: GatewaySection, build: BuildInfo): Gatew
 }
 
 /**
- * If no address is set and the node joins others on another machine, advertises the address from which the system would
- * connect to them.
+ * If no advertised address is set and the node joins a remote cluster, advertises the local address that routes to that
+ * cluster.
  */
 export async function withOwnAddress({ config, entries }: ResolvedConfig): Promise<NodeConfig> {
   const isDefault = (path: string): boolean =>
@@ -99,7 +99,7 @@ async function addressTowards(host: string): Promise<string | undefined> {
       socket.close()
     }
   } catch {
-    return undefined // the name may exist later; then the leader says what is missing
+    return undefined // the name may resolve later; the leader then reports an unusable address
   }
 }
 
@@ -157,7 +157,7 @@ async function readExpanded<T>(
   }
 }
 
-/** Undefined if there are none, or the file cannot be read. */
+/** Lists the unset variables that a file uses. Undefined if there are none, or the file cannot be read. */
 export async function describeUnsetVariables(file: string, env: Environment): Promise<string | undefined> {
   const text = await readServiceFile(file, file).catch(() => '')
   // A dollar sign within a word may be part of a password, which must not be logged.

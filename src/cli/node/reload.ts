@@ -29,7 +29,10 @@ export function createReload(
     try {
       next = read()
     } catch (error) {
-      logger.error({ error: errorMessage(error) }, 'the configuration is not valid, so nothing has changed')
+      logger.error(
+        { error: errorMessage(error) },
+        'reload failed: the configuration is not valid; keeping the current settings',
+      )
       return
     }
     const changed = next.entries.flatMap(({ path, value }, i) =>
@@ -41,8 +44,8 @@ export function createReload(
     node.adjust({ discoveryIntervalMs, maxConnections })
     const now = changed.filter((path) => RELOADED.includes(path))
     const later = changed.filter((path) => !RELOADED.includes(path))
-    logger.info({ changed: now }, 'read the configuration again')
-    if (later.length > 0) logger.warn({ settings: later }, 'these settings take effect at the next start')
+    logger.info({ changed: now }, 'reloaded the configuration')
+    if (later.length > 0) logger.warn({ settings: later }, 'these changed settings require a restart')
     // Settings that wait for a restart are listed again next time.
     const entries = next.entries.map((entry, i) =>
       later.includes(entry.path) ? (current.entries[i] ?? entry) : entry,

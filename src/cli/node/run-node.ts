@@ -53,11 +53,10 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
 }
 
 export function warnIfExposed({ file, exposed }: ConfiguredSecret, logger: Logger): void {
-  if (exposed)
-    logger.warn({ file }, 'others on this machine may read the cluster secret; chmod 600 keeps it private')
+  if (exposed) logger.warn({ file }, 'other users can access the cluster secret file; run chmod 600 on it')
 }
 
-/** The file in which tools look for the address of a local node. The next start may replace it. */
+/** Writes `peer.info`, where tools look for the address of a local node. The next start may overwrite it. */
 async function writePeerInfo(
   { node: { dataDir, listenAddresses } }: NodeConfig,
   { peerId }: DebrosNode,
@@ -76,11 +75,14 @@ function watchReplicationFactor(
   const check = async (): Promise<void> => {
     const copies = (await node.cluster.nodes()).filter(({ reachable }) => reachable).length
     if (copies < wanted && !isShort) {
-      logger.warn({ copies, wanted }, 'the data has fewer copies than database.replication_factor')
+      logger.warn(
+        { copies, wanted },
+        'fewer nodes are reachable than database.replication_factor; start or add nodes',
+      )
     }
     isShort = copies < wanted
   }
-  // A node that is stopping does not respond.
+  // The check fails while the node is stopping.
   const timer = setInterval(() => void check().catch(() => {}), intervalMs)
   signal.addEventListener('abort', () => clearInterval(timer))
 }

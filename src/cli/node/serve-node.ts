@@ -1,4 +1,4 @@
-/** Runs one node with its HTTP API until it gets a signal to stop, or stops by itself. */
+/** Runs one node with its HTTP API until it receives a stop signal or fails. */
 import type { DebrosNode } from '../../api/index.ts'
 import { Counters, type Logger, toError } from '../../base/index.ts'
 import { planMemory } from '../../base/system/index.ts'
@@ -88,7 +88,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   // The logger has no component, because the parts add their own.
   const node = await startNode({ ...init.node, ...servers, counters, logger: components.logger }, components)
   if (node === undefined) {
-    logger.info({}, 'stopped before it was a member')
+    logger.info({}, 'stopped during startup')
     return EXIT_OK
   }
   await using running = node
@@ -96,14 +96,14 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   logger.info({ api: running.apiUrl }, 'node is running')
 
   const failure = await Promise.race([untilAborted(components.signal), failureOf(running.stopped)])
-  if (failure !== undefined) logger.error({ error: failure }, 'the node has stopped by itself')
+  if (failure !== undefined) logger.error({ error: failure }, 'the node shut down after a fatal error')
   else logger.info({}, 'stopping')
   await running.stop()
   logger.info({}, 'stopped')
   return failure === undefined ? EXIT_OK : EXIT_FAILURE
 }
 
-/** Undefined if it was stopped during the start. */
+/** Returns undefined if the node was stopped during startup. */
 async function startNode(
   init: NodeInit,
   { createNode, signal }: ServeNodeComponents,
@@ -123,7 +123,7 @@ async function startNode(
   }
 }
 
-/** The reason why the node stopped. An Error even without a given reason, because it was not asked to. */
+/** Returns why the node stopped. Always an Error, because nobody requested the stop. */
 async function failureOf(stopped: Promise<void>): Promise<Error> {
   try {
     await stopped
@@ -146,7 +146,7 @@ export async function withNodeProcess<T>(
   const { logger } = logging
   using stop = watchStopSignals(process, () => {}, [...ignoredSignals, ...logging.signals])
   using _uncaught = watchUncaught(process, async (error) => {
-    logger.error({ error }, 'an unexpected error ends the node')
+    logger.error({ error }, 'uncaught error; the node is exiting')
     await logging.close()
   })
   try {
@@ -159,8 +159,8 @@ export async function withNodeProcess<T>(
     optimizeSqliteLater()
     return await run({ createNode, logger, signal: stop.signal })
   } catch (error) {
-    // On a terminal, the following message is enough. In a file, the log contains it, too.
-    if (file !== undefined) logger.error({ error }, 'the node could not be started')
+    // The caller prints the error on the terminal, so it only needs logging if the log goes to a file.
+    if (file !== undefined) logger.error({ error }, 'the node failed to start')
     throw error
   } finally {
     await logging.close()

@@ -1,4 +1,4 @@
-/** Completes the options of a node whose operator has named apps. Only such nodes load this. */
+/** Completes the options of a node that hosts apps. Other nodes do not load this module. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CLUSTER_SECRET_FILE_NAME, createAuthorizer } from '../../api/access/index.ts'

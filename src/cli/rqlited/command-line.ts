@@ -94,7 +94,7 @@ export function addressList(text: string): readonly string[] {
   return text.split(',').flatMap((address) => address.trim() || [])
 }
 
-/** With shorter ones, there would be an election whenever a process is busy for a moment. */
+/** A shorter timeout would trigger an election whenever a process is briefly busy. */
 const HEARTBEAT_TIMEOUT_MIN_MS = 50
 
 const NOT_NEGATIVE = [
@@ -148,7 +148,7 @@ function unroutable(address: string, what: string, flag: FlagName): string | und
 }
 
 function equal(one: string, other: string, what: string): string | undefined {
-  // Port 0 would be a different port at every start.
+  // Port 0 picks a free port for each listener, so it cannot conflict.
   if (normalAddress(one) !== normalAddress(other) || parseListenAddress(one)?.port === 0) return undefined
   return `${what} must differ; both are ${one}`
 }

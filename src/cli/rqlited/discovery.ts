@@ -20,7 +20,7 @@ interface DiscoveryInit {
   readonly mode: 'dns' | 'dns-srv'
   /** The value of `-disco-config`: JSON, or the path of a JSON file. "" for the defaults. */
   readonly config: string
-  /** The default name for `dns`. */
+  /** The default port for `dns`. */
   readonly raftPort: number
   readonly env: Environment
 }
@@ -91,7 +91,7 @@ function nameDiscovery(about: object, look: () => Promise<readonly string[]>): J
   }
 }
 
-/** Text of `-disco-config`, as settings. Throws `RQLITED_REFUSED`. */
+/** Parses `-disco-config`. Throws `RQLITED_REFUSED`. */
 export async function readDiscoveryConfig(
   text: string,
   env: Environment,

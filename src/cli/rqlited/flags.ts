@@ -4,11 +4,11 @@ import type { GoFlag, GoFlagKind } from './go-flags.ts'
 
 export interface RqlitedFlag extends GoFlag {
   readonly group: string
-  /** Accepted without effect, and the reason. Shown at start if the value is not the default. */
+  /** Why the flag has no effect. Logged at startup if the value is not the default. */
   readonly noEffect?: string
-  /** Accepted with its default value only, and what to use instead. */
+  /** Set if only the default value is accepted. Says what to use instead. */
   readonly refused?: string
-  /** How it differs from the one in rqlite. */
+  /** How the flag differs from rqlite's. */
   readonly differs?: string
 }
 

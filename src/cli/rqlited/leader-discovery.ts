@@ -38,34 +38,37 @@ export class LeaderDiscovery implements JoinDiscovery {
   }
 
   /**
-   * Whether the store names this node, or this node was the first to write its name there. Asks again until the store
-   * responds. A node that `hasData` only resumes its cluster, even if its machine had another name before.
+   * Whether this node claimed the leader record, or is already named in it. Retries if the store fails. With `hasData`,
+   * the node is only resuming its cluster, so a changed host name is ignored.
    */
   async isFirst(options: { attempts: number; intervalMs: number; hasData?: boolean }): Promise<boolean> {
     const { attempts, intervalMs, hasData = false } = options
     const { self } = this.#init
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#asked(async () => {
+        return await this.#recordingError(async () => {
           if (await this.#store.claim(self)) return true
           const leader = hasData ? await this.#store.read() : await this.#leader()
           return leader?.addr === self.addr
         })
       } catch (error) {
         if (attempt >= attempts) throw error
-        this.#logger.warn({ error: errorMessage(error) }, 'could not ask who leads; trying again')
+        this.#logger.warn(
+          { error: errorMessage(error) },
+          'leader lookup in the discovery store failed; retrying',
+        )
         await sleep(intervalMs)
       }
     }
   }
 
   async lookUp(): Promise<readonly string[]> {
-    const leader = await this.#asked(() => this.#leader())
+    const leader = await this.#recordingError(() => this.#leader())
     this.#found = { at: new Date(), leader }
     return leader === undefined || leader.addr === this.#init.self.addr ? [] : [leader.addr]
   }
 
-  /** Throws if it is on another machine, and only reachable there. It may even have this node's address. */
+  /** Reads the leader record. Throws if it has another machine's loopback address, which may equal this node's own. */
   async #leader(): Promise<LeaderRecord | undefined> {
     const leader = await this.#store.read()
     if (leader?.host === undefined || leader.host === hostname()) return leader
@@ -76,15 +79,18 @@ export class LeaderDiscovery implements JoinDiscovery {
     )
   }
 
-  /** Writes this node's name to the store whenever it leads, until it has stopped. */
+  /** Periodically writes this node's record to the store while it is the leader. */
   report(node: DebrosNode): void {
     const report = async (): Promise<void> => {
       if (node.cluster.leader()?.id !== node.id) return
       const record = { id: node.id, api_addr: node.apiUrl ?? '', ...whereIs(node.raftAddress) }
       try {
-        await this.#asked(() => this.#store.write(record))
+        await this.#recordingError(() => this.#store.write(record))
       } catch (error) {
-        this.#logger.debug({ error: errorMessage(error) }, 'could not publish that this node leads')
+        this.#logger.debug(
+          { error: errorMessage(error) },
+          'failed to register as leader in the discovery store',
+        )
       }
     }
     const timer = setInterval(() => void report().catch(() => {}), REPORT_INTERVAL_MS)
@@ -93,11 +99,11 @@ export class LeaderDiscovery implements JoinDiscovery {
     void report().catch(() => {})
   }
 
-  async #asked<T>(ask: () => Promise<T>): Promise<T> {
+  async #recordingError<T>(ask: () => Promise<T>): Promise<T> {
     try {
-      const answer = await ask()
+      const result = await ask()
       this.#error = undefined
-      return answer
+      return result
     } catch (error) {
       this.#error = errorMessage(error)
       throw error

@@ -8,7 +8,7 @@ import { DebrosError, formatHostPort, parseHostPort } from '../../base/index.ts'
 import type { Fetch } from '../../client/index.ts'
 import { createTlsFetch } from '../connect/tls-fetch.ts'
 
-/** Settings of Consul's client. For etcd, they are an extension. */
+/** TLS settings of Consul's client. As an extension, they are accepted for etcd too. */
 const TLS_SETTINGS = [
   ...['address', 'ca_file', 'ca_path', 'ca_pem', 'cert_file', 'cert_pem', 'key_file', 'key_pem'],
   'insecure_skip_verify',
@@ -21,7 +21,7 @@ export interface LeaderRecord {
   readonly api_addr: string
   /** Raft address. */
   readonly addr: string
-  /** The machine, if only programs there can reach the Raft address. rqlite ignores this field. */
+  /** The machine's host name, if the Raft address is a loopback address. rqlite ignores this field. */
   readonly host?: string
 }
 
@@ -38,7 +38,7 @@ const TIMEOUT_MS = 5_000
 
 export async function consulStore(key: string, settings: Settings): Promise<LeaderStore> {
   const known = ['address', 'scheme', 'datacenter', 'basic_auth', 'token', 'token_file', 'namespace']
-  const given = new Given(settings, [...known, 'partition', 'tls_config'])
+  const given = new SettingsReader(settings, [...known, 'partition', 'tls_config'])
   const tls = given.object('tls_config', TLS_SETTINGS)
   const basic = given.object('basic_auth', ['username', 'password'])
   const scheme = given.text('scheme') || 'http'
@@ -86,7 +86,7 @@ const ETCD_TUNING = [
 ]
 
 export async function etcdStore(key: string, settings: Settings): Promise<LeaderStore> {
-  const given = new Given(settings, [
+  const given = new SettingsReader(settings, [
     'endpoints',
     'username',
     'password',
@@ -177,7 +177,7 @@ function hostOf(text: string, port: number): string {
   return formatHostPort(parsed)
 }
 
-async function fetchWith(tls: Given | undefined, servername = '', insecure = false): Promise<Fetch> {
+async function fetchWith(tls: SettingsReader | undefined, servername = '', insecure = false): Promise<Fetch> {
   const [ca, cert, key] = await Promise.all(
     ['ca', 'cert', 'key'].map(async (name) => {
       const pem = tls?.text(`${name}_pem`) ?? ''
@@ -185,7 +185,7 @@ async function fetchWith(tls: Given | undefined, servername = '', insecure = fal
     }),
   )
   const authorities = ca ?? (await authoritiesIn(tls?.text('ca_path') ?? ''))
-  // A port is not part of a name.
+  // The TLS server name must not include a port.
   const name = servername || (tls?.text('address') ?? '').replace(/:\d+$/, '')
   return createTlsFetch({
     insecure: insecure || (tls?.flag('insecure_skip_verify') ?? false),
@@ -209,13 +209,14 @@ async function contentOf(file: string): Promise<Buffer | undefined> {
 }
 
 /** Reads settings, and rejects unknown ones, because a typing error would otherwise go unnoticed. */
-class Given {
+class SettingsReader {
   readonly #settings: Settings
 
   constructor(settings: Settings, known: readonly string[]) {
     this.#settings = settings
-    const strange = Object.keys(settings).find((name) => !known.includes(name))
-    if (strange !== undefined) throw invalidDiscoConfig(`${strange} is not one of ${known.join(', ')}`)
+    const unknownName = Object.keys(settings).find((name) => !known.includes(name))
+    if (unknownName !== undefined)
+      throw invalidDiscoConfig(`${unknownName} is not one of ${known.join(', ')}`)
   }
 
   text(name: string): string {
@@ -237,12 +238,12 @@ class Given {
     return value
   }
 
-  object(name: string, known: readonly string[]): Given | undefined {
+  object(name: string, known: readonly string[]): SettingsReader | undefined {
     const value = this.#settings[name]
     if (value === undefined || value === null) return undefined
     if (typeof value !== 'object' || Array.isArray(value))
       throw invalidDiscoConfig(`${name} is not an object`)
-    return new Given(value as Settings, known)
+    return new SettingsReader(value as Settings, known)
   }
 }
 

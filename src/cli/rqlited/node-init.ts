@@ -18,7 +18,7 @@ const HEARTBEATS_PER_TIMEOUT = 10
  */
 export const OPEN_CLUSTER_SECRET = 'debros rqlited: whoever reaches the Raft address may join'
 
-/** As in rqlite's log: a follower that is behind by less than this needs no snapshot. */
+/** Trailing log entries as a multiple of the snapshot threshold, as in rqlite. Followers within them need no snapshot. */
 const TRAILING_PER_SNAPSHOT = 1.25
 
 interface RqlitedContext {
@@ -73,7 +73,7 @@ export function rqlitedNodeInit(
   }
 }
 
-/** A node that finds others by name waits as long for them as one that bootstraps a cluster with them. */
+/** With discovery, a node keeps trying to join for at least the bootstrap timeout. */
 function joinAttempts(values: RqlitedFlagValues): number {
   const attempts = values['join-attempts']
   if (values['disco-mode'] === '') return attempts
@@ -144,7 +144,7 @@ interface ListenerAddresses {
   readonly advertise: string | undefined
 }
 
-/** Both were checked. */
+/** Both addresses have already been validated. */
 function listener(bindText: string, advertiseText: string): ListenerAddresses {
   const bind = parseListenAddress(bindText) as HostPort
   const advertise = advertiseText || (bind.port === 0 ? undefined : bindText)

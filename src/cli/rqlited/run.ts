@@ -1,4 +1,4 @@
-/** `debros rqlited`: runs a node that replaces a rqlited. */
+/** `debros rqlited`: runs a node as a drop-in replacement for rqlited. */
 import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -63,7 +63,7 @@ export async function startRqlited(
   components: ServeNodeComponents,
 ): Promise<number> {
   const logger: Logger = components.logger.child({ component: 'NODE' })
-  logger.info({ version: build.version, data: line.dataDir }, 'starting with the command line of rqlited')
+  logger.info({ version: build.version, data: line.dataDir }, 'starting in rqlited compatibility mode')
   for (const note of line.notes) logger.info({}, note)
   const [authFile, joinAs] = [line.values.auth || undefined, line.values['join-as'] || undefined]
   const unknown = `-join-as: there is no user ${JSON.stringify(joinAs)} in ${authFile}`
@@ -111,9 +111,9 @@ async function leadersOf(
   const discovery = new LeaderDiscovery({ store, logger }, { mode, key, self })
   // A read replica cannot bootstrap a cluster.
   if (values['raft-non-voter']) return { discovery, isFirst: false }
-  const patience = { attempts: values['join-attempts'], intervalMs: values['join-interval'] }
+  const retries = { attempts: values['join-attempts'], intervalMs: values['join-interval'] }
   const hasData = existsSync(join(dataDir, 'raft'))
-  return { discovery, isFirst: await discovery.isFirst({ ...patience, hasData }) }
+  return { discovery, isFirst: await discovery.isFirst({ ...retries, hasData }) }
 }
 
 async function discoveryOf(
@@ -166,7 +166,7 @@ export async function joinSecret(
   if (!certified) {
     logger.warn(
       {},
-      'any node that reaches the Raft address may join this cluster, as with rqlite; -cluster-secret-file keeps others out',
+      'any node that reaches the Raft address may join this cluster, as with rqlite; set -cluster-secret-file to restrict joining',
     )
   }
   return OPEN_CLUSTER_SECRET

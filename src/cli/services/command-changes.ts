@@ -124,7 +124,7 @@ export function conditionsOf(
 function parseValue(text: string): ColumnCondition['value'] {
   if (text === '') throw new InvalidArgumentError("The value is missing. An empty string is ''.")
   const [isQuoted, single, double] = QUOTED.exec(text) ?? []
-  // SQLite also takes double quotes for a text where there is no such column.
+  // SQLite also treats a double-quoted name as a string if no such column exists.
   if (isQuoted !== undefined) return single?.replaceAll("''", "'") ?? double?.replaceAll('""', '"') ?? ''
   const hex = BLOB.exec(text)?.[1]
   if (hex !== undefined) return new Uint8Array(Buffer.from(hex, 'hex'))

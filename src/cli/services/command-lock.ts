@@ -19,10 +19,10 @@ import {
 
 const TTL_MS = 15_000
 const TTL_MS_MIN = 3_000
-/** Fractions of the lock's TTL that are left when the command is asked to end, and when it is killed. */
+/** Fractions of the lock's TTL that remain when the command gets SIGTERM and SIGKILL, respectively. */
 const END_EARLY = 1 / 4
 const KILL_EARLY = 1 / 20
-/** How often to confirm to the guard that the lock is still held. */
+/** How many times per TTL to tell the guard that the lock is still held. */
 const REPORTS = 12
 
 const HELP = `
@@ -60,7 +60,7 @@ export function addLockCommand(context: CommandContext): void {
     .hook('preAction', () => {
       if (lock.opts<LockOptions>().ttl < TTL_MS_MIN) lock.error('error: --ttl needs at least 3s')
     })
-  // It may wait for its turn through a restart of the whole cluster.
+  // Keep waiting for the lock, even through a restart of the whole cluster.
   onCluster(lock, context, runLocked, { waitsForLeader: true })
 }
 
@@ -93,7 +93,7 @@ async function runLocked(
   return code === 0 ? EXIT_FAILURE : code
 }
 
-/** The signals that end programs. Before the command runs they end the waiting, and later they are passed on to it. */
+/** Handles termination signals: they cancel the wait for the lock, or are forwarded once the command is running. */
 class Signals implements Disposable {
   readonly #abort = new AbortController()
   readonly #listeners = Object.entries(SIGNAL_EXIT_CODES).map(([name, code]) => {
@@ -120,7 +120,7 @@ class Signals implements Disposable {
   }
 }
 
-/** `isLate`: the command was ended because the lock could not be kept. */
+/** `isLate`: the command was terminated because the lock could not be renewed. */
 async function runGuarded(
   lock: NetworkLock,
   ttlMs: number,
@@ -143,10 +143,10 @@ async function runGuarded(
   guard.on('exit', () => {
     // Without its guard, the command would continue if this process were killed.
     if (target !== undefined) signalTo(target, 'SIGKILL')
-    resolve({ code: EXIT_FAILURE, isLate: false }) // unless it has reported the exit code
+    resolve({ code: EXIT_FAILURE, isLate: false }) // no effect if the guard already reported an exit code
   })
   const tell = (message: ToGuard): void => {
-    if (guard.connected) guard.send(message, () => {}) // its end is noticed anyway
+    if (guard.connected) guard.send(message, () => {}) // the exit handler deals with a dead guard
   }
   const until = (): Until => {
     const untilMs = systemMonotonicMs() + lock.leftMs

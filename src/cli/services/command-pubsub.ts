@@ -1,4 +1,4 @@
-/** `debros pubsub`: publishes and shows messages, at a terminal and in scripts, with any bytes. */
+/** `debros pubsub`: publishes and prints messages, interactively or in scripts. Binary-safe. */
 import type { Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
 import { bytesToJson } from '../../backup/format/index.ts'
@@ -12,10 +12,10 @@ import { visible } from '../shell/display.ts'
 import { formatTable } from '../table.ts'
 import { BufferedOutput } from './output.ts'
 
-/** As subscribers of NATS (`a.*`, `a.>`), MQTT (`a/+`, `a/#`) and Redis (`a*`) write them. */
+/** Wildcard patterns in the style of NATS (`a.*`, `a.>`), MQTT (`a/+`, `a/#`) and Redis (`a*`). */
 const PATTERN = /\*|(^|\.)>$|(^|\/)(#$|\+(\/|$))/
 
-/** The most messages on their way to the node at a time. */
+/** Maximum unacknowledged publishes. */
 const IN_FLIGHT_MAX = 256
 
 const HELP = `
@@ -87,7 +87,7 @@ export function addPubSubCommand(context: CommandContext, style: PubSubStyle = {
   onCluster(add('presence <topic>', 'Lists the members present on a topic.'), context, listMembers)
 }
 
-/** Other durations cannot be given in days. */
+/** Parses a duration. Unlike other durations, it may be given in days (`7d`). */
 function ageMs(value: string): number {
   const [, days] = /^(\d{1,6})d$/.exec(value) ?? []
   return days === undefined ? timeoutMs(value) : Number(days) * 24 * 3_600_000
@@ -186,7 +186,7 @@ async function listen(
     ? pubsub.subscribe(topic, undefined, who)
     : pubsub.subscribe(topic, undefined, { ...who, from }))
   const timer = listenMs === undefined ? undefined : setTimeout(() => subscription.unsubscribe(), listenMs)
-  // Programs that wait for this line can publish from now on.
+  // Scripts can wait for this line before they publish.
   io.error(`Subscribed to topic: ${topic}`)
   if (PATTERN.test(topic))
     io.error('This is a literal topic name, not a pattern: subscribe to each topic separately.')

@@ -48,7 +48,7 @@ interface QueryOptions extends NetworkQueryOptions, FeedOptions {
 
 const LEVELS = ['none', 'weak', 'linearizable', 'strong', 'auto']
 
-/** Rows per table, because the widths of the columns depend on all rows. A new table begins after these. */
+/** Rows per printed table. Column widths depend on all rows, so longer results are split into several tables. */
 const TABLE_ROWS = 1_000
 
 export function addQueryCommand(context: CommandContext): void {
@@ -151,7 +151,7 @@ function rejectedWrite(error: unknown): unknown {
   return new DebrosError('SQL_FAILED', 'this statement writes; "debros exec" runs it', { cause: error })
 }
 
-/** A script that has its own BEGIN and COMMIT, such as a dump, cannot succeed, whichever statement fails first. */
+/** Replaces the error if the script has its own BEGIN and COMMIT, as dumps do, because such a script can never succeed. */
 function ownTransaction(error: unknown, statements: readonly string[]): unknown {
   if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
   const isOwn = statements.some((sql) =>
@@ -188,7 +188,7 @@ async function exec(
   } else if (statements.length === 1 && countsRows(text)) {
     io.out(`${formatCount(rowsAffected, 'row')} changed`)
   } else {
-    // SQLite would return the number of an earlier statement.
+    // SQLite's change count would be left over from an earlier statement.
     io.out('Done')
   }
 }
@@ -223,7 +223,7 @@ async function writeLiveQuery(
   let shown = 0
   let isComplete = true
   for await (const event of feed) {
-    // A state replaces all earlier rows.
+    // A new snapshot of the result replaces all earlier rows.
     if (event.type === 'state' && isComplete) rows.length = 0
     if (event.type === 'state') rows.push(...event.items)
     if (event.type === 'changes') for (const change of event.changes) applyChange(change, rows, io)
@@ -277,7 +277,7 @@ function statementsIn(lines: readonly string[]): string[] {
   return collector.take().map(({ sql = '' }) => sql)
 }
 
-/** A name that occurs several times takes one parameter. `?5` takes five. */
+/** An upper bound on the parameter count: a repeated name needs only one parameter, and `?5` needs five. */
 function placeholdersAtMost(sql: string): number {
   if (/\?\d/.test(sql)) return Number.POSITIVE_INFINITY
   let count = 0

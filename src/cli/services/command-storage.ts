@@ -1,4 +1,4 @@
-/** `debros storage`: reads and writes keys, at a terminal and in scripts, with any bytes. */
+/** `debros storage`: reads and writes keys, interactively or in scripts. Binary-safe. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { bytesToJson } from '../../backup/format/index.ts'
 import type { NetworkEntry, NetworkExpectation, NetworkKeyChange } from '../../client/index.ts'
@@ -134,7 +134,7 @@ function anyNumber(text: string): number {
   throw new InvalidArgumentError('Use a whole number.')
 }
 
-/** Ends with a usage error unless exactly one of the ways is given. */
+/** Exits with a usage error unless exactly one of the alternatives is given. */
 function exactlyOne(command: Command, ways: Readonly<Record<string, unknown>>): void {
   if (Object.values(ways).filter((value) => value !== undefined).length === 1) return
   command.error(`error: give one of these: ${Object.keys(ways).join(', ')}`)

@@ -1,4 +1,4 @@
-/** Writes events as they happen: a line for each change for people, or a line of JSON for each event for programs. */
+/** Prints change feed events as they arrive: one readable line per change, or one JSON line per event. */
 import type { Command } from 'commander'
 import type { Feed, FeedEvent } from '../../api/index.ts'
 import type { CommandCall } from '../connect/client-command.ts'
@@ -19,7 +19,7 @@ export interface FeedStyle<Item, Change> {
   readonly changeToText: (change: Change) => string
 }
 
-/** `state` describes the option for the state. Undefined: there is none. `when` says when the options apply. */
+/** `state`: help text for `--state`, or undefined to omit that option. `when`: a note on when the options apply. */
 export function withFeedOptions(
   command: Command,
   { state, when }: { readonly state: string | undefined; readonly when?: string },
@@ -47,7 +47,7 @@ export async function writeFeed<Item, Change>(
       for (const event of events) {
         if (json) await output.write(`${JSON.stringify(eventToJson(event, style))}\n`)
         else for (const line of linesOf(event, style)) await output.write(`${line}\n`)
-        // Programs that wait for this line can write from now on.
+        // Scripts can wait for this line before they write.
         if (event.type === 'live' && !isLive) io.error(`Subscribed from cursor ${event.cursor}`)
         if (event.type === 'live') isLive = true
         if (event.type === 'reset') io.error(`debros: changes are missing: ${event.message}`)

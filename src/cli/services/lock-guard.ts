@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 
-/** The hidden command of `debros` that runs it. */
+/** The hidden `debros` command that runs the guard. */
 export const GUARD_COMMAND = 'lock-guard'
 
 export type ToGuard =
@@ -20,17 +20,17 @@ export type ToGuard =
   | { readonly kind: 'held'; readonly until: Until }
   | { readonly kind: 'signal'; readonly signal: NodeJS.Signals }
 
-/** On the system's monotonic clock, which is the same for both processes (`systemMonotonicMs`). */
+/** Deadlines on the system's monotonic clock, which both processes share (`systemMonotonicMs`). */
 export interface Until {
-  /** When to ask the command to end. */
+  /** When to send SIGTERM to the command. */
   readonly endMs: number
-  /** When to kill it. The lock is certainly held until then. */
+  /** When to send SIGKILL. The lock is guaranteed to be held until then. */
   readonly killMs: number
 }
 
 export type FromGuard =
   | { readonly kind: 'started'; readonly target: number }
-  /** `isLate`: it was ended because the lock could not be kept. */
+  /** `isLate`: the command was terminated because the lock could not be renewed. */
   | { readonly kind: 'ended'; readonly code: number; readonly isLate: boolean }
   | { readonly kind: 'failed'; readonly message: string }
 
@@ -71,7 +71,7 @@ class Guard {
     else this.#signal(message.signal)
   }
 
-  /** The lock is no longer renewed. */
+  /** Called when `debros lock` has disconnected, and so no longer renews the lock. */
   abandoned(): void {
     if (this.#child === undefined) this.ended.resolve(EXIT_OK)
     else this.#setUntil({ endMs: 0, killMs: this.#until.killMs })
@@ -84,7 +84,7 @@ class Guard {
     const child = spawn(file, args, { stdio: 'inherit', detached: isGroup, env: { ...process.env, ...env } })
     child.on('error', (error) => this.#finish({ kind: 'failed', message: error.message }))
     child.on('exit', (code, signal) => {
-      // Shells use the same code.
+      // 128 plus the signal number, as in shells.
       const status = code ?? 128 + constants.signals[signal ?? 'SIGKILL']
       this.#finish({ kind: 'ended', code: status, isLate: this.#isLate })
     })

@@ -1,15 +1,15 @@
-/** Writes any number of results, as fast as they are read. */
+/** Buffered output with backpressure, and a progress display. */
 import { once } from 'node:events'
 import type { Writable } from 'node:stream'
 
-const GATHERED_BYTES = 64 * 1024
+const BUFFER_BYTES = 64 * 1024
 
 /** Collects small pieces, because each write is a system call. */
 export class BufferedOutput {
   readonly #stream: Writable
   #pieces: Buffer[] = []
   #bytes = 0
-  /** Set while the reader is behind. All writers wait for it. */
+  /** Pending until the stream drains. All writers wait for it. */
   #drained: Promise<unknown> | undefined
 
   constructor(stream: Writable) {
@@ -24,7 +24,7 @@ export class BufferedOutput {
         : Buffer.from(piece.buffer, piece.byteOffset, piece.length)
     this.#pieces.push(bytes)
     this.#bytes += bytes.length
-    if (this.#bytes >= GATHERED_BYTES) await this.flush()
+    if (this.#bytes >= BUFFER_BYTES) await this.flush()
   }
 
   async flush(): Promise<void> {
@@ -37,14 +37,14 @@ export class BufferedOutput {
 }
 
 const REDRAW_MS = 100
-/** Work that ends sooner shows no progress. */
-const PATIENCE_MS = 500
+/** Delay before progress is first shown. */
+const PROGRESS_DELAY_MS = 500
 
 /** Shows the progress of long work on a terminal. */
 export class ItemProgress implements Disposable {
   readonly #terminal: Writable | undefined
   readonly #what: string
-  #nextMs = performance.now() + PATIENCE_MS
+  #nextMs = performance.now() + PROGRESS_DELAY_MS
   #shown = false
   #count = 0
 

@@ -5,8 +5,8 @@ import type { NetworkRow } from '../../client/index.ts'
 const INTEGER_MAX = 2n ** 63n - 1n
 
 /**
- * Returns a number if the text is the usual form of one, so that `length(name) > ?` compares numbers. A text column
- * turns it back into the same text. Anything else, such as `007`, stays a text.
+ * Converts a string to a number if it is in canonical form, so that `length(name) > ?` compares numbers. A TEXT column
+ * converts it back losslessly. Anything else, such as `007`, stays a string.
  */
 export function parameterOf(text: string): string | number | bigint {
   if (/^(?:0|-?[1-9]\d{0,18})$/.test(text)) {

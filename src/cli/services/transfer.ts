@@ -12,8 +12,8 @@ const BATCH_OPERATIONS = 1_000
 const BATCH_BYTES = 640 * 1024
 
 /**
- * Makes writes in order, many at a time. Calls `done` with the number of writes in each batch once it is applied. A
- * failed batch writes nothing, and earlier batches stay.
+ * Applies writes in order, in atomic batches. Calls `done` with the size of each applied batch. If a batch fails, the
+ * earlier ones stay applied.
  */
 export async function writeInBatches(
   storage: NetworkStorage,

@@ -78,7 +78,7 @@ function fieldOf(table: CatalogTable, column: CatalogColumn, { kysely, bigint }:
   return { ...field, isOptional, write: kysely ? write.replace('Uint8Array', '$& | ArrayBuffer') : write }
 }
 
-/** In PascalCase. Their suffixes keep these names apart from keywords and globals. */
+/** Maps unique PascalCase names to tables. Suffixes such as `Row` later prevent clashes with keywords and globals. */
 function byTypeName(tables: readonly CatalogTable[]): ReadonlyMap<string, CatalogTable> {
   const named = new Map<string, CatalogTable>()
   for (const table of tables) {

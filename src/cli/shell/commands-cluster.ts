@@ -2,7 +2,7 @@
 
 import { open } from 'node:fs/promises'
 import { errorMessage } from '../../base/index.ts'
-import { type CommandArguments, type DotCommand, wrongUse } from './dot-command.ts'
+import { type CommandArguments, type DotCommand, usageError } from './dot-command.ts'
 import { renderTree } from './render.ts'
 import {
   asArray,
@@ -34,7 +34,7 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
   {
     name: '.nodes',
     usage: '[all]',
-    summary: "Show the voting nodes and whether they answer; 'all' shows every node",
+    summary: "Show the voting nodes and their reachability; 'all' shows every node",
     completes: ['all'],
     run: async (session, { optional }) => {
       const query: Record<string, string> = optional === undefined ? {} : { nonvoters: '' }
@@ -56,10 +56,10 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
     summary: 'Show whether the connected node is ready',
     run: async (session) => {
       const { endpoint, signal } = session
-      const answer = await succeeded(await endpoint.call({ path: 'readyz', signal }), [200, 503])
-      const reasons = await responseText(answer)
-      await session.printLine(answer.status === 200 ? 'ready' : 'not ready')
-      if (answer.status !== 200) await session.confirm(reasons.trimEnd())
+      const response = await succeeded(await endpoint.call({ path: 'readyz', signal }), [200, 503])
+      const reasons = await responseText(response)
+      await session.printLine(response.status === 200 ? 'ready' : 'not ready')
+      if (response.status !== 200) await session.confirm(reasons.trimEnd())
     },
   },
   {
@@ -92,12 +92,12 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
   {
     name: '.stepdown',
     usage: '[NODEID]',
-    summary: 'Hand the lead to node NODEID, or to any other',
+    summary: 'Transfer leadership to node NODEID, or to any other voter',
     run: async (session, { optional: id }) => {
       const { endpoint, signal } = session
       const target = id === undefined ? {} : { headers: JSON_BODY, body: JSON.stringify({ id }) }
       await askText(endpoint, { method: 'POST', path: 'leader', query: { wait: 'true' }, ...target, signal })
-      await session.confirm(id === undefined ? 'the leader has handed over' : `node ${id} leads`)
+      await session.confirm(id === undefined ? 'leadership transferred' : `node ${id} is now the leader`)
     },
   },
   {
@@ -107,12 +107,12 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
     run: async (session, { optional }) => {
       const { endpoint, signal } = session
       const trailing = optional ?? '0'
-      if (!/^\d+$/.test(trailing)) throw wrongUse(`invalid trailing logs value: ${trailing}`)
+      if (!/^\d+$/.test(trailing)) throw usageError(`invalid trailing logs value: ${trailing}`)
       const query = { trailing_logs: trailing }
-      const answer = await endpoint.call({ method: 'POST', path: 'snapshot', query, signal })
-      const { status } = await succeeded(answer, [200, 204])
-      await responseText(answer)
-      await session.confirm(status === 204 ? 'nothing is new since the last snapshot' : 'snapshot taken')
+      const response = await endpoint.call({ method: 'POST', path: 'snapshot', query, signal })
+      const { status } = await succeeded(response, [200, 204])
+      await responseText(response)
+      await session.confirm(status === 204 ? 'no new log entries since the last snapshot' : 'snapshot taken')
     },
   },
   {
@@ -151,13 +151,13 @@ async function showDocument(
     ? document[key]
     : key.split('.').reduce((at: unknown, name) => asObject(at)[name], document)
   if (value === undefined)
-    throw wrongUse(`there is no ${key}; there are ${Object.keys(document).sort().join(', ')}`)
+    throw usageError(`unknown key ${key}; available keys: ${Object.keys(document).sort().join(', ')}`)
   await printTree(session, { [key]: value })
 }
 
 const DIAGNOSTICS = ['status?pretty', 'nodes?pretty', 'readyz', 'debug/vars'] as const
 
-/** If a node does not answer, the file says so, and the other nodes are still included. */
+/** Unreachable nodes are noted in the file, and the other nodes are still included. */
 async function writeDiagnostics(session: ShellSession, path: string): Promise<void> {
   const nodes = Object.values(asObject(await ask(session, 'nodes', { nonvoters: '' }))).map(asObject)
   await using file = await open(path, 'w')
@@ -173,8 +173,8 @@ async function writeDiagnostics(session: ShellSession, path: string): Promise<vo
 
 async function describe({ endpoint, signal }: ShellSession, url: string): Promise<string> {
   try {
-    const answer = await endpoint.get(new URL(url), signal)
-    return `Status: ${answer.statusLine}\n\n${await responseText(answer)}`
+    const response = await endpoint.get(new URL(url), signal)
+    return `Status: ${response.statusLine}\n\n${await responseText(response)}`
   } catch (error) {
     signal.throwIfAborted()
     return `Status: ${errorMessage(error)}\n\n`

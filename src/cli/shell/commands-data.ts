@@ -6,14 +6,14 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, parseJson } from '../../base/index.ts'
-import { type DotCommand, expandHome, wrongUse } from './dot-command.ts'
-import { dumpCheck, saveWhole, sqliteCheck, type WholenessCheck } from './download.ts'
+import { type DotCommand, expandHome, usageError } from './dot-command.ts'
+import { type CompletenessCheck, dumpCheck, saveWhole, sqliteCheck } from './download.ts'
 import { TransferProgress } from './progress.ts'
 import {
-  answerInvalid,
   askJson,
   asObject,
   describeLeftOut,
+  invalidResponse,
   parseResult,
   requestFailed,
   responseText,
@@ -44,7 +44,7 @@ export const DATA_COMMANDS: readonly DotCommand[] = [
     completes: 'files',
     run: async (session, { words }) => {
       const [name, ...tables] = words
-      if (name === undefined) throw wrongUse('please specify an output file for the SQL text')
+      if (name === undefined) throw usageError('please specify an output file for the SQL text')
       const limit = tables
         .join(' ')
         .split(',')
@@ -76,20 +76,20 @@ async function download(
   session: ShellSession,
   path: string,
   query: Readonly<Record<string, string>>,
-  check: WholenessCheck,
+  check: CompletenessCheck,
 ): Promise<string | undefined> {
   const { endpoint, signal, showProgress } = session
-  const answer = await succeeded(
+  const response = await succeeded(
     await endpoint.call({ path: 'db/backup', query, timeout: 'silence', signal }),
   )
-  using progress = new TransferProgress(showProgress, Number(answer.headers['content-length']) || undefined)
-  await saveWhole(path, progress.count(answer.body), check)
-  return describeLeftOut(answer)
+  using progress = new TransferProgress(showProgress, Number(response.headers['content-length']) || undefined)
+  await saveWhole(path, progress.count(response.body), check)
+  return describeLeftOut(response)
 }
 
 async function restore(session: ShellSession, path: string): Promise<void> {
   const { kind, result } = await loadFile(session, path)
-  if (result?.kind === 'error') return await session.refuse(result.message)
+  if (result?.kind === 'error') return await session.reportSqlError(result.message)
   if (kind === 'sql' && result?.kind === 'write') {
     await session.printLine(`last inserted ID: ${result.lastInsertId}`)
     await session.printLine(`rows affected: ${result.rowsAffected}`)
@@ -102,7 +102,7 @@ type Transfer = Pick<ShellSession, 'endpoint' | 'signal' | 'showProgress'>
 interface LoadFileOptions {
   /** @default default */
   readonly namespace?: string | undefined
-  /** May reject before anything is sent. Returns SQL to run before that of the file, in one line. */
+  /** Returns one line of SQL to run before the file's statements. May reject, in which case nothing is sent. */
   readonly prepare?: (kind: Upload['kind']) => Promise<string | undefined>
 }
 
@@ -122,29 +122,33 @@ export async function loadFile(
   const upload = await openUpload(path)
   const prefix = (await prepare?.(upload.kind)) ?? ''
   const suffix = upload.kind === 'sql' ? `\nPRAGMA foreign_keys=${foreignKeys(store)};` : ''
-  const answer = await send(session, 'db/load', upload, { prefix, suffix, namespace })
-  if (answer.status === 413) {
-    const reason = (await responseText(answer)).trim()
-    throw requestFailed(`${reason}. Nothing was changed. The node's setting http.load_limit allows more`)
+  const response = await send(session, 'db/load', upload, { prefix, suffix, namespace })
+  if (response.status === 413) {
+    const reason = (await responseText(response)).trim()
+    throw requestFailed(
+      `${reason}. Nothing was changed. Raise http.load_limit on the node to import larger files`,
+    )
   }
-  const text = await responseText(await succeeded(answer))
+  const text = await responseText(await succeeded(response))
   const [first] = resultsOf(parseJson(text))
   return { kind: upload.kind, result: first === undefined ? undefined : parseResult(first) }
 }
 
 async function boot(session: ShellSession, path: string): Promise<void> {
   if (session.endpoint.namespace !== DEFAULT_NAMESPACE)
-    throw wrongUse('.boot only loads the namespace default; use .restore')
+    throw usageError('.boot only loads the namespace default; use .restore')
   await storeStatus(session)
   const upload = await openUpload(path)
   if (upload.kind !== 'sqlite')
     throw new DebrosError('SHELL_FILE_INVALID', `${path} is not a valid SQLite file`)
-  const answer = await send(session, 'boot', upload)
-  if (answer.status !== 200) {
-    const reason = (await responseText(answer)).trim()
-    throw requestFailed(`boot failed, status code: ${answer.statusLine}${reason === '' ? '' : `, ${reason}`}`)
+  const response = await send(session, 'boot', upload)
+  if (response.status !== 200) {
+    const reason = (await responseText(response)).trim()
+    throw requestFailed(
+      `boot failed, status code: ${response.statusLine}${reason === '' ? '' : `, ${reason}`}`,
+    )
   }
-  answer.discard()
+  response.discard()
   await session.printLine('Node booted successfully.')
 }
 
@@ -155,7 +159,7 @@ interface SendOptions {
   readonly namespace?: string | undefined
 }
 
-/** Without a time limit, because the size and the server's work are unknown. */
+/** Uploads a file. There is no timeout, because the size and the server's processing time are unknown. */
 async function send(
   { endpoint, signal, showProgress }: Transfer,
   path: string,
@@ -172,11 +176,11 @@ async function send(
 async function storeStatus({ endpoint, signal }: Transfer): Promise<Readonly<Record<string, unknown>>> {
   const { store } = asObject(await askJson(endpoint, { path: 'status', signal }))
   if (store === undefined || store === null)
-    throw answerInvalid('unexpected server response: store status not found')
+    throw invalidResponse('unexpected server response: store status not found')
   return asObject(store)
 }
 
-/** A dump turns off foreign keys for itself. The server should keep its own setting. */
+/** The server's foreign key setting, which must be restored after a dump has turned it off. */
 function foreignKeys(store: Readonly<Record<string, unknown>>): 'ON' | 'OFF' {
   const { rw } = asObject(asObject(store.sqlite3).pragmas)
   const on = asObject(store.db_conf).fk_constraints === true || asObject(rw).foreign_keys === '1'
@@ -186,7 +190,7 @@ function foreignKeys(store: Readonly<Record<string, unknown>>): 'ON' | 'OFF' {
 interface Upload {
   readonly kind: 'sqlite' | 'sql'
   readonly isZipped: boolean
-  /** In the file, or of the database with its write-ahead log. */
+  /** Size in bytes of the file, or of the database with its write-ahead log applied. */
   readonly size: number
   chunks(): AsyncIterable<Buffer>
 }
@@ -205,7 +209,7 @@ async function openUpload(path: string): Promise<Upload> {
     )
   if (beginning.length === 0) throw new DebrosError('SHELL_FILE_INVALID', `${path} is empty`)
   const kind = isSqliteFile(beginning) ? 'sqlite' : 'sql'
-  // The decompressed size is only known at the end, where the checksum is, too.
+  // A gzipped database cannot be validated up front: its size and checksum are only known at the end.
   const database = kind === 'sqlite' && !zipped ? await openSqliteReading(path) : undefined
   const size = database?.size ?? (await stat(path)).size
   const chunks = (): AsyncIterable<Buffer> =>
@@ -221,7 +225,7 @@ async function* bodyOf(
 ): AsyncGenerator<Buffer, void, undefined> {
   using progress = new TransferProgress(showProgress, size)
   if (prefix !== '') yield Buffer.from(prefix)
-  // Progress is measured in the file, whose size is known.
+  // Progress counts bytes before decompression, because only that total is known.
   const counted = progress.count(chunks())
   yield* isZipped
     ? (unpacked(Readable.from(counted, { objectMode: false })) as AsyncIterable<Buffer>)
@@ -245,7 +249,7 @@ async function readBeginning(path: string, zipped: boolean): Promise<Buffer> {
   return beginning
 }
 
-/** An error of either stream also ends the result. */
+/** An error in either stream destroys the returned stream. */
 function unpacked(source: Readable): Readable {
   return pipeline(source, createGunzip(), () => {})
 }

@@ -20,7 +20,7 @@ import {
   readImport,
   separatorOf,
 } from '../../sql/portable/index.ts'
-import { type CommandArguments, type DotCommand, expandHome, wrongUse } from './dot-command.ts'
+import { type CommandArguments, type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { loadStatements, TransactionSize } from './large-transaction.ts'
 import { requestFailed } from './responses.ts'
 import type { PlacedStatement, ShellSession } from './session.ts'
@@ -51,22 +51,23 @@ function optionsOf({ words }: CommandArguments): ImportOptions {
     else if (option === 'exported') given.set(option, '')
     else if (option !== 'csv' && option !== 'v') {
       const known = ['csv', ...VALUED, 'exported'].map((name) => `--${name}`).join(', ')
-      throw wrongUse(`unknown option ${words[i]}; there are ${known}`)
+      throw usageError(`unknown option ${words[i]}; valid options: ${known}`)
     }
   }
   const [path, table, ...others] = names
   if (path === undefined || table === undefined || others.length > 0) {
-    throw wrongUse('please specify a CSV file and a table: .import FILE TABLE')
+    throw usageError('please specify a CSV file and a table: .import FILE TABLE')
   }
-  if (path.startsWith('|')) throw wrongUse('commands are not run here: write their output to a file first')
+  if (path.startsWith('|'))
+    throw usageError('importing from a command is not supported: write its output to a file first')
   if (!['main', undefined].includes(given.get('schema')?.toLowerCase())) {
-    throw wrongUse('the only schema is main')
+    throw usageError('the only schema is main')
   }
   const skip = given.get('skip')
-  if (skip !== undefined && !/^\d{1,9}$/.test(skip)) throw wrongUse('--skip needs a number of rows')
+  if (skip !== undefined && !/^\d{1,9}$/.test(skip)) throw usageError('--skip needs a number of rows')
   const isExport = given.has('exported')
   const separator = given.get('colsep')?.replace('\\t', '\t') ?? (isExport ? ',' : undefined)
-  if (separator === '') throw wrongUse('--colsep needs the character between two values')
+  if (separator === '') throw usageError('--colsep needs the character between two values')
   const format = { separator, encoding: given.get('encoding'), nullText: given.get('null'), isExport }
   return { ...format, path: expandHome(path), table, skip: skip === undefined ? undefined : Number(skip) }
 }
@@ -122,7 +123,7 @@ async function importLarge(
   }
   const { result, place } = loaded
   if (result.kind !== 'error') return { rows, notes }
-  await session.refuse(result.message, place)
+  await session.reportSqlError(result.message, place)
   await session.explain('nothing was imported')
   return undefined
 }
@@ -162,7 +163,7 @@ function describe(
 export interface CsvFormat {
   /** @default detected */
   readonly separator?: string | undefined
-  /** Such as `windows-1252`. @default UTF-8, or UTF-16 if the file is */
+  /** Such as `windows-1252`. @default UTF-8, or UTF-16 if detected */
   readonly encoding?: string | undefined
 }
 
@@ -237,7 +238,7 @@ function decoderFor(encoding: string): TextDecoder {
   try {
     return new TextDecoder(encoding, { fatal: true })
   } catch {
-    throw wrongUse(`unknown encoding ${encoding}`)
+    throw usageError(`unknown encoding ${encoding}`)
   }
 }
 

@@ -1,5 +1,5 @@
 /** Dot commands that show and change the shell's settings. */
-import { type DotCommand, wrongUse } from './dot-command.ts'
+import { type DotCommand, usageError } from './dot-command.ts'
 import { OUTPUT_MODES } from './render.ts'
 import { requestFailed } from './responses.ts'
 import { LEVELS, type ShellSession, type ShellSettings } from './session.ts'
@@ -51,17 +51,17 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
   },
 ]
 
-/** Switches even if it then fails: a script continues after errors, and must not write to the previous namespace. */
+/** Switches even if the checks then fail: scripts continue after errors, and must not write to the previous namespace. */
 export async function useNamespace(
   { endpoint, transaction, signal, place }: ShellSession,
   name: string,
 ): Promise<void> {
   if (transaction?.open && !transaction.isBuffered && place === undefined)
-    throw wrongUse('a transaction cannot span namespaces: enter COMMIT or ROLLBACK first')
+    throw usageError('a transaction cannot span namespaces: enter COMMIT or ROLLBACK first')
   endpoint.namespace = name
   if (transaction?.open) {
-    transaction.spoil()
-    throw wrongUse('a transaction cannot span namespaces, so this one will not be committed')
+    transaction.markRollbackOnly()
+    throw usageError('a transaction cannot span namespaces, so this one will not be committed')
   }
   const response = await endpoint.call({ path: 'db/query', signal })
   response.discard()
@@ -81,7 +81,7 @@ function toggle(name: Switch, summary: string): DotCommand {
       const value = optional?.toLowerCase()
       if (value === undefined) return await session.printLine(onOff(session.settings[name]))
       if (value !== 'on' && value !== 'off')
-        throw wrongUse(`invalid option '${optional}'. Use 'on' or 'off' (default)`)
+        throw usageError(`invalid option '${optional}'. Use 'on' or 'off' (default)`)
       session.settings[name] = value === 'on'
     },
   }
@@ -100,7 +100,7 @@ function choice<Name extends 'consistency' | 'mode'>(
     run: async (session, { optional }) => {
       if (optional === undefined) return await session.printLine(session.settings[name])
       const value = values.find((one) => one === optional.toLowerCase())
-      if (value === undefined) throw wrongUse(`invalid ${name} '${optional}'. Use ${list(values)}`)
+      if (value === undefined) throw usageError(`invalid ${name} '${optional}'. Use ${list(values)}`)
       session.settings[name] = value
     },
   }

@@ -4,7 +4,7 @@ import { CLUSTER_COMMANDS } from './commands-cluster.ts'
 import { DATA_COMMANDS } from './commands-data.ts'
 import { IMPORT } from './commands-import.ts'
 import { SETTING_COMMANDS } from './commands-settings.ts'
-import { CommandArguments, type DotCommand, wrongUse } from './dot-command.ts'
+import { CommandArguments, type DotCommand, usageError } from './dot-command.ts'
 import type { ShellSession } from './session.ts'
 import { runQuery } from './statements.ts'
 
@@ -69,9 +69,9 @@ export async function runCommand(session: ShellSession, line: string): Promise<v
   const [, word = '', rest = ''] = /^(\S+)(.*)$/s.exec(text) ?? []
   const name = END_WORDS.test(text) ? '.quit' : word.toLowerCase().replace(/;+$/, '')
   const command = COMMANDS.find((one) => one.name === name)
-  if (command === undefined) throw wrongUse(`unknown command ${word}; .help lists them`)
+  if (command === undefined) throw usageError(`unknown command ${word}; .help lists them`)
   const args = new CommandArguments(rest)
-  if (command.usage === undefined && args.text !== '') throw wrongUse(`${command.name} takes no argument`)
+  if (command.usage === undefined && args.text !== '') throw usageError(`${command.name} takes no argument`)
   await command.run(session, args)
 }
 

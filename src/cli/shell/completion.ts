@@ -20,10 +20,10 @@ USING VACUUM VALUES VIEW VIRTUAL WHEN WHERE WITH WITHOUT
   .trim()
   .split(/\s+/)
 
-/** How long the user waits for the names. */
+/** Timeout for fetching the schema. */
 const FETCH_TIMEOUT_MS = 2_000
-/** How long to keep the names, because others may change the schema, too. */
-const KEPT_MS = 30_000
+/** How long to cache the schema, which other clients may change. */
+const CACHE_TTL_MS = 30_000
 const SCHEMA =
   "SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.type IN ('table', 'view')"
 const CHANGES_SCHEMA = /\b(?:CREATE|ALTER|DROP)\b|^\s*\.(?:restore|boot|read|namespace)\b/i
@@ -41,7 +41,7 @@ export class Completion {
     this.#endpoint = endpoint
   }
 
-  /** A statement may have changed the names. */
+  /** Invalidates the cached schema if the line may have changed it. */
   entered(line: string): void {
     if (CHANGES_SCHEMA.test(line)) this.#fetchedMs = Number.NEGATIVE_INFINITY
   }
@@ -59,22 +59,22 @@ export class Completion {
     const qualified = /("?)([\p{L}_][\p{L}\p{N}_$]*)\1\.([\p{L}\p{N}_$]*)$/u.exec(line)
     const schema = await this.#names()
     if (qualified !== null) {
-      const [, , table = '', begun = ''] = qualified
+      const [, , table = '', prefix = ''] = qualified
       const found = [...schema].find(([name]) => name.toLowerCase() === table.toLowerCase())
-      return [beginningWith(begun, found?.[1] ?? []).map(quoted), begun]
+      return [beginningWith(prefix, found?.[1] ?? []).map(quoted), prefix]
     }
-    const begun = /[\p{L}_][\p{L}\p{N}_$]*$/u.exec(line)?.[0] ?? ''
-    if (begun === '') return [[], begun]
-    const small = begun === begun.toLowerCase()
-    const keywords = small ? KEYWORDS.map((word) => word.toLowerCase()) : KEYWORDS
+    const prefix = /[\p{L}_][\p{L}\p{N}_$]*$/u.exec(line)?.[0] ?? ''
+    if (prefix === '') return [[], prefix]
+    const isLowerCase = prefix === prefix.toLowerCase()
+    const keywords = isLowerCase ? KEYWORDS.map((word) => word.toLowerCase()) : KEYWORDS
     const names = [...schema.keys(), ...[...schema.values()].flat()]
-    const words = [...beginningWith(begun, keywords), ...beginningWith(begun, names).map(quoted)]
-    return [words, begun]
+    const words = [...beginningWith(prefix, keywords), ...beginningWith(prefix, names).map(quoted)]
+    return [words, prefix]
   }
 
-  /** The previous names, if they cannot be fetched. */
+  /** Returns the schema, falling back to the stale cache if the fetch fails. */
   async #names(): Promise<Schema> {
-    if (performance.now() - this.#fetchedMs < KEPT_MS) return this.#schema
+    if (performance.now() - this.#fetchedMs < CACHE_TTL_MS) return this.#schema
     this.#fetchedMs = performance.now()
     try {
       this.#schema = await this.#fetch()
@@ -111,17 +111,17 @@ async function completeCommand(line: string): Promise<[string[], string]> {
 async function filesBeginningWith(path: string): Promise<string[]> {
   // Only the last part is completed; the rest stays as it was typed.
   const typed = path.slice(0, path.lastIndexOf('/') + 1)
-  const begun = path.slice(typed.length)
+  const prefix = path.slice(typed.length)
   const directory = expandHome(typed === '' ? '.' : join(dirname(`${typed}x`), '.'))
   const entries = await readdir(directory, { withFileTypes: true })
   return entries
-    .filter(({ name }) => name.startsWith(begun) && (begun !== '' || !name.startsWith('.')))
+    .filter(({ name }) => name.startsWith(prefix) && (prefix !== '' || !name.startsWith('.')))
     .map((entry) => `${typed}${basename(entry.name)}${entry.isDirectory() ? '/' : ''}`)
     .sort()
 }
 
-function beginningWith(begun: string, words: readonly string[]): string[] {
-  const found = words.filter((word) => word.toLowerCase().startsWith(begun.toLowerCase()))
+function beginningWith(prefix: string, words: readonly string[]): string[] {
+  const found = words.filter((word) => word.toLowerCase().startsWith(prefix.toLowerCase()))
   return [...new Set(found)].sort()
 }
 

@@ -6,7 +6,7 @@ const WIDE =
   /^(?:[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}|\p{Emoji}\ufe0f)/u
 const INVISIBLE = /^[\p{M}\p{Cf}\p{Cc}]+$/u
 
-/** Created when it is first needed, because that takes longer than many commands. */
+/** Created lazily, because constructing it takes longer than many commands do. */
 let graphemes: Intl.Segmenter | undefined
 
 /** The width of `text`, a single line, in columns. */

@@ -34,24 +34,24 @@ export class CommandArguments {
   /** The only argument. Undefined if there is none. */
   get optional(): string | undefined {
     const { words } = this
-    if (words.length > 1) throw wrongUse(`too many arguments: ${this.text}`)
+    if (words.length > 1) throw usageError(`too many arguments: ${this.text}`)
     return words[0]
   }
 
   required(what: string): string {
     const { optional } = this
-    if (optional === undefined) throw wrongUse(`please specify ${what}`)
+    if (optional === undefined) throw usageError(`please specify ${what}`)
     return optional
   }
 
   /** The whole text as a file name, which may contain spaces. */
   file(what: string): string {
-    if (this.text === '') throw wrongUse(`please specify ${what}`)
+    if (this.text === '') throw usageError(`please specify ${what}`)
     return expandHome(unquoted(this.text))
   }
 }
 
-export function wrongUse(message: string): DebrosError {
+export function usageError(message: string): DebrosError {
   return new DebrosError('SHELL_INPUT_INVALID', message)
 }
 
@@ -59,7 +59,7 @@ export function wrongUse(message: string): DebrosError {
 export function expandHome(path: string): string {
   if (path !== '~' && !path.startsWith('~/')) return path
   const home = homeOf(process.env)
-  if (home === undefined) throw wrongUse('you have no home directory here; give the whole path')
+  if (home === undefined) throw usageError('you have no home directory here; give the whole path')
   return join(home, path.slice(1))
 }
 

@@ -1,11 +1,11 @@
-/** Saves a response in a file, which always has either its old content or all of the new one. */
+/** Saves a response to a file atomically. */
 
 import { chmod, type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { DebrosError, errorMessage, ifExists } from '../../base/index.ts'
 import { checkSqliteFile, SQLITE_HEADER_BYTES } from './sqlite-file.ts'
 
 /** Checks whether a file has arrived completely. */
-export interface WholenessCheck {
+export interface CompletenessCheck {
   add(chunk: Buffer): void
   /** The error. Undefined if the file is complete. */
   problem(): string | undefined
@@ -19,7 +19,7 @@ export interface WholenessCheck {
 export async function saveWhole(
   path: string,
   chunks: AsyncIterable<Buffer>,
-  check: WholenessCheck,
+  check: CompletenessCheck,
   { mode }: { readonly mode?: number } = {},
 ): Promise<void> {
   const existing = await ifExists(stat(path))
@@ -27,11 +27,11 @@ export async function saveWhole(
     await using file = await open(path, 'w')
     return await fill(file, chunks, check, path)
   }
-  // A link keeps pointing to the file.
+  // Replace a symlink's target, not the symlink.
   const target = (await ifExists(realpath(path))) ?? path
   const partial = `${target}.${process.pid}.partial`
   try {
-    await rm(partial, { force: true }) // so that it gets the mode
+    await rm(partial, { force: true }) // `mode` only applies to a new file
     const file = await open(partial, 'w', mode)
     try {
       await fill(file, chunks, check, path)
@@ -50,7 +50,7 @@ export async function saveWhole(
 async function fill(
   file: FileHandle,
   chunks: AsyncIterable<Buffer>,
-  check: WholenessCheck,
+  check: CompletenessCheck,
   path: string,
 ): Promise<void> {
   for await (const chunk of chunks) {
@@ -59,10 +59,7 @@ async function fill(
   }
   const problem = check.problem()
   if (problem !== undefined)
-    throw new DebrosError(
-      'SHELL_FILE_INVALID',
-      `the answer of the server ${problem}; ${path} was not written`,
-    )
+    throw new DebrosError('SHELL_FILE_INVALID', `the server's response ${problem}; ${path} was not written`)
 }
 
 /** The system's message for a full disk names no file. */
@@ -73,7 +70,7 @@ function cannotWrite(path: string): (cause: unknown) => never {
 }
 
 /** For a SQLite file: its header, and the size that the header states. */
-export function sqliteCheck(): WholenessCheck {
+export function sqliteCheck(): CompletenessCheck {
   let header = Buffer.alloc(0)
   let size = 0
   return {
@@ -89,7 +86,7 @@ export function sqliteCheck(): WholenessCheck {
 const DUMP_END = 'COMMIT;'
 
 /** For a SQL dump: its last statement. */
-export function dumpCheck(): WholenessCheck {
+export function dumpCheck(): CompletenessCheck {
   let tail = ''
   return {
     add: (chunk) => {

@@ -1,7 +1,4 @@
-/**
- * Sends HTTP requests to the first of several hosts that answers, and follows redirects to the leader, like
- * rqlite's shell.
- */
+/** Sends HTTP requests to the first host that responds, and follows redirects to the leader, like rqlite's shell. */
 
 import { randomUUID } from 'node:crypto'
 import type { ClientRequest } from 'node:http'
@@ -22,14 +19,12 @@ import { adviseOnApi, describeConnectionError } from '../connect/connection-erro
 
 /** As in rqlite's shell. */
 const REDIRECTS_MAX = 21
-/**
- * How long to keep an idle connection. Shorter than servers do, so that no request is sent on a closing one.
- */
+/** Idle timeout for connections. Shorter than the servers' timeout, so that no request is sent on a closing connection. */
 const IDLE_CONNECTION_MS = 2_000
 
 export interface EndpointInit {
   readonly scheme: 'http' | 'https'
-  /** `host:port`, tried in order, starting with the one that answered last. At least one. */
+  /** One or more `host:port`, tried in order, starting with the host that last responded. */
   readonly hosts: readonly string[]
   /** A prefix for all paths. Begins and ends with a slash. */
   readonly prefix: string
@@ -38,7 +33,7 @@ export interface EndpointInit {
   readonly tls?: TlsOptions
   /** Time limit for a whole request. For a download, the longest time without data. 0: none. */
   readonly timeoutMs: number
-  /** Whether the user chose the hosts with `--api`, and is told so if none can be reached. @default false */
+  /** Whether the hosts come from `--api`. If so, connection errors include advice about that option. @default false */
   readonly isChosenByApi?: boolean
 }
 
@@ -51,18 +46,16 @@ export interface TlsOptions {
 }
 
 /** A body that can be sent again to another host: text, or a function that opens a new stream. */
-type RepeatableBody = string | (() => Readable)
+type ReplayableBody = string | (() => Readable)
 
 export interface EndpointCall {
   readonly method?: 'GET' | 'POST' | 'DELETE'
   /** Relative to the prefix, without a leading slash. */
   readonly path: string
   readonly query?: Readonly<Record<string, string>>
-  readonly body?: RepeatableBody
+  readonly body?: ReplayableBody
   readonly headers?: Readonly<Record<string, string>>
-  /**
-   * The server applies it once, however often it is sent, if it supports `Idempotency-Key`. @default false
-   */
+  /** Sends an `Idempotency-Key` if the server supports it, so that retries are applied only once. @default false */
   readonly keyed?: boolean
   /** How {@link EndpointInit.timeoutMs} applies. @default 'whole' */
   readonly timeout?: 'whole' | 'silence' | 'none'
@@ -89,9 +82,9 @@ export class Endpoint {
   readonly #agents: Readonly<Record<'http:' | 'https:', http.Agent>>
   /** Whether the servers support `Idempotency-Key`. */
   knowsKeys = false
-  /** Set by each call that may change something, so that an interruption can warn of it. */
+  /** Set by every call that may write, so that Ctrl-C can warn that the write may still be applied. */
   writes = false
-  /** For the paths below `db/`. While it is invalid, such calls reject with `NAMESPACE_INVALID`. */
+  /** The namespace for paths under `db/`. If it is invalid, such calls reject with `NAMESPACE_INVALID`. */
   namespace = DEFAULT_NAMESPACE
 
   constructor(init: EndpointInit) {
@@ -116,9 +109,8 @@ export class Endpoint {
   }
 
   /**
-   * Returns the first response, whatever its status. Error `NODE_UNREACHABLE` if no host answers, and
-   * `REQUEST_CONNECTION_LOST` if a host may have received a request that changes something, and did not
-   * answer.
+   * Returns the first response, whatever its status. Rejects with `NODE_UNREACHABLE` if no host responds, and with
+   * `REQUEST_CONNECTION_LOST` if a host may have received a write but did not respond.
    */
   async call(call: EndpointCall): Promise<NodeResponse> {
     const { hosts, scheme, prefix } = this.#init
@@ -133,20 +125,20 @@ export class Endpoint {
       kind: reads ? 'read' : keyed ? 'keyed-write' : 'unkeyed-write',
       attempt: async (host, isInDoubt) => {
         const url = new URL(`${scheme}://${host}${prefix}${path}${query === '' ? '' : `?${query}`}`)
-        const answer = await this.#follow(url, sent).catch((error: unknown) => {
+        const response = await this.#follow(url, sent).catch((error: unknown) => {
           call.signal?.throwIfAborted()
           throw error
         })
-        if (!isInDoubt || answer.status === 200) return answer
+        if (!isInDoubt || response.status === 200) return response
         // This response says nothing about the outcome of the previous attempt.
-        answer.discard()
-        throw new AttemptFailure(answer.statusLine, { outcome: 'not-applied', retryAt: 'nowhere' })
+        response.discard()
+        throw new AttemptFailure(response.statusLine, { outcome: 'not-applied', retryAt: 'nowhere' })
       },
       giveUp: (_last, isInDoubt, all) => {
         const reasons = all.map(({ node, failure }) => `${node}: ${failure.message}`).join('; ')
         const failures = all.map(({ failure }) => failure)
         if (isInDoubt) {
-          const message = `the answer was lost, so it may have been applied (${reasons})`
+          const message = `the response was lost, so the write may have been applied (${reasons})`
           const cause = failures.findLast(({ outcome }) => outcome === 'unknown')
           return new DebrosError('REQUEST_CONNECTION_LOST', message, { outcome: 'unknown', cause })
         }
@@ -169,10 +161,10 @@ export class Endpoint {
   async #follow(first: URL, call: EndpointCall): Promise<NodeResponse> {
     let url = first
     for (let redirects = 0; ; redirects++) {
-      const answer = await this.#attempt(url, call)
-      const { location } = answer.headers
-      if (answer.status !== 301 || location === undefined) return answer
-      answer.discard()
+      const response = await this.#attempt(url, call)
+      const { location } = response.headers
+      if (response.status !== 301 || location === undefined) return response
+      response.discard()
       if (redirects === REDIRECTS_MAX)
         throw new AttemptFailure('too many redirects', { outcome: 'not-applied' })
       const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined
@@ -196,8 +188,8 @@ export class Endpoint {
     let outcome: AttemptFailure['outcome'] = 'not-applied'
     let silence = false
     const why = (error: Error): string => {
-      if (limit?.aborted) return `no complete answer within ${formatDuration(timeoutMs)}`
-      return silence ? `nothing arrived for ${formatDuration(timeoutMs)}` : describeConnectionError(error)
+      if (limit?.aborted) return `no complete response within ${formatDuration(timeoutMs)}`
+      return silence ? `no data received for ${formatDuration(timeoutMs)}` : describeConnectionError(error)
     }
     const request = (secure ? https : http).request(url, {
       method: call.method ?? 'GET',
@@ -248,14 +240,14 @@ async function* wholeBody(
     yield* response as AsyncIterable<Buffer>
   } catch (error) {
     signal?.throwIfAborted()
-    throw new DebrosError('REQUEST_CONNECTION_LOST', `the answer was interrupted: ${why(toError(error))}`, {
+    throw new DebrosError('REQUEST_CONNECTION_LOST', `the response was interrupted: ${why(toError(error))}`, {
       outcome: 'unknown',
       cause: error,
     })
   }
 }
 
-/** How long curl waits for permission before it sends the body anyway. */
+/** How long to wait for `100 Continue` before sending the body anyway, as in curl. */
 const CONTINUE_WAIT_MS = 1_000
 
 /** Until `connected` is called, no server can have received any part of the request. */
@@ -296,7 +288,7 @@ function sendStream(
   request.on('continue', start)
   request.on('response', (response) => {
     clearTimeout(timer)
-    // After a refusal, the rest is not sent.
+    // If the server rejected the request early, stop sending the body.
     response.on('end', () => request.destroy())
   })
   request.on('close', () => {

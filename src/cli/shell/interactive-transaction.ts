@@ -37,7 +37,7 @@ export class InteractiveTransaction {
     return await showResult(this.#session, sql, shellResultOf(results[0], this.#session.settings.blobarray))
   }
 
-  /** Rolls back, unless the transaction has been committed. If the request is lost, the node's timeout does that. */
+  /** Rolls back an uncommitted transaction. If this request is lost, the node rolls back after its idle timeout. */
   async end(): Promise<void> {
     clearInterval(this.#timer)
     if (this.handle) await this.#call({ ends: true }, AbortSignal.timeout(1_000)).catch(() => {})

@@ -9,12 +9,12 @@ import {
   withLineFeeds,
 } from '../../sql/portable/index.ts'
 import { isCommand, runCommand } from './commands.ts'
-import { wrongUse } from './dot-command.ts'
+import { usageError } from './dot-command.ts'
 import { readLines } from './lines.ts'
 import type { ShellSession } from './session.ts'
 import { TransactionBuffer } from './transaction.ts'
 
-/** The maximum depth of files that read other files. */
+/** Maximum nesting depth of `.read`. */
 const READ_DEPTH_MAX = 10
 /** How much of an unfinished statement is shown. */
 const EXCERPT_CHARS = 60
@@ -31,7 +31,7 @@ export class Interpreter {
   readonly #transaction: TransactionBuffer
   readonly #origin: Origin
   readonly #collector = new StatementCollector()
-  /** The end of the lines that are being skipped. */
+  /** While set, lines are skipped up to and including the first match. */
   #skipUntil: RegExp | undefined
 
   constructor(
@@ -82,31 +82,31 @@ export class Interpreter {
     collector.push(line)
     if (!collector.open) await this.#run()
     else if (!collector.enclosed && (line.trim() === '' || isCommand(line)))
-      await this.#session.confirm('the statement continues: a semicolon ends it, Ctrl-C drops it')
+      await this.#session.confirm('incomplete statement: end it with a semicolon, or press Ctrl-C to cancel')
   }
 
-  /** There are no more lines. Unfinished statements do not run. */
+  /** Call this at the end of the input. Unfinished statements do not run. */
   async endText(): Promise<void> {
     if (this.#linesEndStatements) return await this.#endStatement()
     const { open, unfinished, line } = this.#collector
     await this.#run()
     if (this.#skipUntil !== undefined)
-      await this.#session.complain('the rest was skipped: the part for another database has no end')
+      await this.#session.reportError('the rest was skipped: unterminated COPY or DELIMITER block')
     if (!open) return
     this.#collector.clear()
     this.#place(line)
     const excerpt = unfinished.replace(/\s+/g, ' ')
     const shown = excerpt.length > EXCERPT_CHARS ? `${excerpt.slice(0, EXCERPT_CHARS)}…` : excerpt
-    await this.#session.complain(`not run, because no semicolon ends it: ${shown}`)
-    this.#transaction.spoil()
+    await this.#session.reportError(`statement not run (missing semicolon): ${shown}`)
+    this.#transaction.markRollbackOnly()
   }
 
-  /** The session ends. An open transaction is not committed. */
+  /** Ends the session, and discards any open transaction. */
   async finish(): Promise<void> {
     if (!this.#session.ended) await this.endText()
     this.#session.place = undefined
     if (await this.#transaction.drop())
-      await this.#session.complain('the transaction has no COMMIT, so nothing in it was applied')
+      await this.#session.reportError('the transaction has no COMMIT, so nothing in it was applied')
   }
 
   /** Drops what was typed but has not run. */
@@ -116,8 +116,8 @@ export class Interpreter {
   }
 
   /**
-   * Scripts for rqlite's shell need no semicolons. At a terminal, the user should not have to finish the
-   * statement on another line first.
+   * Whether a line that begins a new statement ends the previous one, because scripts for rqlite's shell need no
+   * semicolons. Never at a terminal, where a statement would not run until the next one was typed.
    */
   get #linesEndStatements(): boolean {
     return this.#session.actsAsRqlite && !this.#isTyped
@@ -154,7 +154,7 @@ export class Interpreter {
       sql === undefined ? { message: `a statement of more than ${limit} characters` } : foreignStatement(sql)
     if (sql !== undefined && foreign === undefined)
       return await this.#transaction.take({ sql: withoutPublic(sql), place: this.#session.place })
-    this.#transaction.spoil()
+    this.#transaction.markRollbackOnly()
     if (foreign !== undefined) await this.#skip(foreign)
     return false
   }
@@ -171,8 +171,8 @@ export class Interpreter {
 
   async #skip({ message, until }: Foreign): Promise<void> {
     this.#skipUntil = until
-    if (until !== undefined) this.#transaction.spoil()
-    await this.#session.refuse(message)
+    if (until !== undefined) this.#transaction.markRollbackOnly()
+    await this.#session.reportSqlError(message)
   }
 
   /** rqlite's shell does not print the position. */
@@ -189,7 +189,7 @@ async function readFile(
   file: string,
   depth: number,
 ): Promise<void> {
-  if (depth === READ_DEPTH_MAX) throw wrongUse(`${file} cannot be read: too many files read each other`)
+  if (depth === READ_DEPTH_MAX) throw usageError(`${file} cannot be read: .read is nested too deeply`)
   const { place, readFile: outer } = session
   const interpreter = new Interpreter(session, transaction, { file, depth: depth + 1 })
   try {
@@ -201,7 +201,7 @@ async function readFile(
     await interpreter.endText()
   } catch (error) {
     // The part that was read must not be committed.
-    transaction.spoil()
+    transaction.markRollbackOnly()
     throw error
   } finally {
     session.readFile = outer
@@ -215,21 +215,21 @@ async function readFile(
  */
 interface Foreign {
   readonly message: string
-  /** Lines up to one like this belong to it. */
+  /** Matches the last line of the part to skip. */
   readonly until?: RegExp
 }
 
-/** For a line outside of a statement. */
+/** Detects psql and mysql commands on a line outside a statement. */
 function foreignLine(line: string): Foreign | undefined {
   const [, command] = /^\s*(\\\S*)/.exec(line) ?? []
   if (command !== undefined)
-    return { message: `${command} is a command of psql; .help lists those of this shell` }
+    return { message: `${command} is a psql command; see .help for this shell's commands` }
   const [, delimiter] = /^\s*DELIMITER\s+(\S+)\s*$/i.exec(line) ?? []
   if (delimiter === undefined) return undefined
-  const message = 'DELIMITER is a command of mysql'
+  const message = 'DELIMITER is a mysql command'
   if (delimiter === ';') return { message }
   return {
-    message: `${message}; what follows, up to the next "DELIMITER ;", is left out`,
+    message: `${message}; what follows, up to the next "DELIMITER ;", is skipped`,
     until: /^\s*DELIMITER\s+;\s*$/i,
   }
 }
@@ -245,14 +245,14 @@ function withoutPublic(sql: string): string {
   return sql.replace(PUBLIC, '$1$2')
 }
 
-/** For a complete statement. */
+/** Detects complete statements that are meant for another database. */
 function foreignStatement(sql: string): Foreign | undefined {
   const [verb] = headOf(sql, 1)
-  if (verb === 'SET') return { message: 'SET is a statement of other databases; SQLite has PRAGMA' }
+  if (verb === 'SET') return { message: 'SQLite does not support SET; use PRAGMA' }
   if (verb !== 'COPY') return undefined
-  const message = 'COPY is a statement of PostgreSQL; pg_dump --inserts writes INSERT instead'
+  const message = 'COPY is a PostgreSQL statement; pg_dump --inserts writes INSERT instead'
   if (!/\bFROM\s+STDIN\b/i.test(sql)) return { message }
-  return { message: `${message}. Its data, up to the next "\\.", is left out`, until: /^\\\.\s*$/ }
+  return { message: `${message}. Its data, up to the next "\\.", is skipped`, until: /^\\\.\s*$/ }
 }
 
 const BEGINNINGS = new Set(
@@ -265,7 +265,7 @@ const UNENDED = new Set(
   JOIN LIKE LIMIT NOT OFFSET ON OR REGEXP RELEASE RETURNING SAVEPOINT SELECT SET THEN TO UNION USING VALUES WHEN
   WHERE WITH`.split(/\s+/),
 )
-/** A star may stand for all columns. */
+/** Excludes `*`, which can end a statement (`RETURNING *`). */
 const OPERATOR = /^[^\p{L}\p{N}_"'`[\])*?$]$/u
 
 /**
@@ -278,10 +278,10 @@ const OPERATOR = /^[^\p{L}\p{N}_"'`[\])*?$]$/u
  */
 export function beginsAnother(line: string, soFar: () => string): boolean {
   const [first = '', second] = headOf(line, 2)
-  // A shell command. But a number may also begin with a dot.
+  // A dot command, as opposed to a number such as `.5`.
   const isCommand = first === '.' && /^\s*\.\p{L}/u.test(line)
   if (!isCommand && !BEGINNINGS.has(first)) return false
-  // Elsewhere it is a function.
+  // Without INTO, REPLACE is a function.
   if (first === 'REPLACE' && second !== 'INTO') return false
   return canEnd(soFar())
 }

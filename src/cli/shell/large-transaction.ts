@@ -1,6 +1,6 @@
 /**
- * Runs a transaction that a request cannot hold, usually a dump, as SQL text. Nodes load that as a whole, whatever its
- * size, but do not report the results of single statements, and accept only what a dump contains.
+ * Sends a transaction that is too large for one request, usually a dump, to `/db/load`. Nodes import it atomically,
+ * whatever its size, but return no per-statement results, and accept only the kinds of statements found in dumps.
  */
 import { Readable } from 'node:stream'
 import { headOf, tokenName } from '../../sql/portable/index.ts'
@@ -20,15 +20,15 @@ export class TransactionSize {
     this.#chars += sql.length
   }
 
-  /** Whether a request may have no room for them. */
+  /** Whether the statements might not fit in one request. */
   get isLarge(): boolean {
     return this.#statements > STATEMENTS_MAX || this.#chars > CHARS_MAX
   }
 }
 
-const LOADED = new Set(['ALTER', 'ANALYZE', 'CREATE', 'DELETE', 'DROP', 'INSERT', 'REPLACE', 'UPDATE'])
+const LOADABLE = new Set(['ALTER', 'ANALYZE', 'CREATE', 'DELETE', 'DROP', 'INSERT', 'REPLACE', 'UPDATE'])
 
-/** Undefined if it cannot be sent like this, or the user lacks the permission. */
+/** Returns undefined if the transaction is unsuitable for `/db/load`, or the user lacks the permission. */
 export async function loadLargeTransaction(
   session: ShellSession,
   statements: readonly PlacedStatement[],
@@ -41,7 +41,7 @@ export async function loadLargeTransaction(
     settings.some((sql) => settingOf(sql) !== 'foreign_keys')
   )
     return undefined
-  if (!statements.every((statement) => isLoaded(statement.sql) || opensSchema(statement))) return undefined
+  if (!statements.every((statement) => isLoadable(statement.sql) || opensSchema(statement))) return undefined
   return await loadStatements(session, () => statements)
 }
 
@@ -51,21 +51,21 @@ function isLarge(statements: readonly PlacedStatement[]): boolean {
   return size.isLarge
 }
 
-/** This is how sqlite3 dumps virtual tables, such as those for full-text search. */
+/** Detects `PRAGMA writable_schema`, which sqlite3 uses to dump virtual tables such as full-text indexes. */
 function opensSchema({ sql }: PlacedStatement): boolean {
   const [verb, name] = headOf(sql, 2)
   return verb === 'PRAGMA' && tokenName(name) === 'writable_schema'
 }
 
-function isLoaded(sql: string): boolean {
+function isLoadable(sql: string): boolean {
   const [verb = '', kind = ''] = headOf(sql, 2)
-  return LOADED.has(verb) && !['TEMP', 'TEMPORARY'].includes(kind) && !/\bRETURNING\b/i.test(sql)
+  return LOADABLE.has(verb) && !['TEMP', 'TEMPORARY'].includes(kind) && !/\bRETURNING\b/i.test(sql)
 }
 
 type Statements = Iterable<PlacedStatement> | AsyncIterable<PlacedStatement>
 
 const CHUNK_CHARS = 64 * 1024
-/** Nodes name the line of an error once all members run a version that does. */
+/** The line number in an error. Nodes include it once all members run a version that supports it. */
 const LINE = /^line (\d+): /
 
 /**
@@ -78,7 +78,7 @@ export async function loadStatements(
 ): Promise<{ readonly result: ShellResult; readonly place?: string | undefined } | undefined> {
   const { connection, endpoint, signal } = session
   const settings = connection.statements.map((sql) => ({ sql }))
-  const answer = await endpoint.call({
+  const response = await endpoint.call({
     method: 'POST',
     path: 'db/load',
     headers: { 'Content-Type': 'text/plain' },
@@ -86,18 +86,18 @@ export async function loadStatements(
     timeout: 'none',
     signal,
   })
-  if (answer.status === 401) {
-    answer.discard()
+  if (response.status === 401) {
+    response.discard()
     return undefined
   }
-  const result = parseResult(resultsOf(await readJson(answer))[0])
+  const result = parseResult(resultsOf(await readJson(response))[0])
   const [prefix, line] = (result.kind === 'error' && LINE.exec(result.message)) || []
   if (result.kind !== 'error' || prefix === undefined) return { result }
   const message = result.message.slice(prefix.length)
   return { result: { ...result, message }, place: await placeOf(Number(line), settings, statements()) }
 }
 
-/** Each with its line feeds. The last line of a statement may be a comment. */
+/** Yields the transaction's SQL. Semicolons go on their own lines, because a statement may end with a comment. */
 async function* partsOf(
   settings: readonly PlacedStatement[],
   statements: Statements,

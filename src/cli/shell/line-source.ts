@@ -8,7 +8,7 @@ import { readLines } from './lines.ts'
 
 /** The user has cancelled the line, and any statement that was open before it. */
 const CANCELED = Symbol('canceled')
-/** The same, but nothing was typed. */
+/** The user pressed Ctrl-C on an empty line. */
 export const CANCELED_NOTHING = Symbol('canceled nothing')
 
 type InputLine = string | typeof CANCELED | typeof CANCELED_NOTHING
@@ -93,7 +93,7 @@ class TerminalSource implements LineSource {
         resolve(value)
       }
       this.#interface.setPrompt(prompt)
-      // Text that was typed meanwhile continues at its end.
+      // Keep the cursor at the end of any text that was typed ahead.
       this.#interface.prompt(true)
     })
   }

@@ -10,9 +10,8 @@ const UTF_16 = { feff: 'utf-16be', fffe: 'utf-16le' } as const
 const UTF_8_MARK = '\ufeff'
 
 /**
- * Lines without their line feeds. Carriage returns are kept, because they may be part of a text. Text after
- * the last line feed is a line, too. Error `SHELL_INPUT_INVALID` if the input is not valid text, because it
- * would be stored incorrectly.
+ * Yields lines without their line feeds, including an unterminated last line. Carriage returns are kept, because they
+ * may be inside a string. Throws `SHELL_INPUT_INVALID` for an invalid encoding, which would corrupt the data.
  */
 export async function* readLines(
   stream: AsyncIterable<Buffer>,
@@ -53,7 +52,7 @@ export async function* readLines(
   if (size > 0) yield take()
 }
 
-/** Text marked as UTF-16 is converted. */
+/** Converts input with a UTF-16 byte-order mark to UTF-8. */
 async function* inUtf8(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
   let decode: ((chunk: Buffer) => Buffer) | undefined
   for await (const chunk of stream) {
@@ -62,7 +61,7 @@ async function* inUtf8(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer, vo
   }
 }
 
-/** According to the beginning of the first chunk. */
+/** Picks a decoder from the first chunk's byte-order mark. */
 function decoderFor(first: Buffer): (chunk: Buffer) => Buffer {
   const mark = first.toString('hex', 0, 2)
   if (mark !== 'feff' && mark !== 'fffe') return (chunk) => chunk

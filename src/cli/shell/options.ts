@@ -59,7 +59,7 @@ Environment:
 /** Adds the flags, and the environment variables for them. */
 export function addShellOptions(command: Command, name: ShellName): Command {
   const port = DEFAULT_PORTS[name]
-  // If both use the same short name, it belongs to the flag that is shown.
+  // The short flag `-t` goes to whichever timeout option this shell shows in its help.
   const options: Readonly<Record<ShellName, readonly Option[]>> = {
     'debros shell': [
       apiOption(` (default: ${LOCAL_APIS})`),
@@ -95,7 +95,7 @@ export function addShellOptions(command: Command, name: ShellName): Command {
     .addHelpText('after', ENVIRONMENT_HELP)
 }
 
-/** Returns the value, given under either name. */
+/** Stores `--timeout` and `--http-timeout` under the same attribute. */
 class TimeoutOption extends Option {
   constructor(flags: string) {
     super(flags, 'request timeout')
@@ -114,7 +114,7 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
     (name) => command.getOptionValueSource(name) === 'cli',
   )
   if (options.api !== undefined && given.length > 0)
-    command.error(`error: --api and --${given[0]} both say which node to ask`)
+    command.error(`error: --api and --${given[0]} cannot be used together`)
   const isNodeNamed = options.api !== undefined || given.some((name) => name !== 'prefix')
   // Users of rqlite expect a single node.
   const triesLocalNodes =
@@ -129,7 +129,7 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   }
 }
 
-/** Error of the file system if a certificate or key cannot be read. */
+/** Throws a file system error if a certificate or key cannot be read. */
 export function createEndpoint(options: ShellOptions): Endpoint {
   const { host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
   const read = (path: string | undefined): string | undefined => path && decodeKeyFile(readFileSync(path))
@@ -166,7 +166,7 @@ function userOf(
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }
 
-/** The options that these URLs contain. They have the same scheme and path. */
+/** Converts `--api` URLs, which share one scheme and path, to shell options. */
 function nodesOf(
   api: readonly string[],
   alternatives: readonly string[] = [],

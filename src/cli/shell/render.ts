@@ -75,10 +75,7 @@ function* renderColumns(
   }
 }
 
-/**
- * RFC 4180 with a header. NULL is written as that word, as in rqlite's shell. Texts that are empty or equal
- * to it are quoted.
- */
+/** RFC 4180 with a header. NULL is written as `NULL`, as in rqlite's shell, so the strings "" and "NULL" are quoted. */
 function* renderCsv({ columns, rows }: ResultRows, { isFirst = true }: RenderOptions): Generator<string> {
   if (columns.length === 0) return
   if (isFirst) yield `${columns.map(csvField).join(',')}\n`
@@ -105,7 +102,7 @@ function* renderJson(
   }
 }
 
-/** Numbers equal names, as SQLite does in subqueries. */
+/** Adds a numeric suffix to duplicate names, as SQLite does in subqueries. */
 export function distinct(names: readonly string[]): string[] {
   const taken = new Set<string>()
   return names.map((name) => {

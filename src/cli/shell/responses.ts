@@ -4,20 +4,20 @@ import { visible } from './display.ts'
 import type { Endpoint, EndpointCall, NodeResponse } from './endpoint.ts'
 
 /** The largest response to be displayed, because the shell keeps it in memory. */
-const ANSWER_BYTES_MAX = 256 * 1024 * 1024
+const RESPONSE_BYTES_MAX = 256 * 1024 * 1024
 /** How much of a server's message is shown. */
 const MESSAGE_CHARS_MAX = 2_000
 
-export async function responseText(answer: NodeResponse): Promise<string> {
+export async function responseText(response: NodeResponse): Promise<string> {
   const chunks: Buffer[] = []
   let size = 0
-  for await (const chunk of answer.body) {
+  for await (const chunk of response.body) {
     size += chunk.length
-    if (size > ANSWER_BYTES_MAX) {
-      answer.discard()
+    if (size > RESPONSE_BYTES_MAX) {
+      response.discard()
       throw new DebrosError(
         'SHELL_ANSWER_TOO_LARGE',
-        `the answer has more than ${ANSWER_BYTES_MAX / 1024 / 1024} MiB; ask for less of it with LIMIT`,
+        `the response exceeds ${RESPONSE_BYTES_MAX / 1024 / 1024} MiB; use LIMIT to return fewer rows`,
         { outcome: 'applied' },
       )
     }
@@ -46,41 +46,41 @@ export function describeLeftOut({ headers }: Pick<NodeResponse, 'headers'>): str
 }
 
 /** The document of a successful response. */
-export async function readJson(answer: NodeResponse): Promise<unknown> {
-  const text = await responseText(await succeeded(answer))
+export async function readJson(response: NodeResponse): Promise<unknown> {
+  const text = await responseText(await succeeded(response))
   try {
     return parseJson(text)
   } catch (cause) {
-    throw answerInvalid('the server answered something other than JSON', cause)
+    throw invalidResponse('the response is not valid JSON', cause)
   }
 }
 
 export async function succeeded(
-  answer: NodeResponse,
+  response: NodeResponse,
   accepted: readonly number[] = [200],
 ): Promise<NodeResponse> {
-  if (accepted.includes(answer.status)) return answer
-  if (answer.status === 401) {
-    answer.discard()
-    const { permission } = answer
+  if (accepted.includes(response.status)) return response
+  if (response.status === 401) {
+    response.discard()
+    const { permission } = response
     const next = `: this needs a user with the permission ${permission}; give one with --user-file or DEBROS_USER`
     throw requestFailed(permission === undefined ? 'unauthorized' : `unauthorized${next}`)
   }
-  const text = (await responseText(answer)).trim().slice(0, MESSAGE_CHARS_MAX)
-  throw requestFailed(`server responded with ${answer.statusLine}${text === '' ? '' : `: ${text}`}`)
+  const text = (await responseText(response)).trim().slice(0, MESSAGE_CHARS_MAX)
+  throw requestFailed(`server responded with ${response.statusLine}${text === '' ? '' : `: ${text}`}`)
 }
 
-/** The server refused the request. */
+/** The error for a request that the server rejected. */
 export function requestFailed(message: string): DebrosError {
   return new DebrosError('SHELL_REQUEST_FAILED', message, { outcome: 'unknown' })
 }
 
-/** The response does not belong to this API. */
-export function answerInvalid(message: string, cause?: unknown): DebrosError {
+/** The error for a malformed response. */
+export function invalidResponse(message: string, cause?: unknown): DebrosError {
   return new DebrosError('SHELL_ANSWER_INVALID', message, { outcome: 'unknown', cause })
 }
 
-/** For reading by key. Other values count as empty. */
+/** Returns the value if it is a JSON object, and otherwise an empty object. */
 export function asObject(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
     ? (value as Record<string, unknown>) // read by key only

@@ -15,7 +15,7 @@ export const LEVELS = ['none', 'weak', 'linearizable', 'strong'] as const
 export interface ShellSettings {
   blobarray: boolean
   changes: boolean
-  /** Options for the reads of `.tables`, `.indexes` and `.schema`. */
+  /** Read consistency level for `.tables`, `.indexes` and `.schema`. */
   consistency: (typeof LEVELS)[number]
   forcewrites: boolean
   mode: Mode
@@ -34,14 +34,12 @@ interface SessionInit {
   readonly output: ShellOutput
   /** Where errors are written. */
   readonly errors: Writable
-  /**
-   * Whether it was started under the name of rqlite's shell. Scripts rely on what that one prints, and where.
-   */
+  /** Whether the shell was started as `rqlite`. It must then match rqlite's output and streams, which scripts rely on. */
   readonly actsAsRqlite: boolean
   /** Whether it runs at a terminal. */
   readonly interactive: boolean
   readonly paint: (style: Style, text: string) => string
-  /** Whether the first error ends it. */
+  /** Whether to exit at the first error. */
   readonly bail: boolean
   /** Shows the progress of a transfer. Missing if there is no terminal. */
   readonly showProgress?: (text: string) => void
@@ -53,8 +51,8 @@ export class ShellSession {
   readonly interactive: boolean
   readonly actsAsRqlite: boolean
   /**
-   * Whether the server has no connection state between requests. rqlite has one connection for everyone.
-   * Known after the first answer.
+   * True for debros, which keeps no connection state between requests, whereas rqlite shares one connection among all
+   * clients. Set after the first response.
    */
   isDebrosServer = false
   readonly connection = new ConnectionSettings()
@@ -69,8 +67,8 @@ export class ShellSession {
   readonly showProgress: ((text: string) => void) | undefined
   /** Runs a file as if it were typed. Set by the interpreter, which is built on the session. */
   readFile: (path: string) => Promise<void> = async () => {}
-  /** The transaction that is being gathered. Also set by the interpreter. */
-  transaction: { readonly open: boolean; readonly isBuffered: boolean; spoil(): void } | undefined
+  /** The current transaction. Also set by the interpreter. */
+  transaction: { readonly open: boolean; readonly isBuffered: boolean; markRollbackOnly(): void } | undefined
   /** Set by `.quit`. */
   quit = false
   /** The position of the running statement in a script. */
@@ -88,10 +86,7 @@ export class ShellSession {
     this.showProgress = init.showProgress
   }
 
-  /**
-   * Whether to print a welcome and a farewell. In a pipe, they would look like data, but scripts for rqlite
-   * remove them.
-   */
+  /** Whether to print the welcome and exit messages. In a pipe they would look like data, but rqlite scripts expect them. */
   get greets(): boolean {
     return this.interactive || this.actsAsRqlite
   }
@@ -123,9 +118,9 @@ export class ShellSession {
     try {
       await work()
     } catch (error) {
-      if (!signal.aborted) await this.complain(describeFailure(error))
+      if (!signal.aborted) await this.reportError(describeFailure(error))
       else if (outermost)
-        await this.complain(`canceled${this.endpoint.writes ? '; a write may still be applied' : ''}`)
+        await this.reportError(`canceled${this.endpoint.writes ? '; a write may still be applied' : ''}`)
       else throw error
     } finally {
       if (outermost) this.#abort = undefined
@@ -174,12 +169,12 @@ export class ShellSession {
   }
 
   /** Reports a rejected statement. */
-  async refuse(message: string, place = this.place): Promise<void> {
+  async reportSqlError(message: string, place = this.place): Promise<void> {
     await this.#fail(`Error: ${message}`, place)
   }
 
   /** Reports any other error. */
-  async complain(message: string): Promise<void> {
+  async reportError(message: string): Promise<void> {
     await this.#fail(`${this.#init.paint('red', 'ERR!')} ${message}`, this.place)
   }
 
@@ -219,7 +214,7 @@ export class ShellOutput {
     return this.#file !== undefined
   }
 
-  /** Resolves when there is room for more. */
+  /** Writes results, with backpressure. */
   async write(pieces: Iterable<string>): Promise<void> {
     let chunk = ''
     for (const piece of pieces) {
@@ -257,19 +252,19 @@ export class ShellOutput {
   }
 }
 
-/** Resolves when there is room for more. */
+/** Writes text, and waits for the stream to drain if necessary. */
 export async function writeText(stream: Writable, text: string): Promise<void> {
   if (stream.write(text)) return
   try {
     await once(stream, 'drain')
   } catch (error) {
-    // The reader of our output has left. main() ends the process.
+    // On EPIPE, the reader has closed the pipe, and `runProcess` exits.
     if (!hasErrorCode(error, 'EPIPE')) throw error
   }
 }
 
-/** Settings that change later statements. Other settings that a node accepts have no effect on them. */
-const KEPT = new Set([
+/** PRAGMAs that affect later statements, and so must be resent with each request. */
+const SESSION_PRAGMAS = new Set([
   'automatic_index',
   'case_sensitive_like',
   'defer_foreign_keys',
@@ -302,11 +297,11 @@ class ConnectionSettings {
   }
 }
 
-/** The setting that a statement changes, if it has to be kept. */
+/** Returns the name of the PRAGMA that a statement sets, if it is one that must be resent. */
 export function settingOf(sql: string): string | undefined {
   const [verb, first, second, ...rest] = headOf(sql, 5)
   if (verb !== 'PRAGMA') return undefined
   const [name, sign] = second === '.' ? rest : [first, second]
   const known = tokenName(name)
-  return KEPT.has(known) && (sign === '=' || sign === '(') ? known : undefined
+  return SESSION_PRAGMAS.has(known) && (sign === '=' || sign === '(') ? known : undefined
 }

@@ -17,7 +17,7 @@ import {
   terminalSource,
 } from './line-source.ts'
 import { createEndpoint, type ShellName, type ShellOptions } from './options.ts'
-import { answerInvalid, asObject, responseText } from './responses.ts'
+import { asObject, invalidResponse, responseText } from './responses.ts'
 import { describeFailure, ShellOutput, ShellSession, writeText } from './session.ts'
 
 const HISTORY_LINES = 100
@@ -28,8 +28,8 @@ const WELCOME: Readonly<Record<ShellName, string>> = {
 }
 
 /**
- * Returns the exit code. At a terminal that is 0, because the user has seen the errors. A script fails if any
- * part of it did. Under the name of rqlite's shell, it only fails if it should end at the first error.
+ * Returns the exit code: 0 at a terminal, where the user has seen the errors, and 1 if any part of a script failed. When
+ * started as `rqlite`, the shell only fails with `--bail`.
  */
 export async function runShell(
   name: ShellName,
@@ -78,7 +78,7 @@ export async function runShell(
           interrupt: () => session.interrupt(),
         })
       : pipeSource(input)
-    await converse(session, source, stop, (line) => completion.entered(line))
+    await runRepl(session, source, stop, (line) => completion.entered(line))
     if (stop.aborted) return EXIT_FAILURE
     await output.close()
     if (session.greets) await output.say('bye~\n')
@@ -90,22 +90,23 @@ export async function runShell(
   }
 }
 
-/** Detects which server answers, and reports it. */
+/** Detects whether the server is debros or rqlite, and prints the welcome message. */
 async function connect(session: ShellSession, name: ShellName, namespace: string | undefined): Promise<void> {
   const { endpoint, output, signal } = session
-  const answer = await endpoint.call({ path: 'status', signal })
+  const response = await endpoint.call({ path: 'status', signal })
   // A user without access to the status may still use everything else.
-  const text = await responseText(answer)
-  if (answer.status === 404) throw answerInvalid(`${endpoint.host} has no such API under this prefix`)
-  const version = answer.status === 200 ? versionOfDebros(text) : undefined
-  // If the server is unknown, it is treated like debros, which does rqlite no harm, except for repeated
-  // writes.
-  session.isDebrosServer = version !== undefined || answer.status !== 200
+  const text = await responseText(response)
+  if (response.status === 404) throw invalidResponse(`${endpoint.host} has no such API under this prefix`)
+  const version = response.status === 200 ? versionOfDebros(text) : undefined
+  // Treat an unidentified server as debros. That is safe for rqlite, as long as writes are not retried.
+  session.isDebrosServer = version !== undefined || response.status !== 200
   endpoint.knowsKeys = version !== undefined
   if (namespace !== undefined) await useNamespace(session, namespace)
   if (!session.greets) return
   const server =
-    version === undefined ? `version ${answer.headers['x-rqlite-version'] ?? 'unknown'}` : `debros ${version}`
+    version === undefined
+      ? `version ${response.headers['x-rqlite-version'] ?? 'unknown'}`
+      : `debros ${version}`
   await output.say(
     `${WELCOME[name]}\nEnter ".help" for usage hints.\n` +
       `Connected to ${endpoint.scheme}://${endpoint.host} running ${server}\n`,
@@ -123,7 +124,7 @@ function versionOfDebros(status: string): string | undefined {
   }
 }
 
-async function converse(
+async function runRepl(
   session: ShellSession,
   source: LineSource,
   stop: AbortSignal,
@@ -137,7 +138,8 @@ async function converse(
       const line = await nextLine(session, source, interpreter)
       if (line === undefined) break
       if (typeof line === 'symbol') {
-        if (line === CANCELED_NOTHING && !interpreter.open) await session.confirm('(Ctrl-D or .quit ends)')
+        if (line === CANCELED_NOTHING && !interpreter.open)
+          await session.confirm('(to exit, press Ctrl-D or enter .quit)')
         interpreter.clear()
       } else {
         entered(line)
@@ -162,7 +164,7 @@ async function nextLine(session: ShellSession, source: LineSource, interpreter: 
     if (!(error instanceof DebrosError)) throw error
     interpreter.clear()
     session.place = undefined
-    await session.complain(error.message)
+    await session.reportError(error.message)
     return undefined
   }
 }

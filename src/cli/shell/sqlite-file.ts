@@ -15,7 +15,7 @@ export function isSqliteFile(beginning: Buffer): boolean {
   return beginning.length > MAGIC.length && beginning.toString('latin1', 0, MAGIC.length) === MAGIC
 }
 
-/** The defect of a file, judging by its header (or the existing part of it) and size. Undefined if it has none. */
+/** Validates a file by its size and its (possibly truncated) header. Returns the problem, if any. */
 export function checkSqliteFile(header: Buffer, sizeBytes: number): string | undefined {
   if (!isSqliteFile(header)) return 'is not a SQLite file'
   if (header.length < SQLITE_HEADER_BYTES) return 'is too short for a SQLite file'
@@ -25,8 +25,7 @@ export function checkSqliteFile(header: Buffer, sizeBytes: number): string | und
     return 'is not a SQLite file: its page size is wrong'
   if (sizeBytes % pageBytes !== 0)
     return `is not a complete SQLite file: ${sizeBytes} bytes end within a page`
-  // Every version since 3.7.0 maintains the number of pages. It is valid if this number equals the change
-  // counter.
+  // Since SQLite 3.7.0, the header has a page count. It is valid only if version-valid-for equals the change counter.
   if (header.readUInt32BE(24) !== header.readUInt32BE(92)) return undefined
   const expected = header.readUInt32BE(28) * pageBytes
   return sizeBytes < expected ? `is not a complete SQLite file: ${sizeBytes} of ${expected} bytes` : undefined
@@ -44,12 +43,12 @@ interface SqliteReading {
 
 /** Error `SHELL_FILE_INVALID` if it is not a complete database. */
 export async function openSqliteReading(named: string): Promise<SqliteReading> {
-  // The log is next to the file itself, not next to a link.
+  // Resolve symlinks, because the WAL is next to the real file.
   const path = await realpath(named)
   const before = await fingerprint(path)
   if ((await beginningOf(`${path}-journal`, 8)) === JOURNAL_MAGIC)
     throw invalid(
-      `${named} is in the middle of a change (${named}-journal): close the program that writes it, or open it with sqlite3, which undoes what was left`,
+      `${named} has an unfinished transaction (${named}-journal): close the program that writes it, or open it with sqlite3 to roll back`,
     )
   const log = await readWriteAheadLog(`${path}-wal`)
   const { size: ownSize } = await stat(path)
@@ -63,7 +62,7 @@ export async function openSqliteReading(named: string): Promise<SqliteReading> {
       yield* read()
       if ((await fingerprint(path)) !== before)
         throw invalid(
-          `${named} was changed by another program while it was read: nothing was loaded. Copy it with sqlite3 ${named} ".backup copy.db", and take the copy`,
+          `${named} was changed by another program while it was read: nothing was loaded. Copy it with sqlite3 ${named} ".backup copy.db", and use the copy`,
         )
     },
   }
@@ -104,7 +103,7 @@ async function fingerprint(path: string): Promise<string> {
   return [ino, size, mtimeNs, await beginningOf(`${path}-wal`, LOG_HEADER_BYTES)].join()
 }
 
-/** In hexadecimal. '' if there is no such file. */
+/** Returns a file's first bytes in hex, or '' if it does not exist. */
 async function beginningOf(path: string, count: number): Promise<string> {
   await using file = await ifExists(open(path, 'r'))
   if (file === undefined) return ''
@@ -168,10 +167,10 @@ async function readWriteAheadLog(path: string): Promise<WriteAheadLog | undefine
     for (let frame = 0; frame < buffer.length; frame += frameBytes) {
       if (frame + frameBytes > filled) return committed
       const page = buffer.readUInt32BE(frame)
-      const isOfThisRound = buffer.compare(header, 16, 24, frame + 8, frame + 16) === 0
+      const hasCurrentSalt = buffer.compare(header, 16, 24, frame + 8, frame + 16) === 0
       checksum.add(buffer, frame, 8)
       checksum.add(buffer, frame + FRAME_HEADER_BYTES, pageBytes)
-      if (page === 0 || !isOfThisRound || !checksum.isAt(buffer, frame + 16)) return committed
+      if (page === 0 || !hasCurrentSalt || !checksum.isAt(buffer, frame + 16)) return committed
       pending.push([page, at + frame + FRAME_HEADER_BYTES])
       const pageCount = buffer.readUInt32BE(frame + 4)
       if (pageCount === 0) continue

@@ -5,10 +5,10 @@ import { countsRows, headOf, isRead, tokensOf } from '../../sql/portable/index.t
 import { loadLargeTransaction } from './large-transaction.ts'
 import { readLines } from './lines.ts'
 import {
-  answerInvalid,
   asArray,
   askJson,
   asObject,
+  invalidResponse,
   parseResult,
   type ResultRows,
   readJson,
@@ -23,11 +23,11 @@ const READS = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA'])
 
 /** Returns whether it succeeded. A SQL error is printed with `Error:`. Other errors are thrown. */
 export async function runStatement(session: ShellSession, { sql }: PlacedStatement): Promise<boolean> {
-  if (isPrintedAsItArrives(session, sql)) {
+  if (isStreamable(session, sql)) {
     const failure = await printLargeResult(session, sql)
     if (failure === undefined) return true
     if (failure !== false) {
-      await session.refuse(failure)
+      await session.reportSqlError(failure)
       return false
     }
   }
@@ -40,7 +40,7 @@ export async function runStatement(session: ShellSession, { sql }: PlacedStateme
 /** Returns whether the statement succeeded. */
 export async function showResult(session: ShellSession, sql: string, result: ShellResult): Promise<boolean> {
   if (result.kind === 'error') {
-    await session.refuse(result.message)
+    await session.reportSqlError(result.message)
     return false
   }
   if (result.kind === 'rows') await showRows(session, result)
@@ -53,18 +53,17 @@ export async function showResult(session: ShellSession, sql: string, result: She
 
 async function trySetting(session: ShellSession, sql: string): Promise<ShellResult> {
   try {
-    // A node refuses a setting that would end with the request before any statement has used it.
+    // A node rejects a PRAGMA that no later statement in the request uses, hence the SELECT.
     return first(await post(session, [sql, 'SELECT 1']), 2)
   } catch (error) {
-    // The setting was accepted, and later statements rely on it: for example, to drop a table that others
-    // refer to.
+    // Keep the setting even though the request failed: later statements may rely on it, e.g. to drop a parent table.
     session.connection.ran(sql)
     throw error
   }
 }
 
 /**
- * Runs all or none of them in one request. With `rollback` none, but their results are shown. Returns whether
+ * Runs the statements atomically in one request. `rollback` shows their results without applying them. Returns whether
  * they succeeded.
  */
 export async function sendTransaction(
@@ -75,22 +74,22 @@ export async function sendTransaction(
   const sql = statements.map((statement) => statement.sql)
   const loaded = end === 'commit' ? await loadLargeTransaction(session, statements) : undefined
   if (loaded?.result.kind === 'error') {
-    await session.refuse(loaded.result.message, loaded.place ?? placesOf(statements))
-    await session.explain('nothing in the transaction was done')
+    await session.reportSqlError(loaded.result.message, loaded.place ?? placesOf(statements))
+    await session.explain('the transaction was rolled back')
     return false
   }
   if (loaded !== undefined) {
     await session.confirm('ok')
     return true
   }
-  // A request cannot end its own transaction. The attempt fails and undoes everything.
+  // ROLLBACK is not allowed in a transactional request, so it fails, which rolls everything back.
   const sent = end === 'rollback' ? [...sql, 'ROLLBACK'] : sql
   const results = (await post(session, sent, { transaction: '' })).map(parseResult)
   const failure = results.findIndex(({ kind }) => kind === 'error')
   const failed = results[failure]
   if (failed?.kind === 'error' && failure < sql.length) {
-    await session.refuse(failed.message, statements[failure]?.place)
-    await session.explain('nothing in the transaction was done')
+    await session.reportSqlError(failed.message, statements[failure]?.place)
+    await session.explain('the transaction was rolled back')
     return false
   }
   if (results.length !== sent.length) throw unexpectedResults(results.length)
@@ -121,7 +120,7 @@ export function returnsRows(sql: string): boolean {
   return isRead(sql)
 }
 
-/** The results of `statements`, without those of the session's settings before them. */
+/** Sends `statements` after the session's PRAGMAs, and returns only the results of `statements`. */
 async function post(
   session: ShellSession,
   statements: readonly string[],
@@ -138,24 +137,24 @@ async function post(
     signal,
   } as const
   const [path, ...others] = settings.forcewrites ? (['db/execute'] as const) : pathsFor(statements)
-  let answer = await endpoint.call({ ...call, path })
+  let response = await endpoint.call({ ...call, path })
   for (const other of others) {
-    if (answer.status !== 401) break
-    answer.discard()
-    answer = await endpoint.call({ ...call, path: other })
+    if (response.status !== 401) break
+    response.discard()
+    response = await endpoint.call({ ...call, path: other })
   }
-  return withoutOwn(own, resultsOf(await readJson(answer)))
+  return withoutPragmaResults(own, resultsOf(await readJson(response)))
 }
 
-/** A user who may only read, or only write, has no access to the first endpoint. */
+/** The endpoints to try, in order. Read-only and write-only users are denied `db/request`, and need a fallback. */
 function pathsFor(statements: readonly string[]): readonly [string, ...string[]] {
   const reads = statements.every((sql) => READS.has(headOf(sql, 1)[0] ?? ''))
   if (!reads) return ['db/request', 'db/execute']
-  // The same setting is right for both.
+  // A session PRAGMA is valid for both read-only and write-only users.
   return ['db/request', 'db/query', ...(settingOf(statements[0] ?? '') === undefined ? [] : ['db/execute'])]
 }
 
-function withoutOwn(own: readonly string[], results: readonly unknown[]): readonly unknown[] {
+function withoutPragmaResults(own: readonly string[], results: readonly unknown[]): readonly unknown[] {
   for (const [at, sql] of own.entries()) {
     const result = parseResult(results[at])
     if (result.kind === 'error')
@@ -193,7 +192,7 @@ function first(results: readonly unknown[], expected = 1): ShellResult {
 }
 
 function unexpectedResults(count: number): Error {
-  return answerInvalid(`unexpected results length: ${count}`)
+  return invalidResponse(`unexpected results length: ${count}`)
 }
 
 type Written = Extract<ShellResult, { kind: 'write' }>
@@ -223,8 +222,8 @@ async function showWrite(
 
 const PART_ROWS = 1_000
 
-/** Whether {@link printLargeResult} can run it. A table needs all rows for the widths of its columns, so it cannot. */
-function isPrintedAsItArrives(session: ShellSession, sql: string): boolean {
+/** Whether the result can be streamed by {@link printLargeResult}. Column mode needs all rows to compute its widths. */
+function isStreamable(session: ShellSession, sql: string): boolean {
   const { actsAsRqlite, connection, isDebrosServer, settings } = session
   const isPlain = !settings.timer && !settings.forcewrites && connection.statements.length === 0
   return (
@@ -243,7 +242,7 @@ function isPrintedAsItArrives(session: ShellSession, sql: string): boolean {
  */
 async function printLargeResult(session: ShellSession, sql: string): Promise<string | false | undefined> {
   const { endpoint, settings, signal } = session
-  const answer = await succeeded(
+  const response = await succeeded(
     await endpoint.call({
       method: 'POST',
       path: 'db/query',
@@ -254,14 +253,14 @@ async function printLargeResult(session: ShellSession, sql: string): Promise<str
       signal,
     }),
   )
-  if (!String(answer.headers['content-type']).includes('ndjson')) {
-    answer.discard()
+  if (!String(response.headers['content-type']).includes('ndjson')) {
+    response.discard()
     return false
   }
   let columns: readonly string[] = []
   let rows: ResultRows['rows'][number][] = []
   let isFirst = true
-  for await (const line of readLines(answer.body)) {
+  for await (const line of readLines(response.body)) {
     if (line.startsWith('[')) {
       if (rows.length === PART_ROWS) {
         await session.printRows({ columns, rows }, { isFirst, isLast: false })
@@ -279,5 +278,5 @@ async function printLargeResult(session: ShellSession, sql: string): Promise<str
       return undefined
     }
   }
-  throw answerInvalid('the result is incomplete')
+  throw invalidResponse('the result is incomplete')
 }

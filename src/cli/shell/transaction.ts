@@ -1,30 +1,29 @@
 /**
- * A BEGIN that is typed opens an interactive transaction. For scripts, which may be of any size and must not continue
- * after a failure, and for servers without such transactions, everything up to COMMIT is sent as one request that
- * succeeds or fails as a whole. So is everything from an outermost SAVEPOINT to its RELEASE.
+ * At a terminal, BEGIN opens an interactive transaction. Otherwise, statements are buffered until COMMIT and sent as one
+ * atomic request. That suits scripts, which can be any size and must not continue after a failure, and servers without
+ * interactive transactions. An outermost SAVEPOINT is likewise buffered until its RELEASE.
  */
 
 import { DebrosError } from '../../base/index.ts'
 import { headOf, type TransactionStep, transactionStepOf } from '../../sql/portable/index.ts'
-import { wrongUse } from './dot-command.ts'
+import { usageError } from './dot-command.ts'
 import type { InteractiveTransaction } from './interactive-transaction.ts'
 import { type PlacedStatement, type ShellSession, settingOf } from './session.ts'
 import { returnsRows, runStatement, sendTransaction } from './statements.ts'
 
-/** It is kept in memory until it is complete. */
+/** Maximum size of a transaction, which is buffered in memory. */
 const CHARS_MAX = 512 * 1024 * 1024
 
 /**
- * sqlite3 writes `DELETE FROM sqlite_sequence` into the dump of a database that ever had an AUTOINCREMENT column,
- * and SQLite has that table only where one was created. sqlite3 reports that and continues; a transaction that is
- * sent as a whole would fail.
+ * Creates `sqlite_sequence`. A sqlite3 dump deletes from that table if the database ever had an AUTOINCREMENT column,
+ * but the table may not exist in the target. sqlite3 continues after that error; an atomic request would fail.
  */
 const MAKE_SEQUENCE = [
   'CREATE TABLE debros_sequence_maker(id INTEGER PRIMARY KEY AUTOINCREMENT)',
   'DROP TABLE debros_sequence_maker',
 ]
 
-interface Gathered {
+interface OpenTransaction {
   readonly statements: PlacedStatement[]
   /** Names of the open savepoints. */
   readonly savepoints: string[]
@@ -32,80 +31,80 @@ interface Gathered {
   /** If set, statements run immediately. */
   interactive?: InteractiveTransaction | undefined
   chars: number
-  /** Whether the shell itself has refused one of its statements. */
-  isSpoilt: boolean
+  /** Whether the shell itself has rejected one of the statements. */
+  isRollbackOnly: boolean
 }
 
 export class TransactionBuffer {
   readonly #session: ShellSession
-  #gathered: Gathered | undefined
+  #current: OpenTransaction | undefined
 
   constructor(session: ShellSession) {
     this.#session = session
   }
 
   get open(): boolean {
-    return this.#gathered !== undefined
+    return this.#current !== undefined
   }
 
   get isBuffered(): boolean {
-    return this.open && this.#gathered?.interactive === undefined
+    return this.open && this.#current?.interactive === undefined
   }
 
   /** Runs a statement, or keeps it for later. Returns whether it succeeded. */
   async take(statement: PlacedStatement): Promise<boolean> {
     const step = transactionStepOf(statement.sql)
-    const gathered = this.#gathered
-    if (gathered === undefined) return await this.#takeOutside(statement, step)
-    const { interactive, isSpoilt } = gathered
-    if (interactive !== undefined && step.kind !== 'rollback' && !(isSpoilt && step.kind === 'commit'))
+    const current = this.#current
+    if (current === undefined) return await this.#takeOutside(statement, step)
+    const { interactive, isRollbackOnly } = current
+    if (interactive !== undefined && step.kind !== 'rollback' && !(isRollbackOnly && step.kind === 'commit'))
       return await this.#runIn(interactive, statement.sql, step)
     switch (step.kind) {
       case 'begin':
-        return await this.#refuse('cannot start a transaction within a transaction')
+        return await this.#reject('cannot start a transaction within a transaction')
       case 'commit':
-        return await this.#commit(gathered)
+        return await this.#commit(current)
       case 'rollback':
-        return await this.#rollBack(gathered)
+        return await this.#rollBack(current)
       case 'savepoint':
-        gathered.savepoints.push(step.name)
+        current.savepoints.push(step.name)
         break
       case 'release': {
-        this.#keep(gathered, statement)
-        const at = gathered.savepoints.lastIndexOf(step.name)
-        if (at !== -1) gathered.savepoints.length = at
-        return gathered.byBegin || at !== 0 || (await this.#commit(gathered))
+        this.#buffer(current, statement)
+        const at = current.savepoints.lastIndexOf(step.name)
+        if (at !== -1) current.savepoints.length = at
+        return current.byBegin || at !== 0 || (await this.#commit(current))
       }
       case 'none':
         if (this.#session.interactive && returnsRows(statement.sql))
-          await this.#session.confirm('its rows are shown when the whole transaction has run')
+          await this.#session.confirm('statement buffered; its rows are shown when the transaction ends')
     }
-    this.#keep(gathered, statement)
+    this.#buffer(current, statement)
     return true
   }
 
-  /** A statement of the transaction was refused, so the others must not be committed. */
-  spoil(): void {
-    if (this.#gathered !== undefined) this.#gathered.isSpoilt = true
+  /** Prevents the transaction from committing, because one of its statements was rejected. */
+  markRollbackOnly(): void {
+    if (this.#current !== undefined) this.#current.isRollbackOnly = true
   }
 
   /** Drops the transaction. Returns whether there was one. */
   async drop(): Promise<boolean> {
-    const gathered = this.#gathered
-    this.#gathered = undefined
-    await gathered?.interactive?.end()
-    return gathered !== undefined
+    const current = this.#current
+    this.#current = undefined
+    await current?.interactive?.end()
+    return current !== undefined
   }
 
   async #runIn(transaction: InteractiveTransaction, sql: string, step: TransactionStep): Promise<boolean> {
     try {
       const isDone = await transaction.run(sql)
-      // Within a transaction, SQLite ignores that setting.
+      // SQLite ignores PRAGMA foreign_keys inside a transaction.
       if (isDone && settingOf(sql) !== 'foreign_keys') this.#session.connection.ran(sql)
-      if (!isDone && !transaction.handle) await this.#session.explain('nothing in the transaction was done')
+      if (!isDone && !transaction.handle) await this.#session.explain('the transaction was rolled back')
       return isDone
     } catch (error) {
-      // A lost transaction stays open here, or pasted statements would each commit on their own.
+      // Keep a lost transaction open in the shell. Otherwise, the remaining pasted statements would autocommit.
       if (step.kind === 'commit') await this.drop()
       else if (error instanceof DebrosError) {
         const isLost = error.code === 'REQUEST_CONNECTION_LOST'
@@ -121,74 +120,72 @@ export class TransactionBuffer {
     const { sql } = statement
     switch (step.kind) {
       case 'commit':
-        return await this.#refuse('cannot commit - no transaction is active')
+        return await this.#reject('cannot commit - no transaction is active')
       case 'rollback':
-        return await this.#refuse('cannot rollback - no transaction is active')
+        return await this.#reject('cannot rollback - no transaction is active')
       case 'release':
-        return await this.#refuse(`no such savepoint: ${step.name}`)
+        return await this.#reject(`no such savepoint: ${step.name}`)
       case 'none':
-        // rqlite has one connection for everyone, which keeps the settings.
+        // rqlite shares one connection among all clients, so temporary objects outlive a request there.
         if (!this.#session.isDebrosServer || !makesTemporary(sql))
           return await runStatement(this.#session, statement)
-        return await this.#refuse(
-          'a temporary object lasts as long as its transaction: put BEGIN in front of this, and COMMIT behind what uses it',
+        return await this.#reject(
+          'a temporary object lasts as long as its transaction: create and use it between BEGIN and COMMIT',
         )
       default:
     }
     const isSavepoint = step.kind === 'savepoint'
-    this.#gathered = {
+    this.#current = {
       statements: isSavepoint ? [statement] : [],
       savepoints: isSavepoint ? [step.name] : [],
       byBegin: !isSavepoint,
       chars: 0,
-      isSpoilt: false,
+      isRollbackOnly: false,
     }
     const { interactive, isDebrosServer } = this.#session
     if (interactive && isDebrosServer && !isSavepoint && statement.place === undefined) {
-      const { InteractiveTransaction } = await import('./interactive-transaction.ts') // it loads the servers
-      this.#gathered.interactive = await new InteractiveTransaction(this.#session).begin(sql)
-      if (this.#gathered.interactive !== undefined) return true
+      const { InteractiveTransaction } = await import('./interactive-transaction.ts') // lazy: loads the servers
+      this.#current.interactive = await new InteractiveTransaction(this.#session).begin(sql)
+      if (this.#current.interactive !== undefined) return true
     }
     const end = isSavepoint ? 'its RELEASE' : 'COMMIT'
-    await this.#session.confirm(
-      `the following statements are sent together by ${end}, and dropped by ROLLBACK`,
-    )
+    await this.#session.confirm(`the following statements are buffered until ${end}; ROLLBACK discards them`)
     return true
   }
 
-  #keep(gathered: Gathered, statement: PlacedStatement): void {
-    gathered.chars += statement.sql.length
-    if (gathered.chars > CHARS_MAX) {
-      gathered.statements.length = 0
-      gathered.isSpoilt = true
-      throw wrongUse(
+  #buffer(current: OpenTransaction, statement: PlacedStatement): void {
+    current.chars += statement.sql.length
+    if (current.chars > CHARS_MAX) {
+      current.statements.length = 0
+      current.isRollbackOnly = true
+      throw usageError(
         `a transaction of more than ${CHARS_MAX / 1024 / 1024} Mi characters; .restore runs SQL files of any size`,
       )
     }
-    if (gathered.isSpoilt) return
+    if (current.isRollbackOnly) return
     if (clearsSequence(statement.sql))
-      for (const sql of MAKE_SEQUENCE) gathered.statements.push({ ...statement, sql })
-    gathered.statements.push(statement)
+      for (const sql of MAKE_SEQUENCE) current.statements.push({ ...statement, sql })
+    current.statements.push(statement)
   }
 
-  async #commit({ statements, isSpoilt }: Gathered): Promise<boolean> {
+  async #commit({ statements, isRollbackOnly }: OpenTransaction): Promise<boolean> {
     await this.drop()
-    if (isSpoilt)
-      return await this.#refuse('nothing in the transaction was done: one of its statements was refused')
+    if (isRollbackOnly)
+      return await this.#reject('the transaction was rolled back: one of its statements was rejected')
     return statements.length === 0 || (await sendTransaction(this.#session, statements, 'commit'))
   }
 
-  async #rollBack({ statements, isSpoilt }: Gathered): Promise<boolean> {
+  async #rollBack({ statements, isRollbackOnly }: OpenTransaction): Promise<boolean> {
     await this.drop()
     // If no rows have to be shown, there is no need to run statements that are rolled back.
     const shows = this.#session.isDebrosServer && statements.some(({ sql }) => returnsRows(sql))
-    const done = isSpoilt || !shows || (await sendTransaction(this.#session, statements, 'rollback'))
-    if (done) await this.#session.confirm('nothing in the transaction was done')
+    const done = isRollbackOnly || !shows || (await sendTransaction(this.#session, statements, 'rollback'))
+    if (done) await this.#session.confirm('the transaction was rolled back')
     return done
   }
 
-  async #refuse(message: string): Promise<boolean> {
-    await this.#session.refuse(message)
+  async #reject(message: string): Promise<boolean> {
+    await this.#session.reportSqlError(message)
     return false
   }
 }

@@ -8,7 +8,7 @@ const ARCHIVE_BEHIND_MS = 60_000
 const CANNOT_DELETE =
   "The credentials cannot delete objects, so expiry of the off-site archive depends on the bucket's lifecycle rule"
 
-/** Sentences. Empty if the cluster makes no backups. */
+/** Returns one sentence per note, or none if the cluster makes no backups. */
 export function backupNotes(checkups: readonly Checkup[], nowMs: number): readonly string[] {
   const answering = checkups.flatMap(({ found }) => found ?? [])
   const states = answering.flatMap(({ backups = [] }) => backups)
@@ -20,10 +20,10 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
     )
     if (newest === undefined) return []
     const isCurrent = ofKind.some((state) => state.isCurrent)
-    // Without a backup, that means that there is nothing to back up.
+    // Being up to date without any backup means that there is nothing to back up.
     return newest.newestMs === 0 && isCurrent ? [] : [noteOf({ ...newest, isCurrent }, nowMs)]
   })
-  // Earlier versions do not tell them apart.
+  // Older versions report a single time for both kinds of backup.
   const oldMs = Math.max(0, ...answering.map(({ backupMs = 0 }) => backupMs))
   const old = oldMs > 0 ? [`The last automatic backup was made ${formatAge(nowMs - oldMs)} ago`] : []
   const fromMs = Math.min(...answering.map(({ archive }) => archive?.fromMs || Infinity))
@@ -33,7 +33,7 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
 }
 
 function noteOf({ isFull, destination, newestMs, isCurrent }: BackupState, nowMs: number): string {
-  // Apps do not see where it is.
+  // The destination is hidden from apps.
   const place = destination === '' ? '' : `: ${destination}`
   if (newestMs === 0) return `There is no backup of ${contentsOf(isFull)} yet${place}`
   const since = isCurrent ? '. There have been no writes since' : ''
@@ -55,7 +55,7 @@ export function missingBackups(answering: readonly Answering[]): readonly Findin
 }
 
 function overdue({ id, found: { backups = [], backupFailure = '' } }: Answering): Finding[] {
-  if (backupFailure !== '') return [] // which says why
+  if (backupFailure !== '') return [] // reported separately, with its cause
   return backups
     .filter(({ overdueMs }) => overdueMs > 0)
     .map(({ isFull, destination, overdueMs }) => ({
@@ -65,7 +65,7 @@ function overdue({ id, found: { backups = [], backupFailure = '' } }: Answering)
     }))
 }
 
-/** Whoever leads makes the backups, so all voters need the settings. */
+/** The leader makes the backups, so every voter needs the backup settings. */
 function unpreparedLeader(answering: readonly Answering[]): Finding[] {
   const leader = answering.find((one) => one.leader)
   if (leader === undefined || leader.found.backups?.length !== 0) return []
@@ -94,7 +94,7 @@ function offSite({ id, found }: Answering): Finding[] {
   return [{ kind: 'backup', problem, next }]
 }
 
-/** In the largest unit that fits. */
+/** Formats a duration in the largest whole unit. */
 function formatAge(ms: number): string {
   const units = [
     ['day', 86_400_000],

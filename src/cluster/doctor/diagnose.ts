@@ -34,11 +34,11 @@ export interface Finding {
   readonly next: string
 }
 
-/** Times in databases and the expiry of keys depend on clocks. Elections do not. */
+/** Maximum clock skew. Timestamps in databases and key expiry depend on clocks; elections do not. */
 const CLOCK_MS_MAX = 1_000
 /** Every write waits for the disks of a majority. */
 const DISK_MS_MAX = 50
-const ANSWER_MS_MAX = 500
+const RESPONSE_MS_MAX = 500
 const BEHIND_MAX = 10_000
 
 export type Answering = Checkup & { readonly found: CheckupFindings }
@@ -70,21 +70,18 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
   ]
 }
 
-/**
- * Parts of the cluster's data that no backup contains. This is not a problem that an operator could solve, so it is no
- * finding.
- */
+/** The kinds of data that no backup contains. Not a finding, because an operator cannot fix it. */
 export function leftOutOfBackups(checkups: readonly Checkup[]): readonly string[] {
   return checkups.find(({ found }) => found?.leftOut?.length)?.found?.leftOut ?? []
 }
 
 function quorum(checkups: readonly Checkup[], answering: readonly Answering[]): Finding[] {
   const voters = checkups.filter(({ voter }) => voter)
-  const there = answering.filter(({ voter }) => voter).length
+  const responding = answering.filter(({ voter }) => voter).length
   const needed = Math.floor(voters.length / 2) + 1
-  if (there < needed) {
-    const problem = `no quorum: ${there} of ${voters.length} voters respond, and ${needed} are needed. Writes are unavailable`
-    const next = `start ${needed - there} more of them. If they are permanently lost: debros recover`
+  if (responding < needed) {
+    const problem = `no quorum: ${responding} of ${voters.length} voters respond, and ${needed} are needed. Writes are unavailable`
+    const next = `start ${needed - responding} more of them. If they are permanently lost: debros recover`
     return [{ kind: 'quorum', problem, next }]
   }
   if (checkups.some(({ leader }) => leader)) return []
@@ -173,9 +170,9 @@ function versions(answering: readonly Answering[]): Finding[] {
 /** Compares clocks with the median, to identify the wrong one. */
 function clocks(answering: readonly Answering[]): Finding[] {
   const sorted = answering.map(({ found }) => found.clockAheadMs).sort((a, b) => a - b)
-  const right = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0
+  const medianMs = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0
   return answering.flatMap(({ id, found }) => {
-    const aheadMs = found.clockAheadMs - right
+    const aheadMs = found.clockAheadMs - medianMs
     if (Math.abs(aheadMs) - found.clockErrorMs < CLOCK_MS_MAX) return []
     const by = formatDuration(Math.round(Math.abs(aheadMs) / 100) * 100)
     const problem = `the clock of ${id} is ${by} ${aheadMs > 0 ? 'ahead' : 'behind'}`
@@ -207,7 +204,7 @@ function logins({ id, found }: Answering): Finding[] {
   }))
 }
 
-/** The entries that any member has in this list. */
+/** Merges one list from all members' checkups, without duplicates. */
 function named(
   answering: readonly Answering[],
   list:
@@ -265,14 +262,14 @@ function slowness({ id, found }: Answering): Finding[] {
     const problem = `${id} has not caught up with the cluster${behind > 0 ? `: ${behind} entries are missing` : ''}`
     findings.push({ kind: 'starting', problem, next: 'wait. If the node does not catch up, see its log' })
   }
-  if (answerMs - diskMs * 5 > ANSWER_MS_MAX) {
+  if (answerMs - diskMs * 5 > RESPONSE_MS_MAX) {
     const next = 'check whether its CPU is busy (debros peers) or the network is slow'
     findings.push({ kind: 'network', problem: `${id} takes ${Math.round(answerMs)} ms to respond`, next })
   }
   return findings
 }
 
-/** Namespaces in which a wallet's login has left access that bypasses their row-level security or login provider. */
+/** Finds namespaces where a wallet's sign-in created access that bypasses row-level security or the login provider. */
 function walletFindings(answering: readonly Answering[]): Finding[] {
   return [
     ...named(answering, 'openToWallets').map((namespace) => ({

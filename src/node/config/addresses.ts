@@ -2,7 +2,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { formatHostPort, type HostPort, hostKind, isNamespace, parseHostPort } from '../../base/index.ts'
 
-/** Like {@link parseHostPort}, but the port is optional. Without it, so are the brackets of an IPv6 address. */
+/** Like {@link parseHostPort}, but the port is optional. An IPv6 address without a port needs no brackets. */
 export function parseHostOptionalPort(text: string, defaultPort: number): HostPort | undefined {
   const bracketed = /^\[(.+)\]$/.exec(text)?.[1]
   const host = bracketed ?? text
@@ -15,7 +15,7 @@ export function isLoopbackHost(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127\./.test(host)
 }
 
-/** Whether the address means "every interface" to a listener, and nothing to a peer. */
+/** Whether the host is a wildcard address, which can be bound but not dialled. */
 export function isUnspecified(host: string): boolean {
   return host === '0.0.0.0' || host === '::' || host === '0:0:0:0:0:0:0:0'
 }
@@ -42,7 +42,7 @@ export function nodeAddressProblem(text: string): string | undefined {
   return port >= 1 && port <= 65_535 ? undefined : 'must have a /tcp/<port>'
 }
 
-/** The same for a peer, whose address includes its id. */
+/** Like {@link nodeAddressProblem}, but the address must include a peer id. */
 export function peerAddressProblem(text: string): string | undefined {
   const problem = nodeAddressProblem(text)
   if (problem !== undefined) return problem

@@ -14,7 +14,7 @@ const SECRET_LENGTH_MIN = 16
 
 export interface ConfiguredSecret {
   readonly value: string
-  /** The file that contains it. Undefined if the configuration contains the secret itself. */
+  /** The file that contains the secret. Undefined if the secret was configured directly. */
   readonly file: string | undefined
   /** True if others on this machine may read the file. */
   readonly exposed: boolean
@@ -48,7 +48,7 @@ async function readSecret(file: string): Promise<ConfiguredSecret> {
   }
 }
 
-/** Makes a secret for several nodes in a file, in one step, unless there is one. */
+/** Generates a cluster secret and writes it atomically, unless the file already exists. */
 export async function createClusterSecret(file: string): Promise<void> {
   await mkdir(dirname(file), { recursive: true, mode: 0o700 })
   const value = randomBytes(32).toString('hex')

@@ -12,7 +12,7 @@ export interface FileValue {
 }
 
 export interface ConfigDocument {
-  /** By setting. Empty keys are left out. */
+  /** Values by setting. Keys without a value are omitted. */
   readonly values: ReadonlyMap<SettingPath, FileValue>
   readonly problems: readonly Problem[]
   /** Keys that are overridden by another spelling of the same setting. */
@@ -21,8 +21,8 @@ export interface ConfigDocument {
 
 export const NO_DOCUMENT: ConfigDocument = { values: new Map(), problems: [], overruled: [] }
 
-/** Every spelling of every setting. */
-const MEANING: ReadonlyMap<string, SettingPath> = new Map(
+/** Maps every name and alias to its setting. */
+const SETTING_BY_KEY: ReadonlyMap<string, SettingPath> = new Map(
   SETTING_PATHS.flatMap((path) =>
     [path, ...(settingAt(path).aliases ?? [])].map((key) => [key, path] as const),
   ),
@@ -42,8 +42,8 @@ class Literal implements FileValue {
 }
 
 /**
- * `name` is the file's, for messages. If the whole file is about one section, that is `section`. Never throws: all
- * errors are in `problems`.
+ * Parses a config file. `name` is used in messages. If `section` is given, the whole file is read as that section. Never
+ * throws: all errors are in `problems`.
  */
 export function readDocument(text: string, name: string, section?: string): ConfigDocument {
   const failed = (...messages: string[]): ConfigDocument => ({
@@ -80,7 +80,7 @@ function readMapping(root: Record<string, unknown>): ConfigDocument {
   const found: { key: string; path: SettingPath; value: unknown }[] = []
 
   const readKey = (key: string, value: unknown) => {
-    const path = MEANING.get(key)
+    const path = SETTING_BY_KEY.get(key)
     if (path === undefined) problems.push(unknownKey(key))
     else if (value !== null) found.push({ key, path, value })
   }
@@ -109,7 +109,7 @@ function unknownKey(key: string): Problem {
   const name = key.slice(key.indexOf('.') + 1)
   // A correct name in the wrong section is a better suggestion than a similar one in the right section.
   const moved = SETTING_PATHS.find((path) => path.endsWith(`.${name}`))
-  const meant = moved ?? suggest(key, [...MEANING.keys(), ...SECTIONS])
+  const meant = moved ?? suggest(key, [...SETTING_BY_KEY.keys(), ...SECTIONS])
   return { path: key, message: 'unknown key', hint: meant && `did you mean "${meant}"?` }
 }
 

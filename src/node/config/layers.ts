@@ -17,7 +17,7 @@ import {
 } from './settings.ts'
 import type { ConfigSource, FlagValues } from './types.ts'
 
-/** A value that is used, before and after its schema. */
+/** A setting's effective value, raw and parsed. */
 export interface Layered {
   readonly path: SettingPath
   readonly raw: unknown
@@ -39,7 +39,7 @@ export class LayeredValues {
     return this.layered(path).value as SettingValue<P> // created by this setting's own schema
   }
 
-  /** All options of the owner that are settings. */
+  /** Builds the options object for `owner` from the settings. */
   options<Owner extends OptionOwner>(owner: Owner): OptionsOf<Owner> {
     return optionsFromSettings(owner, (path) => this.layered(path).value)
   }
@@ -108,8 +108,8 @@ class LayerReader {
     const given = document.values.get(path)
     if (given === undefined) return undefined
     const { value, text } = given
-    const isMeant = text === undefined || settingAt(path).schema.safeParse(value).success
-    return this.#read(path, isMeant ? value : fromText(path, text), 'file', fileName, path)
+    const usesYamlValue = text === undefined || settingAt(path).schema.safeParse(value).success
+    return this.#read(path, usesYamlValue ? value : fromText(path, text), 'file', fileName, path)
   }
 
   fromDefault(path: SettingPath): Layered {

@@ -13,13 +13,13 @@ export type OptionsOf<Owner extends string> = {
     : OptionsOf<`${Owner}.${Name}`>
 }
 
-/** The same options. Does not compile if a setting fills one that `Init` does not have. */
+/** Equals `Options`, but fails to compile if a setting fills an option that `Init` lacks. */
 export type Checked<
   Options extends { readonly [Name in keyof Options]: Name extends keyof Init ? unknown : never },
   Init,
 > = Options
 
-/** The values by what they fill. */
+/** Maps each `fills` path to the value type of its setting. */
 type Filled = {
   [P in SettingPath as (typeof SETTINGS)[P] extends { fills: infer F extends string }
     ? F
@@ -34,7 +34,7 @@ type NameIn<Owner extends string, F = keyof Filled> = F extends `${Owner}.${infe
 
 type AsReadonly<T> = T extends readonly (infer Item)[] ? readonly Item[] : T
 
-/** `valueAt` returns what the setting's schema does. */
+/** `valueAt` returns a setting's parsed value. */
 export function optionsFromSettings<Owner extends OptionOwner>(
   owner: Owner,
   valueAt: (path: SettingPath) => unknown,
@@ -64,7 +64,7 @@ export function defaultOptions<Owner extends OptionOwner>(owner: Owner): Options
   return optionsFromSettings(owner, defaultOf)
 }
 
-/** Undefined if there is none, and the help explains what that means. */
+/** A setting's parsed default. If there is none, the setting's help text explains the behaviour. */
 export function defaultOf(path: SettingPath): unknown {
   const { fallback, schema } = settingAt(path)
   return fallback === undefined ? undefined : schema.parse(fallback)

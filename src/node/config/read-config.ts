@@ -66,7 +66,7 @@ function checkFiles({ config, entries }: ResolvedConfig): Problem[] {
   return problems
 }
 
-/** Every path that was configured is private, except those of certificates. */
+/** Rejects a public directory that contains any configured path other than a certificate. */
 function checkPublished(values: LayeredValues, others: readonly (string | undefined)[]): Problem[] {
   const path = 'gateway.public_dir'
   const directory = values.get(path)
@@ -81,13 +81,13 @@ function checkPublished(values: LayeredValues, others: readonly (string | undefi
   return found ? [{ path, message: `would publish ${found}`, hint }] : []
 }
 
-/** Without symlinks, and with a final separator. The path need not exist yet. */
+/** Resolves symlinks, and appends a separator. The path need not exist yet. */
 function realPrefix(path: string): string {
   if (existsSync(path) || path === dirname(path)) return join(realpathSync(path), sep)
   return join(realPrefix(dirname(path)), basename(path), sep)
 }
 
-/** Whether the directory exists and is writable, or could be created. */
+/** Returns the problem if the directory is not writable and cannot be created. */
 function directoryProblem(directory: string): string | undefined {
   for (let path = resolve(directory); ; path = dirname(path)) {
     try {
@@ -119,8 +119,8 @@ interface GatewayConfig {
 const DEFAULT_LISTEN = { host: '', port: 8080 }
 
 /**
- * Reads the configuration of a gateway without a node. Flags have the same names as a node's. The file contains the
- * settings of the section `gateway`, without the section. Throws as `readConfig` does.
+ * Reads the configuration of a standalone gateway. Flags have the same names as a node's. The file has the `gateway`
+ * settings at its top level. Throws as `readConfig` does.
  */
 export function readGatewayConfig({ file, flags = {}, env = {} }: ReadConfigOptions): GatewayConfig {
   const document = file === undefined ? NO_DOCUMENT : readDocument(readConfigFile(file), file, 'gateway')
@@ -138,7 +138,7 @@ function asNamedHere(problem: Problem): Problem {
   return { ...problem, path: problem.path.replace(/^(--)?gateway[-.]/, '$1') }
 }
 
-/** Does not check variables that are meant for a node on this machine. */
+/** Drops the variables that only apply to a node, so that they are not validated. */
 function withoutOthers(env: Environment): Environment {
   const isOurs = (path: SettingPath): boolean =>
     /^(?:gateway\.|logging\.|node\.(?:socks_proxy|disable_anon_rc)$)/.test(path)

@@ -64,7 +64,7 @@ function checkRole(config: NodeConfig, values: LayeredValues): Problem[] {
   return problems
 }
 
-/** The names that other programs use for HTTPS and users. */
+/** Checks the `security.*` settings, which exist for compatibility with other programs' config files. */
 function checkServerTls(config: NodeConfig, values: LayeredValues): Problem[] {
   const problems: Problem[] = []
   const files = ['security.certificate_file', 'security.private_key_file'] as const
@@ -204,13 +204,13 @@ function checkJoinAs({ joinAs, authFile }: NodeConfig): Problem[] {
   return [{ path: 'cluster.join_as', message: 'needs a credentials file', hint }]
 }
 
-/** Warns about settings without an effect, or with another one than intended. */
+/** Warns about settings that have no effect, or probably not the intended one. */
 export function relationWarnings(config: NodeConfig, values: LayeredValues): string[] {
   const { http, raft, authFile } = config
   const warnings = withoutEffect(config, values)
   if (!isLoopbackHost(http.advertise.host) && isLoopbackHost(http.host)) {
     warnings.push(
-      `discovery.http_adv_address is ${http.advertise.host}, but the HTTP API listens on ${http.host} only; set http.host to let others in`,
+      `discovery.http_adv_address is ${http.advertise.host}, but the HTTP API listens on ${http.host} only; set http.host to accept remote connections`,
     )
   }
   if (!isLoopbackHost(raft.advertise.host) && isLoopbackHost(raft.host)) {
@@ -225,7 +225,7 @@ export function relationWarnings(config: NodeConfig, values: LayeredValues): str
   const isGiven = values.layered('discovery.raft_adv_address').source !== 'default'
   if (isGiven && remote !== undefined && isLoopbackHost(raft.advertise.host)) {
     warnings.push(
-      `this node joins ${remote} but advertises ${raft.advertise.host}, where only programs on this machine reach it; set --adv-addr`,
+      `this node joins ${remote} but advertises ${raft.advertise.host}, which other machines cannot reach; set --adv-addr`,
     )
   }
   if (!isLoopbackHost(http.host)) {
@@ -242,10 +242,7 @@ export function relationWarnings(config: NodeConfig, values: LayeredValues): str
   return warnings
 }
 
-/**
- * Files of other programs start a node, whatever they contain. So this warns about everything that the node does not
- * do.
- */
+/** Warns about ignored settings. They are not errors, so that other programs' config files can still start a node. */
 function withoutEffect({ node, outbound }: NodeConfig, values: LayeredValues): string[] {
   const warnings = [...values].flatMap(({ path, raw, source, origin }) => {
     const { unsupported } = settingAt(path)

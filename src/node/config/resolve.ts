@@ -42,7 +42,7 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
   // A node may list itself among the members to join, but not as the only one.
   const listed = values.get('database.rqlite_join_address')
   const others = listed.filter((address) => address !== formatHostPort(raftAdvertise))
-  // Without node.type, a list of peers alone has never made a node join.
+  // For compatibility, bootstrap peers serve as join addresses only if node.type is "node".
   const joinsPeers = listed.length === 0 && values.get('node.type') === 'node'
   const joinAddresses = joinsPeers
     ? node.bootstrapPeers.map(dialAddressOf)
@@ -83,7 +83,7 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
   }
 }
 
-/** The address at which programs of the Anyone network listen. */
+/** The default SOCKS5 address of the Anyone network's client. */
 const ANYONE_PROXY = '127.0.0.1:9050'
 
 function socksProxy(values: LayeredValues): NodeConfig['node']['socksProxy'] {
@@ -138,7 +138,7 @@ function tlsSettings(values: LayeredValues, section: 'http' | 'cluster'): HttpTl
   }
 }
 
-/** The names that other programs use for these settings. */
+/** TLS settings from the `security` section, which other programs' config files use. */
 function securityTls(values: LayeredValues): HttpTlsSettings | undefined {
   const [certFile, keyFile] = [
     values.get('security.certificate_file'),
@@ -164,20 +164,20 @@ function advertised(address: string, port: number): HostPort {
   return (address === '' ? undefined : parseHostOptionalPort(address, port)) ?? { host: '127.0.0.1', port }
 }
 
-/** Where a node listens that others reach at `advertised`: on this machine only, or on all its addresses. */
+/** The default bind address: loopback if the advertised address is loopback, otherwise all interfaces. */
 export function raftListenHost(advertised: string): string {
   const isIp6 = hostKind(advertised) === 'ip6'
   if (isLoopbackHost(advertised)) return isIp6 ? '::1' : '127.0.0.1'
   return isIp6 ? '::' : '0.0.0.0'
 }
 
-const STRENGTH: Readonly<Record<ConfigSource, number>> = { flag: 3, env: 2, file: 1, default: 0 }
+const PRECEDENCE: Readonly<Record<ConfigSource, number>> = { flag: 3, env: 2, file: 1, default: 0 }
 
 /** The secret itself or its file, whichever comes from the source with the higher precedence. */
 function clusterSecret(values: LayeredValues): NodeConfig['clusterSecret'] {
   const literal = values.layered('cluster.secret')
   const file = values.layered('cluster.secret_file')
-  return STRENGTH[literal.source] > STRENGTH[file.source]
+  return PRECEDENCE[literal.source] > PRECEDENCE[file.source]
     ? { value: values.get('cluster.secret'), file: undefined }
     : { value: undefined, file: values.get('cluster.secret_file') }
 }

@@ -31,7 +31,7 @@ export const textOrNone = () => text().transform(emptyAsNone)
 
 export const flag = () => z.boolean({ error: 'must be true or false' })
 
-/** Turns off an option that is on by default: the value is the option's. */
+/** A negated flag, which turns off an option that is on by default. */
 export const flagAgainst = () => flag().transform((isSet) => !isSet)
 
 export const choice = <const T extends readonly [string, ...string[]]>(values: T) =>
@@ -109,7 +109,7 @@ export const origin = () =>
     return z.NEVER
   })
 
-/** Origins of trusted pages. There are no wildcards for names, because each must be named. */
+/** Trusted browser origins. A wildcard is allowed for the port, but not for the host. */
 export const trustedOrigins = () =>
   addresses((item) =>
     singleOrigin(item.replace(/:\*$/, '')) === undefined
@@ -117,7 +117,7 @@ export const trustedOrigins = () =>
       : undefined,
   )
 
-/** IP addresses, or networks with the length of their prefix. */
+/** IP addresses or CIDR ranges. */
 export const networks = () =>
   addresses((item) => {
     const [address = '', length] = item.split('/')

@@ -41,7 +41,7 @@ export type SettingValue<P extends SettingPath> =
   | z.output<(typeof SETTINGS)[P]['schema']>
   | ((typeof SETTINGS)[P]['fallback'] extends undefined ? undefined : never)
 
-/** The same object with the general type and its optional members. */
+/** Returns a setting widened to `SettingDefinition`, so that its optional fields are accessible. */
 export function settingAt(path: SettingPath): SettingDefinition {
   return SETTINGS[path]
 }

@@ -17,9 +17,9 @@ export interface ConfigEntry {
   readonly origin: string | undefined
 }
 
-/** The HTTP API of a node: its options, and what is read from files or worked out first. */
+/** The options of a node's HTTP API, plus values derived from several settings. */
 export interface HttpSettings extends OptionsOf<'http'> {
-  /** The address at which others reach it. */
+  /** The advertised address. */
   readonly advertise: HostPort
   /** Undefined: plain HTTP. */
   readonly tls: HttpTlsSettings | undefined
@@ -33,7 +33,7 @@ export interface HttpTlsSettings {
   readonly verifyCommonName: string | undefined
 }
 
-/** The certificate that nodes prove to each other, in addition to their keys. */
+/** The certificate with which nodes authenticate each other, in addition to their keys. */
 export interface NodeCertificateSettings extends HttpTlsSettings {
   readonly noVerify: boolean
   readonly verifyServerName: string | undefined
@@ -61,10 +61,7 @@ export type LoggingSettings = OptionsOf<'logging'>
 export interface NodeSettings extends OptionsOf<'node'> {
   /** `host:port` of members' node-to-node listeners. */
   readonly joinAddresses: readonly string[]
-  /**
-   * Undefined: connections are direct. `optional`: connections are also direct if the proxy does not answer at the
-   * start.
-   */
+  /** Undefined: connections are direct. `optional`: fall back to direct connections if the proxy is down at startup. */
   readonly socksProxy: { readonly address: string; readonly optional: boolean } | undefined
   /** Undefined: none. */
   readonly certificate: NodeCertificateSettings | undefined
@@ -77,11 +74,11 @@ export interface NodeConfig {
   readonly node: NodeSettings
   /** The listener for other nodes, and the address at which they reach it. */
   readonly raft: HostPort & { readonly advertise: HostPort }
-  /** At most one of the two is set. See `cluster-secret.ts` for the case without any. */
+  /** At most one of the two is set. See `cluster-secret.ts` for the fallback. */
   readonly clusterSecret: { readonly value: string | undefined; readonly file: string | undefined }
   /** Users and their permissions. Undefined: everything is allowed to everyone. */
   readonly authFile: string | undefined
-  /** The user in this file that the node joins as. */
+  /** The user in `authFile` that the node joins as. */
   readonly joinAs: string | undefined
   /** Lists OpenID Connect providers. Undefined: there are none. */
   readonly loginProvidersFile: string | undefined
@@ -95,7 +92,7 @@ export interface NodeConfig {
     readonly sites: readonly { readonly namespace: string; readonly url: string }[]
     /** Undefined if the node orders no certificates. */
     readonly acmeDirectory: string | undefined
-    /** Whether it listens on port 80. */
+    /** Whether the node listens on port 80, to redirect to HTTPS. */
     readonly redirectsHttp: boolean
   }
   readonly logging: LoggingSettings

@@ -1,7 +1,7 @@
 /**
- * Entries before feature level 5 do not say whether foreign keys are enforced. So that a changed setting cannot change
- * what they did, the data directory remembers it: the bootstrapping node's own setting, what the leader told a new
- * member, or what an older version last ran with.
+ * Log entries before feature level 5 do not record whether foreign keys are enforced. The data directory stores that
+ * setting, so that they replay identically after a config change. The value comes from the bootstrapping node's config,
+ * from the leader's join response, or from the last run of an older version.
  */
 
 import { readdir } from 'node:fs/promises'
@@ -12,19 +12,19 @@ import type { DataDir } from '../../cluster/index.ts'
 
 interface OlderSettings {
   readonly foreignKeys: boolean
-  /** The newest log file of the archive when this was written. Later ones may come from an older version. */
+  /** The archive's newest log file when this record was written. Later files may come from an older version. */
   readonly archived?: string | undefined
 }
 
-/** Call this when the directory enters a cluster. */
+/** Call this when the node bootstraps or joins a cluster. */
 export async function rememberForeignKeys(dataDir: DataDir, foreignKeys: boolean): Promise<void> {
   const settings: OlderSettings = { foreignKeys, archived: (await archivedLogs(dataDir))[0] }
   await dataDir.olderSettings.write(`${JSON.stringify(settings)}\n`)
 }
 
 /**
- * Call this before the archive is opened. Older versions ignore the record, also after a downgrade, but each of their
- * runs starts a file in the archive that has their setting. Without either, only the current setting is left.
+ * Call this before the archive is opened. Older versions ignore the stored record, even after a downgrade, but each of
+ * their runs starts an archive file that contains their setting. If neither exists, the current setting is used.
  */
 export async function olderForeignKeys(
   dataDir: DataDir,

@@ -126,7 +126,7 @@ async function withTarget<T>(
   open: (path: string, init: { groupId: number }) => Promise<OpenDirectory<LogDirectory>>,
   use: (target: RecoveryTarget) => Promise<T>,
 ): Promise<T> {
-  // Opening it would create one.
+  // Check first, because opening the log would create a new data directory.
   if (!(await exists(join(location, 'raft', 'CURRENT')))) {
     throw new DebrosError('DATA_DIR_UNREADABLE', `${location} is not the data directory of a node`)
   }

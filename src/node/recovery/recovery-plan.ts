@@ -25,7 +25,7 @@ export interface StoredNode {
   readonly identity: NodeIdentity | undefined
   readonly log: LogContents | undefined
   readonly recovery: RecoveryRecord | undefined
-  /** Derived from the key in the directory. Undefined if that is stored elsewhere. */
+  /** Derived from the node's key. Undefined if the key is stored outside the data directory. */
   readonly peerId: string | undefined
 }
 
@@ -39,7 +39,7 @@ export interface RecoveryPlan {
   readonly log: LogContents
   /** This node will be the only member, so no other can outvote it. */
   readonly alone: boolean
-  /** Everything is already rewritten. An earlier attempt was interrupted before it could record that. */
+  /** True if an earlier attempt rewrote everything, but was interrupted before it could record its completion. */
   readonly done: boolean
 }
 
@@ -63,7 +63,7 @@ export function planRecovery(stored: StoredNode, peers: readonly PeerEntry[]): R
   checkKeys(stored, nodeId, members)
   const after = initialConfig(members)
 
-  // An interrupted attempt is continued from the cluster's state before it.
+  // When resuming an interrupted attempt, start from the cluster id before that attempt.
   const unfinished = last !== undefined && !last.finished && last.clusterId === clusterId
   const ancestors = unfinished ? last.ancestors : [...(last?.ancestors ?? []), clusterId]
   const from = ancestors.at(-1) ?? clusterId
@@ -139,16 +139,13 @@ export interface PeerEntry {
   /** `host:port` of its node-to-node listener. */
   readonly address: string
   readonly voter: boolean
-  /** Its key. Undefined: take it from the stored configuration. */
+  /** The member's peer id. If undefined, it is taken from the stored configuration. */
   readonly peerId: string | undefined
 }
 
 const FIELDS = ['id', 'address', 'non_voter', 'peer_id']
 
-/**
- * Throws `PEERS_FILE_INVALID` with the file's name, `where`, and a list of all problems, because operators
- * who write this file are in a hurry.
- */
+/** Throws `PEERS_FILE_INVALID` with the file name (`where`) and all problems, so that operators can fix them in one pass. */
 export function parsePeersFile(text: string, where: string): readonly PeerEntry[] {
   let parsed: unknown
   try {

@@ -4,7 +4,7 @@
  *    raft/peers.json   the request; stays until everything is done
  *    raft/peers.info   the request, once it was carried out
  *
- * Every step can be repeated, and the log, which is decisive, changes in one step. So a crash leaves
+ * Every step is idempotent, and the log, which is authoritative, changes atomically. So a crash leaves
  * either the old membership or the new one, with the file still there, and the next start continues.
  */
 import { readFile, rename, rm } from 'node:fs/promises'
@@ -37,11 +37,11 @@ import { parsePeersFile, planRecovery, type RecoveryPlan, refused, type StoredNo
 
 /** An open data directory on disk, locked by this process. */
 export interface RecoveryTarget {
-  /** Its path. */
+  /** Path of the data directory. */
   readonly location: string
   readonly log: LogDirectory
   readonly snapshots: Snapshots
-  /** Derived from the key in it. Undefined if that is stored elsewhere. */
+  /** Derived from the node's key. Undefined if the key is stored outside the data directory. */
   readonly peerId: string | undefined
 }
 
@@ -59,7 +59,7 @@ export async function recoverAtStart(target: RecoveryTarget, logger: Logger): Pr
   const text = await readIfPresent(file)
   if (text === undefined) {
     const last = await readRecovery(target.log.records)
-    // The node was interrupted after the file had been put away.
+    // Finish a recovery that was interrupted after peers.json was renamed.
     if (last !== undefined && !last.finished) await finish(target, last)
     return last?.ancestors ?? []
   }
@@ -80,8 +80,8 @@ export async function readStored({ location, log, peerId }: RecoveryTarget): Pro
 }
 
 /**
- * Carries out the plan. `raft/peers.json` must exist, and is put away at the end. Errors before anything is
- * changed: those of reading a snapshot, `RECOVERY_REFUSED`. Later: `RAFT_STORAGE_FAILED`.
+ * Executes the plan. `raft/peers.json` must exist, and is renamed to `peers.info` at the end. Snapshot read errors and
+ * `RECOVERY_REFUSED` are thrown before anything changes; later failures throw `RAFT_STORAGE_FAILED`.
  */
 export async function carryOut(target: RecoveryTarget, plan: RecoveryPlan, logger: Logger): Promise<void> {
   const { location } = target
@@ -90,8 +90,8 @@ export async function carryOut(target: RecoveryTarget, plan: RecoveryPlan, logge
     await checkSnapshot(target, plan)
     logger.warn(
       { from, to: recovery.clusterId, lastIndex: log.lastIndex, lastTerm: log.lastTerm },
-      `replacing the membership of node ${nodeId} as ${peersFileOf(location)} says: ` +
-        `${describeMembers(plan.before)} become ${describeMembers(after)}. Writes that only lost nodes had are lost`,
+      `replacing the membership of node ${nodeId} from ${peersFileOf(location)}: ` +
+        `was ${describeMembers(plan.before)}, now ${describeMembers(after)}. Writes stored only on the removed nodes are lost`,
     )
   }
   try {
@@ -105,7 +105,7 @@ export async function carryOut(target: RecoveryTarget, plan: RecoveryPlan, logge
   }
   logger.warn(
     { clusterId: recovery.clusterId },
-    `the membership is ${describeMembers(after)}; nodes of the cluster ${from} that are not among them must join ` +
+    `recovery complete: the membership is ${describeMembers(after)}; all other nodes of the old cluster ${from} must join ` +
       'again with empty data directories',
   )
 }
@@ -123,7 +123,7 @@ async function replace(target: RecoveryTarget, plan: RecoveryPlan): Promise<void
     } else {
       for (const path of [`${store}.checkpoint`, store]) await rm(path, { recursive: true, force: true })
     }
-    // The same goes for the archive, which gets the surviving entries again when they are applied.
+    // Truncate the archive for the same reason. Surviving entries are archived again when they are reapplied.
     const cluster = { id: recovery.clusterId, ancestors: recovery.ancestors }
     const about = { kind: 'about', version: ARCHIVE_VERSION, cluster, foreignKeys: false } as const
     await ArchiveStore.open({ directory: join(location, 'archive'), about }, snapshot?.index ?? 0)
@@ -165,7 +165,7 @@ async function readAbout({ snapshots }: RecoveryTarget, snapshot: SnapshotMeta):
 
 function describeMembers({ members, learners }: ClusterConfig): string {
   return members
-    .map(({ id, address }) => `${id} (${address}${learners.includes(id) ? ', no vote' : ''})`)
+    .map(({ id, address }) => `${id} (${address}${learners.includes(id) ? ', non-voter' : ''})`)
     .join(', ')
 }
 

@@ -29,7 +29,7 @@ import type { Outbound } from '../outbound.ts'
 import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
-/** Every wallet may have a namespace. The next checkup shows more. */
+/** Caps the list, because every wallet may have a namespace. Once these are fixed, the next checkup shows more. */
 const MISSING_LIMITS_MAX = 50
 
 export interface CheckupComponents {
@@ -61,15 +61,15 @@ export class Checkups {
     this.#components = components
     this.#init = init
     this.#databases = new DatabaseCheckups(components)
-    components.rpc.handle(METHOD, 'member', async () => CheckupAnswer.encode(await this.#own()))
+    components.rpc.handle(METHOD, 'member', async () => CheckupAnswer.encode(await this.#checkSelf()))
   }
 
   async all(options: CallOptions = {}): Promise<readonly Checkup[]> {
     const { members } = this.#components.consensus.config
-    const checkups = await Promise.all(members.map((member) => this.#ask(member, options)))
+    const checkups = await Promise.all(members.map((member) => this.#checkMember(member, options)))
     const { principal } = options
     if (principal === undefined || !isBound(principal)) return checkups
-    // The names of other namespaces would tell an app's user where to log in.
+    // Hide other namespaces, whose names would show an app's user where else to try signing in.
     const own = (list: readonly string[] = []) =>
       list.filter((one) => one.split(' ')[0] === principal.namespace)
     return checkups.map(({ found, ...checkup }) => ({
@@ -88,7 +88,7 @@ export class Checkups {
     }))
   }
 
-  async #ask(member: Member, { signal }: CallOptions): Promise<Checkup> {
+  async #checkMember(member: Member, { signal }: CallOptions): Promise<Checkup> {
     const { consensus, rpc } = this.#components
     const { id, address } = member
     const about = {
@@ -98,25 +98,25 @@ export class Checkups {
       leader: consensus.leaderId === id,
     }
     const call = { timeoutMs: 2 * NODE_INFO_TIMEOUT_MS, ...(signal && { signal }) }
-    const askedMs = Date.now()
+    const sentMs = Date.now()
     const since = performance.now()
     try {
       const answer =
         id === this.#init.selfId
-          ? await this.#own()
+          ? await this.#checkSelf()
           : CheckupAnswer.decode(await rpc.call(member, METHOD, new Uint8Array(), call))
       const answerMs = performance.now() - since
-      // The other node read its clock last, so only the way back is uncertain.
-      const wayMs = Math.max(0, answerMs - answer.tookMs)
+      // The member reads its clock just before it responds, so only the return latency is uncertain.
+      const networkMs = Math.max(0, answerMs - answer.tookMs)
       const { nowMs, tookMs: _, ...found } = answer
-      const clockAheadMs = nowMs - (askedMs + answerMs - wayMs / 2)
-      return { ...about, error: '', found: { ...found, clockAheadMs, clockErrorMs: wayMs / 2, answerMs } }
+      const clockAheadMs = nowMs - (sentMs + answerMs - networkMs / 2)
+      return { ...about, error: '', found: { ...found, clockAheadMs, clockErrorMs: networkMs / 2, answerMs } }
     } catch (error) {
       return { ...about, error: errorMessage(error), found: undefined }
     }
   }
 
-  async #own(): Promise<CheckupAnswer> {
+  async #checkSelf(): Promise<CheckupAnswer> {
     const { consensus, host, members, dataDir, isReady, outbound, archive, endUsers } = this.#components
     const since = performance.now()
     const written = await dataDir.measureDisk().then(
@@ -124,11 +124,11 @@ export class Checkups {
       (error: NodeJS.ErrnoException) => ({ diskMs: 0, diskProblem: error.code ?? errorMessage(error) }),
     )
     const { commit, applied } = consensus.status
-    // Whoever may read a namespace may ask for this.
+    // Omit names, because anyone who can read a namespace can request a checkup.
     const leftOut = outbound.backsUpAll
       ? []
       : await leftOutOf(this.#components, { namespace: DEFAULT_NAMESPACE, showsNames: false })
-    // Without an archive, there is no `ArchiveState` to carry it.
+    // Without a local archive there is no `ArchiveState`, so report an off-site problem as a backup failure.
     const copyProblem = archive ? undefined : this.#components.archiveCopy?.status?.problem
     return {
       version: this.#init.version,

@@ -103,7 +103,7 @@ export class Cluster implements ClusterService {
       wallet: init.wallet,
       leaderPriority: init.options.leaderPriority,
     })
-    // Clients connect as well, each time under a new id.
+    // Track members only: clients use a new peer id for every connection.
     host.onConnectionEvent(({ peerId }) => members.has(peerId) && this.#lastSeenMs.set(peerId, Date.now()))
     tellNodeInfo(components.rpc, () => this.#self())
     this.#checkups = new Checkups({ ...components, isReady: () => this.ready }, init)
@@ -129,7 +129,7 @@ export class Cluster implements ClusterService {
     return this.#components.consensus.retired ? this.#detached : undefined
   }
 
-  /** Set while Raft is retired on this node. */
+  /** Records why this node is detached from the cluster. Reported only while Raft is retired on this node. */
   detach(detached: Detached): void {
     this.#detached = detached
   }
@@ -139,7 +139,7 @@ export class Cluster implements ClusterService {
     this.#ready = true
   }
 
-  /** Undefined until this node is ready, because callers who see a leader here rely on `/readyz`. */
+  /** Undefined until this node is ready, because callers that see a leader expect `/readyz` to succeed. */
   leader(): LeaderAddress | undefined {
     return this.ready ? this.#components.consensus.leader : undefined
   }
@@ -339,7 +339,7 @@ function registrationOf(info: NodeInfo): NodeRegistration {
   return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority }
 }
 
-/** rqlite's names, which know no pre-vote. */
+/** rqlite's state names, which have no pre-vote state. */
 const STATE_NAMES: Readonly<Record<Role, NodeStatus['raft']['state']>> = {
   leader: 'Leader',
   follower: 'Follower',
@@ -349,10 +349,10 @@ const STATE_NAMES: Readonly<Record<Role, NodeStatus['raft']['state']>> = {
 
 /** A host may have many interfaces. */
 const ADDRESSES_MAX = 16
-/** Short enough to show what is going on, and long enough to be steady. */
+/** Window for averaging CPU usage: short enough to be current, and long enough to be stable. */
 const CPU_WINDOW_MS = 5_000
 
-/** A node's description of itself, besides its part in the cluster. */
+/** A node's self-reported addresses, load and settings. */
 class Registration {
   readonly #host: Pick<PeerHost, 'multiaddrs' | 'connectionCount'>
   readonly #settings: Pick<NodeRegistration, 'wallet' | 'leaderPriority'>
@@ -379,7 +379,7 @@ class Registration {
     }
   }
 
-  /** The average since the last window ended, so that callers who ask often do not disturb each other. */
+  /** CPU usage over the last window. Cached, so that frequent callers do not shorten each other's windows. */
   #cpuNow(): number {
     const { atMs, usage } = this.#since
     const elapsedMs = performance.now() - atMs

@@ -12,12 +12,12 @@ interface Components {
 
 type Check<Label> = (query: Parameters<typeof tryRules>[0]) => Promise<readonly (Label | false)[]>
 
-/** A checkup must answer in time, so with much data it reports what the last complete scan found. */
+/** How long a checkup waits for a scan before it reports the results of the previous one. */
 const WAIT_MS = 500
-/** After a slow scan, the next one waits for this many times as long. */
+/** After a slow scan, pause for this multiple of its duration. */
 const REST_FACTOR = 10
 
-/** Gives labels to namespaces. */
+/** Runs a check on every namespace, and caches the labels that it returns. */
 class Scan<Label extends string> {
   readonly #sql: Components['sql']
   readonly #check: Check<Label>
@@ -65,7 +65,7 @@ class Scan<Label extends string> {
 export class DatabaseCheckups {
   readonly #featureLevel: Components['featureLevel']
   readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced'>
-  /** Apart, because it reads rows, and so can take much longer. */
+  /** A separate scan, because it reads rows and can take much longer. */
   readonly #rows: Scan<'orphans'>
 
   constructor({ sql, featureLevel }: Components) {
@@ -87,7 +87,7 @@ export class DatabaseCheckups {
     return this.#schemas.namespaces('ruled')
   }
 
-  /** `readsRows`: one member is enough, because all have the same. */
+  /** `readsRows`: also check for orphaned rows. One member is enough, because all have the same data. */
   async findings(
     readsRows = false,
   ): Promise<Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]>> {
@@ -95,7 +95,7 @@ export class DatabaseCheckups {
     return {
       unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
       brokenRules: this.#schemas.namespaces('broken'),
-      // Before that level, nothing could be done about it.
+      // Below that feature level, enforcement cannot be turned on per namespace.
       unenforcedKeys:
         this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),
       orphanedRows: readsRows ? this.#rows.namespaces('orphans') : [],

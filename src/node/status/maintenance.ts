@@ -1,7 +1,6 @@
 /**
- * Housekeeping on a schedule: the leader puts VACUUM and ANALYZE into the log, so that every replica runs
- * them at the same place. A schedule starts with the process, so after a change of leader, the next run comes
- * when it is due there.
+ * Scheduled maintenance: the leader proposes VACUUM and ANALYZE, so that every replica runs them at the same log index.
+ * Each node's timer starts with its process, so after a leader change, the new leader's timer applies.
  */
 import type { DatabaseService } from '../../api/index.ts'
 import { type Counters, errorMessage, type Logger } from '../../base/index.ts'
@@ -63,7 +62,7 @@ export class Maintenance extends BackgroundJob {
     let doneAt: number | undefined
     await repeat(task.intervalMs, signal, async () => {
       const { isLeader, dbAppliedIndex } = this.#components
-      // Nothing was written since the last run.
+      // Skip on followers, and if nothing was written since the last run.
       if (!isLeader() || dbAppliedIndex() === doneAt) return
       if (await this.#run(task, signal)) doneAt = dbAppliedIndex()
     })
@@ -87,7 +86,7 @@ export class Maintenance extends BackgroundJob {
       counters.add('store', `${counter}_failed`)
       logger.warn(
         { error: errorMessage(error) },
-        `automatic ${statement} failed; it is tried again the next time`,
+        `automatic ${statement} failed; retrying at the next interval`,
       )
       return false
     }

@@ -15,7 +15,7 @@ export const DATABASE_SETTINGS = {
     env: ['DEBROS_FOREIGN_KEYS'],
   },
   // The heaviest statements measured on a million rows (creating two indexes, updating an indexed column) take a tenth
-  // of it. A caller who waits for half a minute still gets the result.
+  // of the default. A caller with a 30-second timeout still gets the result.
   'database.write_timeout': {
     schema: s.durationMs(0),
     kind: 'text',

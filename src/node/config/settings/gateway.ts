@@ -1,6 +1,6 @@
 /**
- * Settings of the gateway. A node has one if `gateway.listen_addr` is set. `debros gateway` runs one without a node. It
- * takes the same settings, with flags without `gateway-`, and from a separate file without the section.
+ * Gateway settings. A node runs a gateway if `gateway.listen_addr` is set. The standalone `debros gateway` takes the
+ * same settings, but its flags omit the `gateway-` prefix, and its file has them at the top level.
  */
 import * as s from '../schemas.ts'
 import type { SettingDefinition } from './setting.ts'

@@ -1,4 +1,4 @@
-/** Settings from other programs' configurations. Here, those under `http` replace them. */
+/** Settings for compatibility with other programs' config files. The `http` settings are the native equivalents. */
 import * as s from '../schemas.ts'
 import type { SettingDefinition } from './setting.ts'
 

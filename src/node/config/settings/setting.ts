@@ -14,17 +14,17 @@ export type SettingGroup =
 /** How text from a flag or the environment is converted to the form in the file. */
 export type SettingKind = 'text' | 'path' | 'integer' | 'boolean' | 'choice' | 'list'
 
-/** The owners of options: the node, its HTTP API, its gateway, the program's log, and the backups that the program sets up. */
+/** The components that take options: the node, its HTTP API, its gateway, logging, and backups and CDC (`outbound`). */
 export type OptionOwner = 'node' | 'http' | 'gateway' | 'logging' | 'outbound'
 
 export interface SettingDefinition {
   readonly schema: z.ZodType
   readonly kind: SettingKind
-  /** As it would be in the file. `undefined`: nothing is set, and the help explains what that means. */
+  /** The default, as written in a file. If it is `undefined`, the help text explains the behaviour. */
   readonly fallback: unknown
   /**
-   * The option that gets the value, after its owner: `node.writeTimeoutMs` is an option of `createNode`. This alone
-   * declares it, with the type of the schema's result. Missing for settings that are only read by name.
+   * The option that receives the value, prefixed by its owner: `node.writeTimeoutMs` is an option of `createNode`. This
+   * also declares the option, with the schema's output type. Omitted for settings that are only read by name.
    */
   readonly fills?: `${OptionOwner}.${string}`
   readonly group: SettingGroup
@@ -35,12 +35,12 @@ export interface SettingDefinition {
   readonly flag?: string
   /** The first variable that is set and not empty is used. */
   readonly env?: readonly string[]
-  /** Other places in the file for this setting. `path` takes precedence. */
+  /** Alternative keys in the file. The canonical path takes precedence. */
   readonly aliases?: readonly string[]
   readonly hint?: string
   /**
-   * For settings of other programs that are not supported. Their files still start a node. Values in `accepts` request
-   * what it does anyway. For other values, a warning says `instead` what to do.
+   * Marks another program's setting that is accepted but ignored. Values in `accepts` match the node's behaviour anyway.
+   * Any other value logs a warning with the advice in `instead`.
    */
   readonly unsupported?: { readonly accepts: readonly unknown[]; readonly instead: string }
   readonly secret?: boolean
