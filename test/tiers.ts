@@ -46,6 +46,9 @@ export const RELEASE = [
   // Long scenarios under faults. Earlier tiers have the simulator and the fault suite for the same guarantees.
   'test/faults/{kept-topics,survival}.test.ts',
   'test/operations/{archive-timelines,moments,rows-mirrored}.test.ts',
+  // Each test starts a cluster of processes, for a feature whose logic has unit tests.
+  'test/operations/{change-capture,load-database,node-certificates}.test.ts',
+  'test/faults/{rqlited-joining,starting-together}.test.ts',
   // Starts a process for every command that the console offers to copy.
   'test/faults/console-copied.test.ts',
 ]

@@ -79,7 +79,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await database.node('drizzle-app.ts')
   })
 
-  test('drizzle-kit push changes columns, and keeps the rows', async () => {
+  test('drizzle-kit push changes columns, and keeps the rows', { tags: 'release' }, async () => {
     await writeSchema(1)
     await drizzleKit('push')
     await database.shell(ROWS)
@@ -102,6 +102,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
 
   test.each(['turso', 'sqlite'])(
     'drizzle-kit migrate applies migrations of the dialect %s',
+    { tags: 'release' },
     async (dialect) => {
       await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
       for (const version of [1, 2] as const) {
@@ -117,7 +118,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     },
   )
 
-  test('drizzle-kit pull finds columns, indexes and foreign keys', async () => {
+  test('drizzle-kit pull finds columns, indexes and foreign keys', { tags: 'release' }, async () => {
     await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
     await writeSchema(2)
     await drizzleKit('push')
@@ -165,7 +166,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(await database.rows('SELECT email FROM user')).toEqual([['bo@example.org']])
   })
 
-  test('Python: the sample', async (context) => {
+  test('Python: the sample', { tags: 'release' }, async (context) => {
     const python = await install(context, ['libsql==0.1.11'])
     await database.shell(USERS)
     await project.write('main.py', sample('main.py'))
@@ -173,7 +174,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await expectAda()
   })
 
-  test('Go: the sample', async () => {
+  test('Go: the sample', { tags: 'release' }, async () => {
     await database.shell(USERS)
     await project.write('go/main.go', (await read('go/main.go')).replace('\treturn nil', sample('import')))
     await database.run(['go', '-C', 'go', 'run', '.'])
