@@ -33,7 +33,7 @@ deb: binary ## Make a Debian package of it
 run: build ## Start a three-node cluster in this terminal; Ctrl-C stops it
 	@bin/debros dev
 
-run-node: build ## Start one node: the first founds a cluster, the next ones join it
+run-node: build ## Start one node: the first bootstraps a cluster, the next ones join it
 	@bin/debros node $(if $(CONFIG),--config $(CONFIG),--auto configs)
 
 run-gateway: build ## Start a gateway on port 8080, or ADDR, for the cluster on this machine

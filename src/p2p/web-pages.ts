@@ -34,7 +34,7 @@ export function isWebAddress(address: Multiaddr): boolean {
 }
 
 /** Whether the other side is, or may be, a web page whose origin is not trusted. */
-export function isStrangePage({ remoteAddr, timeline }: Source): boolean {
+export function isUntrustedPage({ remoteAddr, timeline }: Source): boolean {
   return isWebAddress(remoteAddr) && !TRUSTED.has(timeline)
 }
 

@@ -42,7 +42,7 @@ const HURRY_PART = 1 / 4
 const OWN_AFTER_MS = 15_000
 /**
  * A few entries can write or delete gigabytes, which a restart would have to redo. Once this many bytes have changed, a
- * snapshot is due, but no sooner than `STALE_AFTER_MS` after the last one.
+ * snapshot is due, but no sooner than {@link STALE_AFTER_MS} after the last one.
  */
 const STALE_BYTES = 128 * 1024 * 1024
 const STALE_AFTER_MS = 15_000

@@ -47,7 +47,7 @@ test('debros node --auto - one founds, others join, and each returns in the same
   })
   for (const one of terminals) one.start()
   await Promise.all(terminals.map((one) => one.ready()))
-  const first = terminals.find(({ output }) => output.includes('founds a cluster')) as AutoNode
+  const first = terminals.find(({ output }) => output.includes('bootstrapped a new cluster')) as AutoNode
   const second = terminals.find((one) => one !== first) as AutoNode
   expect(second.output).toContain('Joining the cluster on this machine')
   expect(second.output).toContain('node node2 is a member')
@@ -74,7 +74,7 @@ test('debros node --auto - one founds, others join, and each returns in the same
     await one.until('it has its place', async () => one.place !== undefined)
   }
   await Promise.all(terminals.map((one) => one.ready()))
-  expect(terminals.map(({ output }) => output).join()).not.toContain('founds a cluster')
+  expect(terminals.map(({ output }) => output).join()).not.toContain('bootstrapped a new cluster')
   expect([peersOf('bootstrap'), peersOf('node')]).toEqual(identities)
   expect(existsSync(join(directory, 'data/node3'))).toBe(false)
 })

@@ -45,7 +45,7 @@ test('backup and restore - to a file and back, without losing existing data', as
   const again = await debros(['restore', at('a.sql'), ...api])
   expect([again.code, again.error]).toEqual([
     1,
-    expect.stringMatching(/a.sql was not loaded: line \d+: table "?t"? already exists/),
+    expect.stringMatching(/a.sql was not restored: line \d+: table "?t"? already exists/),
   ])
   writeFileSync(at('damaged.db'), stockFile('CREATE TABLE u (v)').subarray(0, 4_096))
   expect(await debros(['restore', '--replace', at('damaged.db'), ...api])).toMatchObject({

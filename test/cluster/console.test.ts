@@ -45,7 +45,7 @@ test('console - lists the login providers of one namespace, without secrets', as
   }))
   await using node = await createNode({ dataDir: temporaryDirectory(), http: {}, loginProviders })
   expect((await call(node, 'access')).providers).toEqual([
-    { name: 'shop', issuer, apps: ['shop'], rights: [], isUnreachable: expect.any(Boolean) },
+    { name: 'shop', issuer, apps: ['shop'], rights: [], claims: [], isUnreachable: expect.any(Boolean) },
   ])
 })
 

@@ -122,7 +122,7 @@ test.each(['dataDir', 'archive'] as const)(
     const node = await start(temporaryDirectory())
     expect(await run(node, `restore --from ${old[from]}`)).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/Restored everything.*save the cluster.secret/s),
+      out: expect.stringMatching(/Restored all namespaces.*save the cluster.secret/s),
     })
     expect(await valuesOf(node)).toEqual(['first', 'second'])
     expect(Buffer.from((await node.storage.get(Buffer.from('key')))!.value).toString()).toBe('value')

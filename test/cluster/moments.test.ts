@@ -48,7 +48,7 @@ test('a moment - comes back in place, is undone, or stands next to the present',
 
   expect(await d(`restore --before ${last.before} --namespace shop --as shop-old`)).toMatchObject({
     code: 0,
-    out: expect.stringContaining('shop-old now has what shop had after log entry'),
+    out: expect.stringContaining('Restored shop-old from shop as of log entry'),
   })
   expect([await names('shop-old'), await names('shop')]).toEqual([['tea', 'cup'], []])
   expect([await textOf('open', 'shop-old'), await textOf('open', 'shop')]).toEqual(['yes', 'no'])

@@ -293,9 +293,9 @@ test('offline writes - are not reported as not applied once an entry has applied
   })
   const send = (...writes) => leader().database.writeFromDevice({ device, known: 0, writes }, at)
   await send(write(1))
-  const { write: propose } = Proposer.prototype
-  using spy = vi.spyOn(Proposer.prototype, 'write')
-  spy.mockImplementationOnce(propose).mockRejectedValueOnce(overShare())
+  const { submit } = Proposer.prototype
+  using spy = vi.spyOn(Proposer.prototype, 'submit')
+  spy.mockImplementationOnce(submit).mockRejectedValueOnce(overShare())
   await expect(send(write(2, insert(1)), write(3, insert(1)))).rejects.toMatchObject({
     code: 'RAFT_BUSY',
     outcome: 'unknown',

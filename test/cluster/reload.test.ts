@@ -15,10 +15,13 @@ test('debros node - SIGHUP reloads the file, and the node keeps running', async 
     process.kill(node.pid, 'SIGHUP')
     await node.until(answer, async () => node.output.includes(answer))
   }
-  await reloads('node: {max_connections: 20}\n', 'read the configuration again')
+  await reloads('node: {max_connections: 20}\n', 'reloaded the configuration')
   expect(node.output).toContain('node.max_connections')
-  await reloads('node: {max_connections: none}\n', 'the configuration is not valid, so nothing has changed')
-  await reloads('database: {foreign_keys: true}\n', 'these settings take effect at the next start')
+  await reloads(
+    'node: {max_connections: none}\n',
+    'reload failed: the configuration is not valid; keeping the current settings',
+  )
+  await reloads('database: {foreign_keys: true}\n', 'these changed settings require a restart')
   await cluster.ready()
   expect(await node.stop()).toBe(0)
   await removeDirectory(directory)

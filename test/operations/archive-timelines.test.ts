@@ -66,7 +66,7 @@ test('timelines - both sides of a recovery from a lagging survivor can be restor
     await cluster.until(60_000, 'a failure', async () =>
       (await metrics()).includes('debros_archive_off_site_failing 1'),
     )
-    expect((await status()).out).toMatch(/Off-site: .*uploads fail: .*AccessDenied/)
+    expect((await status()).out).toMatch(/Off-site: .*upload failed: .*AccessDenied/)
     expect(await doctor()).toMatchObject({
       code: 1,
       out: expect.stringContaining('off-site archive is not up to date'),

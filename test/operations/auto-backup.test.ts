@@ -88,11 +88,11 @@ test('automatic backup - while it fails, doctor, status and metrics report it', 
     const status = async () => (await debros(['status', '--api', url])).out
     const metrics = async () => await (await fetch(`${url}/metrics`)).text()
     await expect.poll(doctor, WAIT).toMatch(/^backup: .* could not make the last automatic backup: .*EEXIST/m)
-    expect(await status()).toMatch(/^Backups: +the last one failed: .*EEXIST.*debros backup FILE/m)
+    expect(await status()).toMatch(/^Backups: +the last backup failed: .*EEXIST.*debros backup FILE/m)
     expect(await metrics()).toContain('debros_backup_failing 1')
     await rm(directory) // the next attempt creates the directory
     await expect.poll(doctor, WAIT).toMatch(/^Nothing is wrong/)
-    expect(await status()).toMatch(/^Backups: +the last one at 20/m)
+    expect(await status()).toMatch(/^Backups: +last backup at 20/m)
     expect(await metrics()).toContain('debros_backup_failing 0')
   } finally {
     await rm(parent, { recursive: true })

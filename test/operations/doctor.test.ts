@@ -125,7 +125,7 @@ test('doctor - a node that cannot start or join, by its settings', TIMEOUT, asyn
     problem('secret', 'a different cluster secret'),
   )
   expect(await settings(`127.0.0.1:${nobody}`)).toEqual(
-    problem('address', `127.0.0.1:${nobody} does not lead to a node`),
+    problem('address', `127.0.0.1:${nobody} is not the address of a node`),
   )
   const other = createServer().listen(http, '127.0.0.1')
   await once(other, 'listening')

@@ -214,7 +214,7 @@ test('debros cluster - all of this from the command line, through any node', {
   const [second, third] = [0, 1, 2].filter((position) => position !== leader) as [number, number]
   const api = (position: number): string => nodeAt(cluster, position).apiUrl as string
   const nodes = await debros(['cluster', 'nodes', '--api', api(third)])
-  expect(nodes.out).toContain('3 of 3 voters answer; 1 of them may fail before writing stops')
+  expect(nodes.out).toContain('3 of 3 voters are reachable; 1 can fail without losing quorum')
 
   const moved = await debros([
     ...['cluster', 'transfer-leader', '--to', idAt(cluster, second), '--api', api(third)],

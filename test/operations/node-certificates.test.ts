@@ -41,7 +41,7 @@ describe('certificates between nodes', { timeout: 240_000 }, () => {
     expect((await joiner.status()).store.leader?.addr ?? '').toBe('')
     expect(await joiner.exit()).toBe(1)
     expect(joiner.output).toMatch(/certificate is not trusted: it is self-signed/)
-    await expect.poll(() => first.output).toMatch(/a node does not trust the certificate of this one/)
+    await expect.poll(() => first.output).toMatch(/a peer rejected the certificate of this node/)
     expect(Object.keys(await first.members())).toEqual(['0'])
   })
 

@@ -126,7 +126,7 @@ test('four nodes - survive one loss, not two, and say so', { timeout: TIMEOUT_MS
   )
   const { out } = await debros(['cluster', 'nodes', '--api', nodeAt(cluster, left).apiUrl as string])
   expect(out.split('\n').at(-1)).toBe(
-    '2 of 4 voters answer: no majority, so nothing can be written; 1 more must come back',
+    '2 of 4 voters are reachable: no quorum, so writes are unavailable; start or reconnect 1 more',
   )
 
   await cluster.restart(first)

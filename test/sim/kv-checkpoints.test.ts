@@ -139,7 +139,7 @@ test('key-value checkpoints - no crash at any wait loses what a checkpoint has s
     expect.arrayContaining([
       'checkpoint on a full disk',
       'snapshot installed',
-      'the key-value store continues from its checkpoint',
+      'reverted the key-value store to its last checkpoint',
       'write during a checkpoint',
     ]),
   )

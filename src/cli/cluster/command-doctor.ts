@@ -201,7 +201,7 @@ function explained(address: string, error: unknown): Finding {
   }
   const next = 'give the Raft address of a running member (database.rqlite_join_address)'
   if (code === 'JOIN_ADDRESS_IS_HTTP') return { kind: 'address', problem: errorMessage(error), next }
-  const problem = `${address} does not lead to a node that accepts this one: ${errorMessage(error)}`
+  const problem = `${address} is not the address of a node that accepts this one: ${errorMessage(error)}`
   return { kind: 'address', problem, next }
 }
 

@@ -234,7 +234,7 @@ function rules(answering: readonly Answering[]): Finding[] {
     })),
     ...named(answering, 'missingLimits').map((command) => ({
       kind: 'limits' as const,
-      problem: `the namespace "${command.split(' ')[0]}" is older than limits, so its untrusted callers can slow down the cluster`,
+      problem: `the namespace "${command.split(' ')[0]}" predates namespace limits and is exempt from them, so its untrusted callers can slow down the cluster`,
       next: `debros namespace limit ${command}`,
     })),
   ]

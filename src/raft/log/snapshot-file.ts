@@ -359,7 +359,7 @@ export class PartialFile implements TransferSink {
     }
   }
 
-  /** Syncs after every `SYNC_STEP_BYTES`. */
+  /** Syncs after every {@link SYNC_STEP_BYTES}. */
   async append(chunk: Uint8Array): Promise<void> {
     await this.#file.writeFile(chunk) // continues where the last one ended, and retries short writes
     this.#unsyncedBytes += chunk.byteLength

@@ -2,7 +2,7 @@
 
 import { pageAddress } from '../../api/access/index.ts'
 import type { Credential } from '../../api/index.ts'
-import { isStrangePage, type Source } from '../../p2p/index.ts'
+import { isUntrustedPage, type Source } from '../../p2p/index.ts'
 import { ClientHello, decodeFrame } from '../../wire/index.ts'
 
 export const GREETING = 'hello'
@@ -28,5 +28,5 @@ function credentialOf({ apiKey, accessToken, user }: ClientHello): Credential {
 /** The caller's address for the identity service: an IP address, or the `pageAddress` of a web page. */
 export function callerAddress(connection: Source): string {
   const ip = String(connection.remoteAddr.getComponents()[0]?.value ?? '')
-  return isStrangePage(connection) ? pageAddress(ip) : ip
+  return isUntrustedPage(connection) ? pageAddress(ip) : ip
 }

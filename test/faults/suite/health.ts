@@ -34,7 +34,7 @@ const BUGS_IN_LOGS = [
 const CORRUPTION = /is damaged on this node|corrupt pages|DATA CORRUPT|DATA DIVERGED/
 
 /** Callers get an unknown outcome for an internal error, and every checker of histories allows that. */
-const INTERNAL_ERROR = /"msg":"(an RPC handler|a request) failed"/
+const INTERNAL_ERROR = /"msg":"(an RPC handler|a request|an HTTP request) failed/
 
 export interface Usage extends ProcessUsage {
   readonly at: number

@@ -114,7 +114,7 @@ async function loseVolume(ordinal: number): Promise<void> {
 }
 
 await settled(3)
-assert.doesNotMatch(pod(0).output, /chmod|open to other users/)
+assert.doesNotMatch(pod(0).output, /chmod|to other users/)
 
 step('no port gives data to a pod without a credential')
 const statusOf = async (...request: Parameters<Pod['fetch']>) => (await pod(0).fetch(...request)).status
@@ -223,7 +223,7 @@ await Promise.all([0, 1].map(loseVolume))
 for (const i of [0, 1]) await eventually(() => assert.match(pod(i).output, /debros-2.*no node to found/))
 await upgrade({ replicas: 3 }) // the hook does not block an upgrade that might be the repair
 kubelet.unschedulable.clear()
-for (const i of [0, 1]) await eventually(() => assert.match(pod(i).output, /not admitted yet/))
+for (const i of [0, 1]) await eventually(() => assert.match(pod(i).output, /could not join the cluster yet/))
 for (const node of kubelet.nodes) {
   await eventually(async () => assert.ok(await node.probe('liveness')))
   assert.equal(await node.probe('readiness'), false)
@@ -243,7 +243,9 @@ await eventually(async () => assert.equal(kubelet.nodes.length, 0))
 await helm(['install', 'debros', CHART])
 await settled(3)
 
-const founders = [...kubelet.started.values()].filter(({ output }) => output.includes('founds a cluster'))
+const founders = [...kubelet.started.values()].filter(({ output }) =>
+  output.includes('bootstrapped a new cluster'),
+)
 assert.equal(founders.length, 1)
 step(`all ${acknowledged.length} acknowledged writes are there`)
 process.exit(0)

@@ -111,5 +111,5 @@ test('SIGHUP - reopens the file, or keeps the old one if that fails', async () =
   process.emit('SIGHUP')
   await close()
   expect(readFileSync(`${file}.1`, 'utf8')).toMatch(/first\n$/)
-  expect(readFileSync(`${file}.2`, 'utf8')).toMatch(/second\n.*could not be reopened/)
+  expect(readFileSync(`${file}.2`, 'utf8')).toMatch(/second\n.*failed to reopen/)
 })

@@ -261,8 +261,8 @@ describe('checkpoint', () => {
     )
     expect(restarted.appliedIndex).toBe(0)
     expect(messages).toEqual([
-      'the key-value store is damaged',
-      'the checkpoint of the key-value store is damaged, too',
+      'the key-value store is corrupt; reverting to its checkpoint, if there is one',
+      'the checkpoint of the key-value store is corrupt; reverting to its checkpoint, if there is one, too',
     ])
     await expect(readdir(`${path}.checkpoint`)).rejects.toThrow('ENOENT')
     // It is as good as new.

@@ -120,12 +120,10 @@ describe('refused, with the reason on both sides', () => {
       outcome: 'not-applied',
       message: expect.stringMatching(new RegExp(`its certificate is not trusted.*${reason.source}`)),
     })
-    expect(warnings(a)).toEqual([expect.stringMatching(/^the certificate of a node is not trusted/)])
+    expect(warnings(a)).toEqual([expect.stringMatching(/^the certificate of a peer is not trusted/)])
     await until(() => warnings(b).length > 0)
     expect(warnings(b)).toEqual([
-      expect.stringMatching(
-        new RegExp(`^a node does not trust the certificate of this one.*${reason.source}`),
-      ),
+      expect.stringMatching(new RegExp(`^a peer rejected the certificate of this node.*${reason.source}`)),
     ])
     await until(() => a.host.connection(b.host.peerId) === undefined)
     await until(() => b.host.connection(a.host.peerId) === undefined)
@@ -150,7 +148,7 @@ describe('refused, with the reason on both sides', () => {
     await expect(call(a, b)).rejects.toThrow(
       new RegExp(`does not trust the certificate of this node.*${reason.source}`),
     )
-    expect(warnings(a)).toEqual([expect.stringMatching(/^a node does not trust/)])
+    expect(warnings(a)).toEqual([expect.stringMatching(/^a peer rejected the certificate/)])
     await until(() => warnings(b).length > 0)
     expect(warnings(b)).toEqual([expect.stringMatching(reason)])
   })
@@ -164,7 +162,9 @@ describe('refused, with the reason on both sides', () => {
       code: 'RPC_FORBIDDEN',
       message: expect.stringContaining('-node-cert'),
     })
-    expect(warnings(a)).toContainEqual(expect.stringMatching(/^refused a node that proves no certificate/))
+    expect(warnings(a)).toContainEqual(
+      expect.stringMatching(/^rejected a peer that presented no certificate/),
+    )
   })
 })
 
@@ -174,7 +174,7 @@ test('clients are verified - also by a node that verifies nothing else', async (
   const b = await start(cleanup, certificate('node.pem', { noVerify: true, verifyClient: true }))
   await expect(call(a, b)).rejects.toMatchObject({ code: 'RPC_FORBIDDEN' })
   await until(() => warnings(b).length > 0)
-  expect(warnings(b)).toEqual([expect.stringMatching(/^refused a node that proves no certificate/)])
+  expect(warnings(b)).toEqual([expect.stringMatching(/^rejected a peer that presented no certificate/)])
 })
 
 test('another name of the same node - is checked, too', async () => {
@@ -277,10 +277,10 @@ test('changed files - apply to new connections, and leave open ones alone', asyn
   const b = await start(cleanup, { ...certificate(), certFile, pollMs: 10 })
   await expect(call(a, b)).rejects.toThrow(/expired/)
   await copyFile(file('node.pem'), certFile)
-  await until(() => b.lines.some(({ message }) => message === 'the certificate was replaced'))
+  await until(() => b.lines.some(({ message }) => message === 'reloaded the TLS certificate'))
   expect(await call(a, b)).toBe('hello')
   await copyFile(file('self-signed.pem'), certFile)
-  await until(() => b.lines.filter(({ message }) => message === 'the certificate was replaced').length === 2)
+  await until(() => b.lines.filter(({ message }) => message === 'reloaded the TLS certificate').length === 2)
   expect(await call(a, b)).toBe('hello')
 })
 

@@ -494,5 +494,5 @@ test('rpc - frames that break the protocol reset the stream, and are logged once
     }
     await until(() => stream.status === 'reset')
   }
-  expect(warnings).toEqual(['reset an RPC stream: malformed'])
+  expect(warnings).toEqual(['reset an RPC stream because the peer sent malformed data'])
 })

@@ -23,7 +23,7 @@ export interface SecuredPeer {
   readonly id: number
   readonly remoteAddress: string
   readonly peerId: string
-  readonly isStrangePage: boolean
+  readonly isUntrustedPage: boolean
 }
 
 /** From the I/O worker: the peer has opened a stream. From the main thread: a request to open one. */

@@ -35,9 +35,9 @@ export class RelayedConnection extends AbstractMultiaddrConnection {
     createStreamMuxer: () => this.#muxer,
   }
 
-  constructor(components: RelayedComponents, { id, remoteAddress, isStrangePage }: SecuredPeer) {
+  constructor(components: RelayedComponents, { id, remoteAddress, isUntrustedPage }: SecuredPeer) {
     super({ remoteAddr: multiaddr(remoteAddress), direction: 'inbound', log })
-    if (!isStrangePage) trustPage(this)
+    if (!isUntrustedPage) trustPage(this)
     this.#end = components.relay.open(id, {
       onData: () => {},
       onDrain: () => {},

@@ -2,7 +2,7 @@
 import type { MessageStream, Stream, StreamMessageEvent, StreamMuxer } from '@libp2p/interface'
 import { toError } from '../../../base/index.ts'
 import type { Relay, RelayEnd, RelayListener } from '../../../base/system/index.ts'
-import { HOST_DEFAULTS, isStrangePage, type Source } from '../../../p2p/index.ts'
+import { HOST_DEFAULTS, isUntrustedPage, type Source } from '../../../p2p/index.ts'
 import { framePrefix } from '../../../wire/index.ts'
 import { pauseReading, resumeReading, takeShortcuts } from '../../../wire/rpc/index.ts'
 import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
@@ -49,7 +49,7 @@ export class WorkerStreams {
       id,
       peerId,
       remoteAddress: source.remoteAddr.toString(),
-      isStrangePage: isStrangePage(source),
+      isUntrustedPage: isUntrustedPage(source),
     })
     const end = relay.open(id, {
       onData: () => {},

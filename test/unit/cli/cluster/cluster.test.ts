@@ -46,31 +46,31 @@ describe('cluster nodes', () => {
     const { code, out, error } = await debros(['cluster', 'nodes', '--api', api.replace('http://', '')])
     expect([code, error]).toEqual([0, ''])
     expect(out.split('\n').map((line) => line.trim().split(/ {2,}/))).toEqual([
-      ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE', 'VERSION'],
+      ['NODE', 'ROLE', 'RESPONDS', 'HTTP API', 'RAFT ADDRESS', 'VERSION'],
       ['node1', 'leader', 'in 2.0 ms', api, 'node1:7001', '0.1.0'],
       ['node2', 'follower', 'in 2.0 ms', 'node2:7001', '0.1.0'],
       ['node3', 'non-voter', 'in 2.0 ms', 'node3:7001', '0.1.0'],
       ['node4', 'follower', 'no', 'node4:7001'],
       [''],
-      ['node4 does not answer: refused'],
+      ['node4 is unreachable: refused'],
       [''],
-      ['2 of 3 voters answer; none of them may fail before writing stops'],
+      ['2 of 3 voters are reachable; none can fail without losing quorum'],
     ])
   })
 
   test.each<[string, boolean[], string]>([
-    ['one', [true], '1 of 1 voter answers; none of them may fail before writing stops'],
-    ['three', [true, true, true], '3 of 3 voters answer; 1 of them may fail before writing stops'],
-    ['four', [true, true, true, true], '4 of 4 voters answer; 1 of them may fail before writing stops'],
+    ['one', [true], '1 of 1 voter is reachable; none can fail without losing quorum'],
+    ['three', [true, true, true], '3 of 3 voters are reachable; 1 can fail without losing quorum'],
+    ['four', [true, true, true, true], '4 of 4 voters are reachable; 1 can fail without losing quorum'],
     [
       'two of four',
       [true, true, false, false],
-      '2 of 4 voters answer: no majority, so nothing can be written; 1 more must come back',
+      '2 of 4 voters are reachable: no quorum, so writes are unavailable; start or reconnect 1 more',
     ],
     [
       'one of five',
       [true, false, false, false, false],
-      '1 of 5 voters answers: no majority, so nothing can be written; 2 more must come back',
+      '1 of 5 voters is reachable: no quorum, so writes are unavailable; start or reconnect 2 more',
     ],
   ])('quorum - of %s', async (_, reachable, text) => {
     const { node, api } = await cluster()
@@ -170,7 +170,7 @@ describe('cluster remove', () => {
     expect(out.split('\n')).toEqual([
       'removing node node2',
       'node node2 is no longer a member; node node1 is the leader',
-      '1 of 1 voter answers; none of them may fail before writing stops',
+      '1 of 1 voter is reachable; none can fail without losing quorum',
       'node node2 is still running: stop it. If it restarts with a join address, it rejoins the cluster',
     ])
     expect(node.asked).toEqual([{ remove: 'node2', timeoutMs: 30_000 }])

@@ -25,15 +25,15 @@ const widthOf = (text: string): number => Math.max(...text.split('\n').map((line
 test('members - a member that does not answer does not widen the table', () => {
   const text = formatMembers(members, { colors: false })
   expect(widthOf(text)).toBeLessThanOrEqual(90)
-  expect(text).toContain('node-aB3dE7f3 does not answer: connect ECONNREFUSED 10.100.100.3:7001')
+  expect(text).toContain('node-aB3dE7f3 is unreachable: connect ECONNREFUSED 10.100.100.3:7001')
 })
 
 test.each([
-  [90, ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE', 'VERSION']],
-  [80, ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE']],
-  [70, ['NODE', 'ROLE', 'ANSWERS', 'HTTP API']],
-  [40, ['NODE', 'ROLE', 'ANSWERS']],
-  [10, ['NODE', 'ROLE', 'ANSWERS']],
+  [90, ['NODE', 'ROLE', 'RESPONDS', 'HTTP API', 'RAFT ADDRESS', 'VERSION']],
+  [80, ['NODE', 'ROLE', 'RESPONDS', 'HTTP API', 'RAFT ADDRESS']],
+  [70, ['NODE', 'ROLE', 'RESPONDS', 'HTTP API']],
+  [40, ['NODE', 'ROLE', 'RESPONDS']],
+  [10, ['NODE', 'ROLE', 'RESPONDS']],
 ])('members - a terminal of %i columns shows what fits', (terminalColumns, head) => {
   for (const colors of [false, true]) {
     const [first = ''] = formatMembers(members, { colors, terminalColumns }).split('\n')

@@ -50,7 +50,7 @@ describe('recover', () => {
       ['Snapshot:', 'none'],
       ['Current term:', '2'],
       [''],
-      ['MEMBER', 'VOTES', 'NODE TO NODE', 'KEY'],
+      ['MEMBER', 'VOTES', 'RAFT ADDRESS', 'KEY'],
       ['node1', 'yes', expect.stringMatching(/^127\.0\.0\.1:\d+$/), dir.peerId],
     ])
     expect(await inspect()).toEqual(await inspect())

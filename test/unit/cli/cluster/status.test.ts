@@ -39,14 +39,14 @@ describe('status', () => {
       .slice(out.split('\n').findIndex((line) => line.startsWith('NODE ')))
       .map((line) => line.trim().split(/ {2,}/))
     expect(rows).toEqual([
-      ['NODE', 'ROLE', 'ANSWERS', 'HTTP API', 'NODE TO NODE', 'VERSION'],
+      ['NODE', 'ROLE', 'RESPONDS', 'HTTP API', 'RAFT ADDRESS', 'VERSION'],
       ['node1', 'leader', 'in 2.0 ms', 'http://node1:5001', 'node1:7001', '0.1.0'],
       ['node2', 'follower', 'no', 'node2:7001', '0.1.0'],
       ['node3', 'non-voter', 'in 2.0 ms', 'http://node3:5001', 'node3:7001', '0.1.0'],
       [''],
-      ['node2 does not answer: timeout'],
+      ['node2 is unreachable: timeout'],
       [''],
-      ['1 of 2 voters answers: no majority, so nothing can be written; 1 more must come back'],
+      ['1 of 2 voters is reachable: no quorum, so writes are unavailable; start or reconnect 1 more'],
     ])
   })
 

@@ -164,14 +164,14 @@ describe('ports', () => {
 describe('cluster', { tags: 'ci' }, () => {
   const fakeProgram = fileURLToPath(new URL('fake-debros.mjs', import.meta.url))
 
-  async function start(env: Record<string, string> = {}) {
+  async function start(env: Record<string, string> = {}, verbose = false) {
     const port = await freePorts(9)
     const dataDir = join(temporaryDirectory(), 'dev')
-    const io = fakeIo({ PATH: process.env.PATH, RQLITE_JOIN_ADDRESS: 'stray:1', LOG_LEVEL: 'warn', ...env })
+    const io = fakeIo({ PATH: process.env.PATH, RQLITE_JOIN_ADDRESS: 'stray:1', ...env })
     const stop = new AbortController()
     const cluster = new DevCluster(
       { io, program: [process.execPath, fakeProgram], shownProgram: ['bin/debros'], signal: stop.signal },
-      { nodes: 3, dataDir, httpPort: port, raftPort: port + 3, p2pPort: port + 6 },
+      { nodes: 3, dataDir, httpPort: port, raftPort: port + 3, p2pPort: port + 6, verbose },
     )
     onTestFinished(() => cluster.kill())
     return { port, dataDir, io, stop, cluster, exit: cluster.run() }
@@ -211,6 +211,11 @@ describe('cluster', { tags: 'ci' }, () => {
     expect((await fetch(`http://127.0.0.1:${port}/readyz`)).status).toBe(200)
     stop.abort()
     expect(await exit).toBe(0)
+  })
+
+  test('--verbose - shows routine log lines', async () => {
+    const { io } = await start({}, true)
+    await vi.waitFor(() => expect(io.output()).toContain('level=info'))
   })
 
   test('all nodes gone - is a failure', async () => {

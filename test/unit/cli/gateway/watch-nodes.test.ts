@@ -20,7 +20,7 @@ test('watch nodes - the log reports a failure once, and its end', async () => {
   await watchNodes(ask, { logger, signal: stop.signal, pauseMs: 1 })
   expect(ask).toHaveBeenCalledTimes(5)
   expect(said).toEqual([
-    ['no node serves the gateway', { error: 'nobody there' }],
-    ['a node serves the gateway again'],
+    ['no node is available to the gateway; requests fail until one is', { error: 'nobody there' }],
+    ['the gateway reconnected to the cluster'],
   ])
 })

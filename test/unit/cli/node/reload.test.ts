@@ -17,7 +17,7 @@ test('reload - applies what can change, names the rest, and keeps everything if 
   const change = ['debug', { discoveryIntervalMs: 15_000, maxConnections: 7 }]
   expect(changes).toEqual([...change, ...change])
   const lines = JSON.stringify(logger.lines)
-  expect(lines.split('these settings take effect at the next start')).toHaveLength(3)
+  expect(lines.split('these changed settings require a restart')).toHaveLength(3)
   text = 'logging: {level: loud}'
   reload()
   expect(changes).toHaveLength(4)

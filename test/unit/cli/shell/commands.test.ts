@@ -159,7 +159,7 @@ build:
 store.raft:
   state: Leader
   term: 3
-ERR! there is no x; there are build, store
+ERR! unknown key x; available keys: build, store
 http:
   queries: 1
 `.slice(1),

@@ -190,7 +190,7 @@ test('a few rows - are one transaction, whose error names the line of the file',
   expect(asked.at(-1)?.url).toContain('transaction')
   expect([code, stderr]).toEqual([
     1,
-    `Error: UNIQUE constraint failed: t.a (${path}, line 2)\nnothing in the transaction was done\n`,
+    `Error: UNIQUE constraint failed: t.a (${path}, line 2)\nthe transaction was rolled back\n`,
   ])
 })
 
@@ -210,9 +210,9 @@ test('many rows - are sent as they are read, and an error names the line of the 
 test.each([
   ['', /please specify a CSV file and a table/],
   ['a.csv', /please specify a CSV file and a table/],
-  ['--ascii a.csv t', /unknown option --ascii; there are --csv, --skip/],
+  ['--ascii a.csv t', /unknown option --ascii; valid options: --csv, --skip/],
   ['--skip x a.csv t', /--skip needs a number/],
-  ['|cat t', /commands are not run here/],
+  ['|cat t', /importing from a command is not supported/],
 ])('.import %s - says what is wrong', async (line, message) => {
   const { port } = await fakeServer(() => [])
   expect((await shell(port, [`.import ${line}`])).stderr).toMatch(message)

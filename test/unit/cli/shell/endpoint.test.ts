@@ -60,7 +60,7 @@ describe('failover', () => {
     await expect(endpoint([bad, good]).call(write)).rejects.toMatchObject({
       code: 'REQUEST_CONNECTION_LOST',
       outcome: 'unknown',
-      message: `the answer was lost, so it may have been applied (${bad}: connection lost)`,
+      message: `the response was lost, so the write may have been applied (${bad}: connection lost)`,
     })
     expect(asked).toBe(false)
   })
@@ -142,7 +142,7 @@ describe('time', () => {
     const { host } = await listen(() => {})
     await expect(endpoint([host], { timeoutMs: 50 }).call({ path: 'x' })).rejects.toMatchObject({
       code: 'NODE_UNREACHABLE',
-      message: `cannot reach ${host}: no complete answer within 50ms`,
+      message: `cannot reach ${host}: no complete response within 50ms`,
     })
   })
 
@@ -154,7 +154,7 @@ describe('time', () => {
     expire()
     await expect(text).rejects.toMatchObject({
       code: 'REQUEST_CONNECTION_LOST',
-      message: `the answer was interrupted: ${timeout === 'whole' ? 'no complete answer within' : 'nothing arrived for'} 1.5s`,
+      message: `the response was interrupted: ${timeout === 'whole' ? 'no complete response within' : 'no data received for'} 1.5s`,
     })
   })
 

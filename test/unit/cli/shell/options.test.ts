@@ -136,7 +136,7 @@ describe('--api', () => {
 
   test('with another flag that names the node - is a usage error', async () => {
     const { code, error } = await debros(['shell', '--api', 'a:1', '-p', '2'])
-    expect([code, error]).toEqual([2, expect.stringContaining('--api and --port both say which node to ask')])
+    expect([code, error]).toEqual([2, expect.stringContaining('--api and --port cannot be used together')])
   })
 })
 

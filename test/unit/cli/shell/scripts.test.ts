@@ -96,15 +96,15 @@ describe('statements', () => {
   })
 
   test.each([
-    ['DELETE FROM users', 'not run, because no semicolon ends it: DELETE FROM users (line 2)'],
+    ['DELETE FROM users', 'statement not run (missing semicolon): DELETE FROM users (line 2)'],
     [
       "DELETE FROM users WHERE a = 'b;\n",
-      "not run, because no semicolon ends it: DELETE FROM users WHERE a = 'b; (line 2)",
+      "statement not run (missing semicolon): DELETE FROM users WHERE a = 'b; (line 2)",
     ],
-    ['/* DELETE FROM users;', 'not run, because no semicolon ends it: /* DELETE FROM users; (line 2)'],
+    ['/* DELETE FROM users;', 'statement not run (missing semicolon): /* DELETE FROM users; (line 2)'],
     [
       `SELECT ${'1, '.repeat(40)}`,
-      `not run, because no semicolon ends it: SELECT ${'1, '.repeat(17)}1,… (line 2)`,
+      `statement not run (missing semicolon): SELECT ${'1, '.repeat(17)}1,… (line 2)`,
     ],
   ])('%j at the end - does not run, and is reported', async (end, message) => {
     const { port, asked } = await willing()
@@ -133,11 +133,11 @@ describe('statements', () => {
       'server responded with 503 Service Unavailable: leader not found',
     ],
     ['no permission', { status: 401 }, 'unauthorized'],
-    ['no JSON', { body: '<html>' }, 'the server answered something other than JSON'],
+    ['no JSON', { body: '<html>' }, 'the response is not valid JSON'],
     [
       'a broken answer',
       { body: '{"results":[', breaks: true },
-      'the answer was interrupted: connection lost',
+      'the response was interrupted: connection lost',
     ],
   ])('%s - is not a SQL failure, and the next statement is tried', async (_, answer, message) => {
     const { port } = await fakeServer(({ body }) => (body.includes('SELECT 1') ? answer : [ROWS]))
@@ -240,7 +240,7 @@ describe('transactions', () => {
       'SELECT 2;',
       'SELECT 3; END;',
     ])
-    expect([code, out]).toEqual([1, 'Error: oh (line 4)\nnothing in the transaction was done\n'])
+    expect([code, out]).toEqual([1, 'Error: oh (line 4)\nthe transaction was rolled back\n'])
   })
 
   test('an outermost SAVEPOINT - up to its RELEASE', async () => {
@@ -293,22 +293,22 @@ describe('transactions', () => {
     [
       ['BEGIN; SET a = 1; DELETE FROM t; COMMIT;'],
       [
-        'Error: SET is a statement of other databases; SQLite has PRAGMA (line 1)',
-        'Error: nothing in the transaction was done: one of its statements was refused (line 1)',
+        'Error: SQLite does not support SET; use PRAGMA (line 1)',
+        'Error: the transaction was rolled back: one of its statements was rejected (line 1)',
       ],
     ],
     [
       ['BEGIN;', '.read /nowhere', 'DELETE FROM t;', 'COMMIT;'],
       [
         'ERR! /nowhere: no such file or directory (line 2)',
-        'Error: nothing in the transaction was done: one of its statements was refused (line 4)',
+        'Error: the transaction was rolled back: one of its statements was rejected (line 4)',
       ],
     ],
     [
       ['COPY t FROM stdin;', 'a', 'DELETE FROM t;'],
       [
-        'Error: COPY is a statement of PostgreSQL; pg_dump --inserts writes INSERT instead. Its data, up to the next "\\.", is left out (line 1)',
-        'ERR! the rest was skipped: the part for another database has no end (line 1)',
+        'Error: COPY is a PostgreSQL statement; pg_dump --inserts writes INSERT instead. Its data, up to the next "\\.", is skipped (line 1)',
+        'ERR! the rest was skipped: unterminated COPY or DELIMITER block (line 1)',
       ],
     ],
   ])('%j - requests nothing', async (lines, told) => {
@@ -337,7 +337,7 @@ describe('a transaction larger than a request may be', () => {
       { error: 'table t already exists' },
       {
         code: 1,
-        out: 'Error: table t already exists (lines 3 to 6003)\nnothing in the transaction was done\n',
+        out: 'Error: table t already exists (lines 3 to 6003)\nthe transaction was rolled back\n',
       },
     ],
   ])('is loaded as a text, all of it or nothing: %j', async (result, expected) => {
@@ -462,7 +462,7 @@ describe('the connection', () => {
       'COMMIT;',
     ])
     expect(out).toBe(
-      'Error: a temporary object lasts as long as its transaction: put BEGIN in front of this, and COMMIT behind what uses it (line 1)\n',
+      'Error: a temporary object lasts as long as its transaction: create and use it between BEGIN and COMMIT (line 1)\n',
     )
     expect(statements(asked)).toEqual([['CREATE TEMP TABLE t (a);']])
   })
@@ -532,7 +532,7 @@ describe('.read', () => {
     const { out } = await shell(port, [`.read ${file}`, '.mode'])
     expect(statements(asked).flat()).toEqual(sql)
     expect(out).toBe(
-      `1 row affected\nERR! not run, because no semicolon ends it: SELECT 2 (${file}, line 13)\njson\n`,
+      `1 row affected\nERR! statement not run (missing semicolon): SELECT 2 (${file}, line 13)\njson\n`,
     )
   })
 
@@ -558,7 +558,7 @@ describe('.read', () => {
     const file = join(temporaryDirectory(), 'x.sql')
     writeFileSync(file, `.read ${file}\n`)
     const { out } = await shell(port, [`.read ${file}`])
-    expect(out).toBe(`ERR! ${file} cannot be read: too many files read each other (${file}, line 1)\n`)
+    expect(out).toBe(`ERR! ${file} cannot be read: .read is nested too deeply (${file}, line 1)\n`)
   })
 
   test('.quit in it - ends the shell', async () => {

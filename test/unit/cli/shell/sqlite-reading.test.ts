@@ -108,7 +108,7 @@ describe('another program', () => {
     expect(valuesIn(await bytesOf(path))).toEqual([1])
     database.exec('PRAGMA cache_size = 1; BEGIN')
     for (let i = 0; i < 50; i++) database.exec('INSERT INTO t VALUES (zeroblob(4000))')
-    await expect(openSqliteReading(path)).rejects.toThrow(/is in the middle of a change/)
+    await expect(openSqliteReading(path)).rejects.toThrow(/has an unfinished transaction/)
   })
 })
 
@@ -126,7 +126,7 @@ test('.restore and .boot - send all of it, or nothing', async () => {
   appendFileSync(`${path}-journal`, Buffer.from('d9d505f920a163d7', 'hex'))
   expect(await shell(port, [`.restore ${path}`])).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/^ERR! .* is in the middle of a change/),
+    stderr: expect.stringMatching(/^ERR! .* has an unfinished transaction/),
   })
   expect(bodies).toHaveLength(2)
 })

@@ -60,7 +60,7 @@ describe('.backup and .dump', () => {
     [
       'broken off',
       { body: sqliteFile().subarray(0, PAGE_BYTES), breaks: true },
-      /^ERR! the answer was interrupted: /,
+      /^ERR! the response was interrupted: /,
     ],
     [
       'short of a page',

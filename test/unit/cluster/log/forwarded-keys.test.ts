@@ -94,9 +94,9 @@ test.each([
   const components = { consensus: { inherited }, router, rpc: { handle() {} }, admission: new Admission() }
   const proposer = new Proposer(
     { ...components, identity } as never,
-    { propose: async () => REACHED } as never,
+    { runOnLeader: async () => REACHED } as never,
   )
-  const written = proposer.write({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
+  const written = proposer.submit({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
   await expect(written).rejects.toMatchObject({ code: 'AUTH_INVALID' })
 })
 
@@ -114,8 +114,8 @@ test.each([
     identity: { checkForwarded: () => new Promise((resolve) => setTimeout(resolve, ms)) },
   }
   const propose = vi.fn(async (_write, _request, limits) => limits)
-  const ended = new Proposer(components as never, { propose } as never)
-    .write({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
+  const ended = new Proposer(components as never, { runOnLeader: propose } as never)
+    .submit({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
     .catch((error) => error)
   await vi.advanceTimersByTimeAsync(ms)
   expect(await ended).toMatchObject(expected)

@@ -45,7 +45,7 @@ function cluster() {
         method: 'write',
         leased: ({ namespace }) => namespace,
         cost: () => ({ workMs: 100 }),
-        propose: ({ name }) => {
+        runOnLeader: ({ name }) => {
           if (!consensus.isLeader) return Promise.reject(notLeader())
           events.push(name)
           return new Promise<void>((resolve, reject) => log.set(name, { resolve, reject }))
@@ -76,7 +76,7 @@ function cluster() {
       /** Resolves with the error, if any. A write with the name of a transaction is its commit. */
       write: (name: string, { namespace = 'n', sharer = undefined, limits = LIMITS } = {}) =>
         proposer
-          .write({ name, namespace }, { requestId: idOf(name), sharer }, limits)
+          .submit({ name, namespace }, { requestId: idOf(name), sharer }, limits)
           .catch((error) => error),
     }
   }

@@ -557,7 +557,7 @@ describe('relations', () => {
 
   test('warnings - for addresses nobody can use', () => {
     expect(resolveConfig({ flags: { 'adv-addr': '10.0.0.5' } }).warnings).toEqual([
-      'discovery.http_adv_address is 10.0.0.5, but the HTTP API listens on 127.0.0.1 only; set http.host to let others in',
+      'discovery.http_adv_address is 10.0.0.5, but the HTTP API listens on 127.0.0.1 only; set http.host to accept remote connections',
     ])
     expect(
       resolveConfig({ flags: { 'adv-addr': '10.0.0.5', 'http-host': '0.0.0.0', 'raft-host': '127.0.0.1' } })
@@ -570,7 +570,7 @@ describe('relations', () => {
     ])
     expect(yaml(join).warnings).toEqual([])
     expect(yaml(`${join}discovery: {raft_adv_address: 127.0.0.1}\n`).warnings).toEqual([
-      'this node joins 10.0.0.1:7001 but advertises 127.0.0.1, where only programs on this machine reach it; set --adv-addr',
+      'this node joins 10.0.0.1:7001 but advertises 127.0.0.1, which other machines cannot reach; set --adv-addr',
     ])
   })
 })

@@ -11,5 +11,8 @@ test('request log - a file that cannot be written is reported at the start', asy
   log.begin()
   await log.flush()
   const fields = { file, error: expect.stringContaining('ENOENT') }
-  expect(warn).toHaveBeenCalledExactlyOnceWith(fields, 'the requests cannot be logged')
+  expect(warn).toHaveBeenCalledExactlyOnceWith(
+    fields,
+    'cannot write to the request log; check its path and permissions',
+  )
 })

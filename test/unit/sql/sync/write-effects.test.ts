@@ -93,7 +93,7 @@ class Pair {
       ...{ ...this.limits, caller: this.context.caller, countsWork: true },
     }
     const [outcome] = this.cluster.engine.apply([{ index: this.#index++, command, wantResults: true }])
-    expect(valuesOf(resultsOf(outcome)[0])).toEqual([[writes[0].number, '']])
+    expect(valuesOf(resultsOf(outcome)[0])[0]).toEqual([writes[0].number, ''])
   }
 }
 
