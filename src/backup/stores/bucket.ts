@@ -46,6 +46,7 @@ export class BucketStore implements ObjectStore {
   #loaded: Promise<StorageLibrary> | undefined
   /** The bucket did not reveal whether there is a backup. */
   #isHidden = false
+  readonly #stagingSlots = new Set<number>()
 
   /** The libraries are large, so `load` is called on first use, and does not delay the node's start. */
   constructor(url: string, load: () => Promise<StorageLibrary>, init: BucketInit) {
@@ -80,9 +81,8 @@ export class BucketStore implements ObjectStore {
     }
   }
 
-  /** One call at a time. */
   async write(name: string, chunks: Chunks, signal: AbortSignal, expected?: Precondition): Promise<string> {
-    return await withStagingFile(join(this.stagingDirectory, '.archive.part'), async (path) => {
+    return await this.#withStagingFile(async (path) => {
       const file = { path, bytes: await writeDurably(path, chunks) }
       const put = (condition?: Precondition) => this.upload(name, file, { expected: condition }, signal)
       if (expected === undefined) return await put()
@@ -94,6 +94,18 @@ export class BucketStore implements ObjectStore {
         throw hasStatus(error, 409, 412) || (expected && hasStatus(error, 404)) ? new WriteConflict() : error
       })
     })
+  }
+
+  /** Concurrent writes get separate files. Names are reused, so that files left by a crash do not pile up. */
+  async #withStagingFile(use: (path: string) => Promise<string>): Promise<string> {
+    let slot = 0
+    while (this.#stagingSlots.has(slot)) slot++
+    this.#stagingSlots.add(slot)
+    try {
+      return await withStagingFile(join(this.stagingDirectory, `.archive${slot || ''}.part`), use)
+    } finally {
+      this.#stagingSlots.delete(slot)
+    }
   }
 
   async remove(name: string, signal: AbortSignal): Promise<boolean> {

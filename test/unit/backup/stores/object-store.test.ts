@@ -33,6 +33,24 @@ test.each(['directory', 'honor', 'ignore', 'reject'] as const)(
   },
 )
 
+test('a bucket - a write during a slow one does not disturb it', async () => {
+  const store = (await bucket()).store()
+  async function* slow() {
+    yield Buffer.from('base ')
+    await store.write('log', text('entries'), signal)
+    yield Buffer.from('snapshot')
+  }
+  await store.write('base', slow(), signal)
+  const found = []
+  for (const name of ['base', 'log'])
+    await store.read(
+      name,
+      async (chunks) => void found.push(Buffer.concat(await Array.fromAsync(chunks)).toString()),
+      signal,
+    )
+  expect(found).toEqual(['base snapshot', 'entries'])
+})
+
 test('a directory - one of several writers wins, and a lock that a crash left does not block for ever', async () => {
   const directory = temporary()
   const store = new DirectoryStore(directory)
