@@ -86,7 +86,11 @@ async function order(
   const [, csr] = await acme.crypto.createCsr({ altNames: [host] }, key)
   // The library's retries would outlive the lock, and hide a rate limit behind a timeout.
   Object.assign(acme.axios.defaults, { timeout: MINUTE_MS, acmeSettings: { retryMaxAttempts: 0 } })
-  const cert = await new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 }).auto({
+  const client = new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 })
+  // After finding an existing account, the library sends an empty update, which strict CAs reject. It knows the
+  // account's URL by then. After any other failure it does not, so `auto` registers again and reports the error.
+  await client.createAccount({ termsOfServiceAgreed: true }).catch(() => {})
+  const cert = await client.auto({
     csr,
     termsOfServiceAgreed: true,
     challengePriority: ['http-01'],

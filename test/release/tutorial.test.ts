@@ -431,7 +431,7 @@ test('tutorial - the webhook and the schedule', async () => {
 })
 
 test('tutorial - the console acts as a real user, and shows the certificate', async () => {
-  const [file] = globSync(join(directory, '*/data/**/operator.user'))
+  const [file] = globSync(join(directory, 'host0/data/**/operator.user'))
   const key = network.hosts[0].run(
     `curl -fsS --noproxy '*' -u "$(cat ${file})" -H 'X-Namespace: board' -d '{"name":"console","rights":["admin"]}' --cacert trusted.pem ${CONSOLE}api/key-issue`,
   )
