@@ -145,7 +145,8 @@ export class Tenants {
 
   #resolve(namespace: string, isClaimed: boolean): Resolved {
     if (!this.#isInForce()) return UNLIMITED
-    const key = isClaimed || namespace === SYSTEM_NAMESPACE || this.stored.has(namespace) ? namespace : ''
+    const isReserved = namespace === SYSTEM_NAMESPACE || namespace === WALLETS_SHARE
+    const key = isClaimed || isReserved || this.stored.has(namespace) ? namespace : ''
     const known = this.#resolved.get(key)
     if (known !== undefined) return known
     const defaults = this.defaultsOf(namespace)

@@ -43,6 +43,12 @@ test('tenants - trusted callers have no defaults, unless a wallet has claimed th
   expect(setUp(false).tenants.of(ANONYMOUS, 'w1', true).limits).toEqual({})
 })
 
+test("tenants - a request that names the wallets' share does not limit other namespaces", () => {
+  const { tenants } = setUp()
+  tenants.of(ANONYMOUS, '_wallets')
+  expect(tenants.of(ANONYMOUS, 'shop').limits).toEqual({})
+})
+
 test('tenants - the results of a retried request do not bring back an older limit', () => {
   const { tenants, store } = setUp()
   store('shop', 'storedBytes', 5, 2)
