@@ -114,7 +114,11 @@ class HttpClusterClient implements ClusterClient {
     })
     if (response.ok) return text
     if (response.status === 401) throw accessDenied(this.#url, path)
-    throw new DebrosError('CLUSTER_REQUEST_FAILED', textOf(text.trim()) || `HTTP ${response.status}`)
+    // Of all 5xx statuses, only 503 guarantees that nothing happened.
+    const isInDoubt = method !== 'GET' && response.status >= 500 && response.status !== 503
+    throw new DebrosError('CLUSTER_REQUEST_FAILED', textOf(text.trim()) || `HTTP ${response.status}`, {
+      outcome: isInDoubt ? 'unknown' : 'not-applied',
+    })
   }
 }
 
