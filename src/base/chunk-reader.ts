@@ -14,15 +14,24 @@ export class ChunkReader {
   async take(length: number): Promise<Uint8Array<ArrayBuffer>> {
     const bytes = new Uint8Array(length)
     for (let filled = 0; filled < length; ) {
-      const part = await this.takeUpTo(length - filled)
+      const part = await this.#takeUpTo(length - filled)
       bytes.set(part, filled)
       filled += part.length
     }
     return bytes
   }
 
+  /** Yields the next `length` bytes without copying them. */
+  async *parts(length: number): AsyncGenerator<Uint8Array, void> {
+    for (let missing = length; missing > 0; ) {
+      const part = await this.#takeUpTo(missing)
+      missing -= part.length
+      yield part
+    }
+  }
+
   /** Returns at least one byte, as a view of the current chunk. */
-  async takeUpTo(length: number): Promise<Uint8Array> {
+  async #takeUpTo(length: number): Promise<Uint8Array> {
     if (this.#rest.length === 0 && (await this.isAtEnd())) throw this.#truncated()
     const part = this.#rest.subarray(0, length)
     this.#rest = this.#rest.subarray(part.length)

@@ -59,8 +59,10 @@ export class SectionReader {
       if (this.#frame.section > SECTIONS[section]) return
       const frame = this.#frame
       this.#frame = undefined
-      const bytes = await this.#source.take(frame.length)
-      if (frame.section === SECTIONS[section]) yield bytes
+      const parts: Uint8Array[] = []
+      for await (const part of this.#source.parts(frame.length)) parts.push(part)
+      if (frame.section === SECTIONS[section])
+        yield parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)
     }
   }
 

@@ -112,11 +112,9 @@ export async function* assemble(
       sizeOf(blocks.filter((_, i) => found[i] === undefined)),
     )
     for (const [i, { length }] of blocks.entries()) {
-      for (let missing = length; missing > 0; ) {
-        const part = found[i] ?? (await rest.takeUpTo(missing))
-        missing -= part.length
-        yield part
-      }
+      const block = found[i]
+      if (block === undefined) yield* rest.parts(length)
+      else yield block
     }
     if (left === 0) return
   }
