@@ -27,7 +27,8 @@
  *   6        Another build of SQLite. A statement fails as in plain SQLite, whichever way its budget is counted, and
  *            captured changes are those that SQLite has kept. Remembered errors have codes and reasons. The plans and
  *            outcomes of batches are protobuf messages. Stored settings of namespaces, DROP TABLE without foreign-key
- *            actions, and vectors.
+ *            actions, and vectors. Deployments, the disk reserve, and default limits. The result of a batch of
+ *            offline writes reports its rejections.
  * ```
  */
 export const FIRST_LEVEL = 0
