@@ -263,10 +263,7 @@ export class Identity extends KeyAdministration implements IdentityService {
       return user
     }
     if (this.#passwordLimiter.failed(address)) {
-      logger.warn(
-        { remoteAddress: address },
-        'too many wrong passwords from one address; throttling its logins',
-      )
+      logger.warn({ remoteAddress: address }, 'too many failed logins from one address; throttling it')
     }
     throw authInvalid('there is no such user, or the password is wrong')
   }

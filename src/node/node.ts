@@ -252,7 +252,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     void secret.share(network, { selfId: nodeId, members: () => raft.driver.config.members, signal })
     logger.info(
       { id: nodeId, peerId, clusterId, address, dataDir: dataDir.location },
-      bootstraps ? `node ${nodeId} bootstrapped a new cluster` : `node ${nodeId} is a member`,
+      bootstraps ? `node ${nodeId} bootstrapped a new cluster` : `node ${nodeId} started as a cluster member`,
     )
     const { driver, consensus } = raft
     const isRestart = stored?.clusterId !== undefined

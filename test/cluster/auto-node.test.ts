@@ -50,7 +50,7 @@ test('debros node --auto - one founds, others join, and each returns in the same
   const first = terminals.find(({ output }) => output.includes('bootstrapped a new cluster')) as AutoNode
   const second = terminals.find((one) => one !== first) as AutoNode
   expect(second.output).toContain('Joining the cluster on this machine')
-  expect(second.output).toContain('node node2 is a member')
+  expect(second.output).toContain('node node2 started as a cluster member')
   const peersOf = (place: string) =>
     readFileSync(join(directory, 'data', place, 'peer.info'), 'utf8').split('/p2p/')[1]
   const identities = [peersOf('bootstrap'), peersOf('node')]

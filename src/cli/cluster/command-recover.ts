@@ -105,7 +105,7 @@ function formatPlan(
   { dataDir, peers, done }: { readonly dataDir: string; readonly peers: string; readonly done: boolean },
 ): string {
   const names = (members: PlanReport['after']): string =>
-    members.map(({ id, address, voter }) => `${id} (${address}${voter ? '' : ', no vote'})`).join(', ')
+    members.map(({ id, address, voter }) => `${id} (${address}${voter ? '' : ', non-voter'})`).join(', ')
   const lines = [
     `${'Members:'.padEnd(16)}${names(before)}`,
     `${(done ? 'now:' : 'would be:').padEnd(16)}${names(after)}`,

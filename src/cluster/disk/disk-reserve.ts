@@ -110,7 +110,7 @@ export class DiskReserve extends BackgroundJob {
     if (this.isBelow(1) && !wasFull)
       logger.error(
         { ...this.space },
-        'the disk is full, except for its reserve; delete data or enlarge the disk',
+        'the disk is full: only reserved space remains; delete data or enlarge the disk',
       )
     else if (this.isBelow(2) && !wasLow)
       logger.warn({ ...this.space }, 'the disk is nearly full; delete data or enlarge the disk')

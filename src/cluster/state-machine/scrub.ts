@@ -60,7 +60,10 @@ export class Scrub {
     try {
       const { isLast = true, rewritten = 0, corrupt = [] } = (await sql.scrub?.()) ?? {}
       if (rewritten > 0)
-        logger.warn({ pages: rewritten }, 'rewriting corrupt pages from memory; check the disk')
+        logger.warn(
+          { pages: rewritten },
+          'repairing corrupt pages on disk from the page cache; check the disk',
+        )
       const found = corrupt.filter((name) => !this.#corrupt.includes(name))
       if (found.length > 0)
         logger.error(

@@ -219,7 +219,7 @@ export class RaftTransport implements Transport {
       if (ended.aborted) return undefined
       logger.warn(
         { to: link.member.id, error: errorMessage(timeout.aborted ? timeout.reason : error) },
-        'cannot open a connection for a snapshot, so it may be slow; check that this node can dial the member',
+        'cannot open a dedicated snapshot connection, so the transfer may be slow; check that this node can dial the member',
       )
       return undefined
     }

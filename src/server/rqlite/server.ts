@@ -186,10 +186,7 @@ function decide(
     return permits(authorizer, caller, permissions) ? 'permitted' : 'refused'
   }
   if (logins.failed(address)) {
-    logger.warn(
-      { remoteAddress: address },
-      'too many wrong passwords from one address; throttling its logins',
-    )
+    logger.warn({ remoteAddress: address }, 'too many failed logins from one address; throttling it')
   }
   return 'refused'
 }

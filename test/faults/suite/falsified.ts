@@ -181,7 +181,7 @@ export const FALSIFIED: Readonly<Record<CheckName, Falsified>> = {
   logs: compare(
     (text) => judgeLogs([{ id: 'node1', text }]),
     '{"level":"warn","msg":"the leader is gone"}\n',
-    '{"level":"error","error":{"message":"x"},"msg":"an unexpected error ends the node"}\n',
+    '{"level":"error","error":{"message":"x"},"msg":"uncaught error; the node is exiting"}\n',
   ),
 }
 

@@ -25,7 +25,7 @@ const MEGABYTES_GROWTH = 150
  * last line has those of JavaScript itself.
  */
 const BUGS_IN_LOGS = [
-  /an unexpected error ends the node|unhandled|uncaught/i,
+  /unhandled|uncaught/i,
   /AssertionError|assertion failed|TypeError|ReferenceError|RangeError/i,
   /Cannot (read|set|destructure) propert|is not (a function|iterable|a constructor)|before initialization|call stack size/,
 ]
@@ -34,7 +34,7 @@ const BUGS_IN_LOGS = [
 const CORRUPTION = /is damaged on this node|corrupt pages|DATA CORRUPT|DATA DIVERGED/
 
 /** Callers get an unknown outcome for an internal error, and every checker of histories allows that. */
-const INTERNAL_ERROR = /"msg":"(an RPC handler|a request|an HTTP request) failed/
+const INTERNAL_ERROR = /"msg":"(an RPC handler|an HTTP request) failed/
 
 export interface Usage extends ProcessUsage {
   readonly at: number

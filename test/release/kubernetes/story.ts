@@ -220,7 +220,8 @@ step('two pods lose their volumes while the third is down: they wait')
 // Only two voters are left, so pod 2 has every acknowledged write.
 await takeDown(1, 2)
 await Promise.all([0, 1].map(loseVolume))
-for (const i of [0, 1]) await eventually(() => assert.match(pod(i).output, /debros-2.*no node to found/))
+for (const i of [0, 1])
+  await eventually(() => assert.match(pod(i).output, /debros-2.*waiting for a peer to bootstrap/))
 await upgrade({ replicas: 3 }) // the hook does not block an upgrade that might be the repair
 kubelet.unschedulable.clear()
 for (const i of [0, 1]) await eventually(() => assert.match(pod(i).output, /could not join the cluster yet/))

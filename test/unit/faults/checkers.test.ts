@@ -111,7 +111,7 @@ describe('live queries', () => {
   })
 })
 
-test.each(['an RPC handler failed', 'a request failed'])('logs - "%s" needs a disk fault', (msg) => {
+test.each(['an RPC handler failed', 'an HTTP request failed'])('logs - "%s" needs a disk fault', (msg) => {
   const logs = [{ id: 'node1', text: JSON.stringify({ level: 'error', error: 'any message', msg }) }]
   expect(judgeLogs(logs, true).result.verdict).toBe('violated')
   expect(judgeLogs(logs, false).result.verdict).toBe('ok')
@@ -119,7 +119,7 @@ test.each(['an RPC handler failed', 'a request failed'])('logs - "%s" needs a di
 
 describe('logs', () => {
   const verdict = (message: string) => {
-    const text = JSON.stringify({ level: 'error', error: { message }, msg: 'a request failed' })
+    const text = JSON.stringify({ level: 'error', error: { message }, msg: 'an HTTP request failed' })
     return judgeLogs([{ id: 'node1', text }]).result.verdict
   }
   const messageOf = (run: () => unknown): string => {
