@@ -103,7 +103,7 @@ export class Namespaces {
     const current = identity.tenants.limitsOf(namespace)
     if (names.length === 0) return current
     const isOperator = this.#isOperator(principal)
-    // Anybody can make a wallet, so such an owner is not trusted.
+    // Anybody can create a wallet, so in a wallet-owned namespace only the operator may raise limits.
     const onlyLowers = !isOperator && identity.logins.claimIn(namespace) !== undefined
     for (const name of isOperator ? [] : names) {
       const raises = (changes[name] ?? Infinity) > (current[name] ?? Number.MAX_SAFE_INTEGER)
@@ -130,7 +130,7 @@ export class Namespaces {
     await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
   }
 
-  /** The namespace need not exist: it no longer does once its last key is deleted. */
+  /** Erases a namespace's data. The namespace need not exist, because deleting its last key already makes it disappear. */
   async erase(name: string, options: CallOptions = {}): Promise<Erased> {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
     checkNamespace(name)
@@ -140,8 +140,8 @@ export class Namespaces {
   }
 
   /**
-   * Exempts the existing namespaces from the defaults. The leader calls this before it raises the feature level, so no
-   * replica ever has the level without the exemptions.
+   * Exempts the existing namespaces from the default limits. The leader calls this before it raises the feature level,
+   * so no replica ever has the new level without the exemptions.
    */
   async exemptExisting(limits: CallLimits): Promise<void> {
     const { identity } = this.#components
@@ -180,7 +180,8 @@ export class Namespaces {
   async #catchUp(options: CallOptions): Promise<void> {
     const [{ catchUp, timing }, limits] = [this.#components, limitsOf(options)]
     await catchUp.applied(limits, CREDENTIALS)
-    // Operators look here when a long write holds up the log. Sizes are then as of before that write.
+    // The wait is short and may fail, because operators need these figures even while a long write blocks the log.
+    // Sizes are then as of before that write.
     await catchUp.applied({ ...limits, timeoutMs: timing.sizesWaitMs }).catch(() => {})
     await waitWithin(limits, this.#components.identity.loaded)
   }
@@ -191,7 +192,7 @@ export class Namespaces {
     )
   }
 
-  /** `members`: the namespaces whose bytes and usage are added up. */
+  /** Builds the description of `name`, adding up the bytes and usage of the namespaces in `members`. */
   #describe(
     name: string,
     members: readonly string[],

@@ -1,4 +1,4 @@
-/** The second entry point of this folder: what local replicas need, without threads, which browsers do not have. */
+/** A second entry point to this folder, with what local replicas need. It uses no threads, so that it runs in browsers. */
 
 export { checkSqlSize, DEVICE_DAYS_MAX } from './limits.ts'
 export {

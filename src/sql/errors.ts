@@ -23,14 +23,17 @@ export const DATABASE_FULL =
 export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
 
-/** This message is replicated state and cannot change, though it is misleading for the last line of a table rebuild. */
+/**
+ * The error for `PRAGMA foreign_keys` inside a transaction. It is replicated state and cannot change, although its
+ * advice is misleading for the PRAGMA that ends a table rebuild.
+ */
 export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'
 /** The message that callers see instead of `LATE_FOREIGN_KEYS`. */
 export const LATE_FOREIGN_KEYS_ADVICE =
   'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
   'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'
 
-/** The result of a statement or request that has changed nothing, and that SQLite itself has not rejected. */
+/** Builds the result for an error that does not come from SQLite, where the statement or request changed nothing. */
 export function errorResult(message: string, reason?: SqlReason): SqlErrorResult {
   return { kind: 'error', message, details: { ...(reason && { reason }), keptChanges: false } }
 }
@@ -87,7 +90,7 @@ export function tooLate(): DebrosError {
   return new DebrosError('SQL_TIMEOUT', 'context deadline exceeded')
 }
 
-/** Unbounded reads would block all reader threads. */
+/** A read exceeded its time limit, which exists so that endless reads cannot occupy all reader threads. */
 export function readTooLong(budgetMs: number): DebrosError {
   return new DebrosError(
     'SQL_READ_TIMEOUT',
@@ -118,7 +121,7 @@ export function imageInvalid(reason: string): DebrosError {
   return new DebrosError('SQL_IMAGE_INVALID', `not a database that can be loaded: ${reason}`)
 }
 
-/** Only a scratch database is affected. */
+/** Work on a scratch database failed. The replicated state is not affected. */
 export function scratchFailed(what: string, cause: unknown): DebrosError {
   return new DebrosError('SQL_SCRATCH_FAILED', `${what} failed: ${errorMessage(cause)}`, { cause })
 }
@@ -129,20 +132,20 @@ export function tooManyReads(): DebrosError {
   })
 }
 
-/** Each streamed result occupies a thread. */
+/** Too many results are being streamed. Their number is limited because each occupies a thread. */
 export function tooManyStreams(most: number): DebrosError {
   const message = `${most} large results are already being read from this node; try again, or use another node`
   return new DebrosError('SQL_BUSY', message, { retryable: true })
 }
 
-/** Each digest keeps its state in memory. */
+/** Too many digests are being computed. Their number is limited because each pins a snapshot of the state in memory. */
 export function tooManyDigests(): DebrosError {
   return new DebrosError('SQL_BUSY', 'too many digests are being computed', { retryable: true })
 }
 
 /**
- * SQLite, or the machine it runs on, failed during a statement: no memory, a trap, a broken file. Another
- * replica may succeed with the same statement, so this never becomes its result.
+ * SQLite or its host failed during a statement: out of memory, a WebAssembly trap, or a corrupt file. The same
+ * statement may succeed on another replica, so this error never becomes the statement's result.
  */
 export class EngineFailure extends Error {
   override name = 'EngineFailure'
@@ -177,8 +180,8 @@ export class StatementError extends Error {
   readonly extendedCode: number | undefined
   readonly reason: SqlReason | undefined
   /**
-   * Whether the conflict clause FAIL applied. Before feature level 6, that stands for whether the statement keeps its
-   * earlier changes. Undefined in the build for feature levels 0 to 3, and if the statement did not run.
+   * Whether the FAIL conflict clause applied. Before feature level 6, this is used to infer whether the statement kept
+   * its partial changes. Undefined in the SQLite build for feature levels 0 to 3, and if the statement did not run.
    */
   readonly isOrFail: boolean | undefined
 

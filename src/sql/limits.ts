@@ -26,7 +26,7 @@ export const SQL_RESULT_BYTES_MAX = 128 * 1024 * 1024
  */
 export const SQL_DATABASE_BYTES_MAX = 128 * 1024 ** 3
 
-/** The limit before feature level 4, when databases were in memory. */
+/** The database size limit before feature level 4, when databases were in memory. */
 export const SQL_FIRST_DATABASE_BYTES_MAX = 4 * 1024 ** 3
 
 /**
@@ -36,8 +36,8 @@ export const SQL_FIRST_DATABASE_BYTES_MAX = 4 * 1024 ** 3
 export const SQL_TEMPORARY_BYTES_MAX = 1024 * 1024 * 1024
 
 /**
- * How many instructions of SQLite's virtual machine count as a millisecond of `db_timeout` in a log entry,
- * whose limit has to be the same on every replica. Measured: 34 to 90 thousand, depending on what they do.
+ * Converts `db_timeout` into a deterministic budget for log entries: the number of SQLite VM instructions that count as
+ * one millisecond. Measured rates are 34,000 to 90,000, depending on the instructions.
  */
 export const SQL_STEPS_PER_MILLISECOND = 40_000
 
@@ -58,19 +58,22 @@ export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, '
 /** The maximum number of bytes of pages that an interactive transaction may write. */
 export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
 
-/** The conditions of a batch are evaluated recursively, on every replica. */
+/** The maximum nesting depth of a batch's conditions, which every replica evaluates recursively. */
 export const CONDITION_DEPTH_MAX = 100
 
 /** The maximum number of a sync client's writes in one log entry. */
 export const DEVICE_BATCH_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */
 export const DEVICE_DAYS_MAX = 180
-/** Sync clients per caller. The one with the oldest write is evicted. The same on every replica. */
+/**
+ * The maximum number of sync clients per caller. Beyond it, the client that wrote least recently is evicted. The same
+ * on every replica.
+ */
 export const DEVICES_MAX = 10_000
 
 /**
- * How many databases have an instance of SQLite at one time, in each thread. An instance takes about a
- * megabyte, and passing it on to another database a fraction of a millisecond.
+ * How many databases can hold a SQLite instance at a time, per thread. An instance takes about a megabyte, and
+ * reassigning it to another database takes a fraction of a millisecond.
  */
 export const SQL_SESSIONS_MAX = 64
 
@@ -95,7 +98,7 @@ export const CHANGE_MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 /** Limits of the history of row changes for subscribers. The same on every replica. */
 export const ROW_HISTORY_LIMITS = Object.freeze({
-  /** For each namespace: log entries, and their size. */
+  /** The maximum number and total size of log entries per namespace. */
   entriesMax: 100_000,
   bytesMax: 16 * 1024 * 1024,
   /** Size for all namespaces together. */
@@ -162,7 +165,7 @@ export function checkSqlSize(
   if (statements.length > limits.statementsMax) {
     throw tooLarge(`${statements.length} statements in one request`, `${limits.statementsMax}`)
   }
-  if (UTF8_BYTES_MAX * lengthOf(statements) <= limits.textBytesMax) return // usually so, and much faster to check
+  if (UTF8_BYTES_MAX * lengthOf(statements) <= limits.textBytesMax) return // cheap check for the common case
   let bytes = 0
   for (const { sql } of statements) {
     bytes += Buffer.byteLength(sql)

@@ -1,6 +1,6 @@
 /**
- * Unreplicated databases in one thread, for local replicas. They are branches that share their pages, and one at a time
- * can be made durable. Also runs in browsers.
+ * Unreplicated, single-threaded databases for local replicas. They are copy-on-write branches that share pages, and
+ * only one of them is durable at a time. This code also runs in browsers.
  */
 import { DEFAULT_NAMESPACE, NEWEST_LEVEL } from '../base/index.ts'
 import { NO_CHANGES } from './changes/change-log.ts'
@@ -38,17 +38,17 @@ export type LocalTransaction = Omit<
 export interface LocalDatabase {
   /** Stops at the first error, and then rolls everything back. */
   apply(transaction: LocalTransaction): readonly SqlResult[]
-  /** Changes nothing, whatever the statements are. */
+  /** Runs statements read-only, whatever they contain. */
   read(statements: readonly SqlStatement[], options?: EngineReadOptions): readonly SqlResult[]
   /** Reads all rows of a query, with whole REALs as `{ real }`. */
   forEachRow(sql: string, take: (row: readonly RowValue[]) => void): void
   /** A cheap copy-on-write clone. */
   branch(): LocalDatabase
-  /** Frees what only this database needs. It cannot be used afterwards. */
+  /** Frees the resources that no other branch shares. The database cannot be used afterwards. */
   discard(): void
 }
 
-/** Each step takes about a millisecond. */
+/** The maximum number of consecutive steps for reclaiming disk space. Each takes about a millisecond. */
 const RECLAIM_STEPS_MAX = 10
 
 /** How many databases have an instance of SQLite at one time. */

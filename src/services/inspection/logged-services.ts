@@ -6,7 +6,7 @@ import type { FailureLog, ObservedRequest } from './failure-log.ts'
 const SLOW_MS = 250
 const STATEMENTS_MAX = 4
 
-/** Each returns a promise or a generator, and takes its options last. */
+/** The methods to wrap, by service. Each returns a promise or a generator, and takes its options last. */
 const METHODS = {
   database: ['query', 'execute', 'request', 'parts', 'live', 'changes', 'readFile', 'writeFromDevice'],
   batches: ['run'],
@@ -18,7 +18,7 @@ const METHODS = {
 
 type LoggedServices = Pick<NodeServices, keyof typeof METHODS>
 type Method = (...args: unknown[]) => unknown
-/** `at`: the position of the statement that failed. */
+/** Reports the end of a request. `at` is the position of the statement that failed. */
 type Report = (failure?: ObservedRequest['failure'], at?: number) => void
 
 export function loggedServices(services: LoggedServices, log: FailureLog): LoggedServices {
@@ -81,8 +81,8 @@ function rethrow(error: unknown, report: Report): never {
 }
 
 /**
- * `input` is a statement, a list of statements or a batch, and may be invalid. Without `at`, any statement may have
- * failed.
+ * Extracts the SQL to log from `input`: a statement, a list of statements or a batch, possibly invalid. `at` is the
+ * position of the failed statement; without it, any statement may have failed.
  */
 function statementsOf(input: unknown, at: number | undefined): string[] {
   const given = Object(input).steps ?? input

@@ -39,7 +39,10 @@ function isGlued({ kind, end }: SqlWord, next = NOTHING): boolean {
   return end === next.start && kind !== 'symbol' && next.kind !== 'symbol'
 }
 
-/** SQLite reads `"text"` as a string if it names nothing. `names` are in lower case. */
+/**
+ * Redacts double-quoted words that are not in `names` (lower case), because SQLite reads an unknown `"identifier"` as a
+ * string literal.
+ */
 export function redactUnknownNames(sql: string, names: ReadonlySet<string>): string {
   const words = wordsOf(sql)
   const mayBeString = ({ start, name }: SqlWord, i: number): boolean => {
@@ -52,11 +55,12 @@ export function redactUnknownNames(sql: string, names: ReadonlySet<string>): str
     .reduceRight((text, { start, end }) => `${text.slice(0, start)}?${text.slice(end)}`, sql)
 }
 
-/** `sql` is the redacted statement. */
+/** Returns the failure's message without any user values. `sql` is the statement, already redacted. */
 export function redactReason(failure: SqlFailure & { readonly code?: string }, sql: string): string {
   const { code = 'SQL_FAILED', message } = failure
   const { reason, extendedCode = 0 } = detailsOf(failure)
-  // Without details, the reason is a guess from the message, which a trigger may have raised.
+  // Without details, the reason was guessed from the message. A trigger can raise any message, so such a guess is not
+  // trusted.
   const isSafe = failure.details && (SAFE_REASONS.has(reason ?? '') || SAFE_SQLITE_CODES.has(extendedCode))
   // This message begins with the statement's first word, which may be part of a badly quoted value.
   if (isSafe) return message.replace(/^.*(?= is not allowed for restricted callers)/s, 'this statement')
@@ -67,7 +71,8 @@ export function redactReason(failure: SqlFailure & { readonly code?: string }, s
     ) ?? []
   if (fixed !== undefined) return fixed
   if (extendedCode === SQLITE_CONSTRAINT_TRIGGER) return 'a trigger raised an error'
-  // Full-text search reports a term of its parameter as a missing column.
+  // Full-text search can report a search term as a missing column, so a missing name is only safe to log if it occurs
+  // in the redacted SQL.
   const [, missing] =
     /^no such (?:table|column|function): ([\w.]+)$/.exec(message) ??
     /^table \w+ has no column named (\w+)$/.exec(message) ??

@@ -163,7 +163,7 @@ export class KvService implements GuardedStorage {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const { timeoutMs, signal } = limitsOf(options)
     const deadlineMs = performance.now() + timeoutMs
-    // This node may not have applied what the caller has already seen.
+    // The first read is linearizable, because this node may not yet have applied the revision that the caller has seen.
     let level: StorageReadOptions['level'] = 'linearizable'
     const release = this.#waits.take(this.#components.identity.holderOf(principalIn(options), namespace))
     try {
@@ -185,7 +185,7 @@ export class KvService implements GuardedStorage {
     const wake = (): void => changed.resolve(true)
     const unwatch = this.#components.kv.watch(namespace, key, wake)
     const abort = (): void => changed.reject(callAborted('not-applied', signal?.reason))
-    changed.promise.catch(() => {}) // the read before may fail
+    changed.promise.catch(() => {}) // never awaited if the preceding read fails
     signal?.addEventListener('abort', abort)
     let timer: NodeJS.Timeout | undefined
     return {
@@ -247,7 +247,8 @@ export class KvService implements GuardedStorage {
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }
-    // An empty batch needs no right, so it must not count against another namespace's rate. Bound callers use their own.
+    // An empty batch needs no access right, so it must not consume another namespace's rate limit. Callers bound to a
+    // namespace are always charged to that namespace.
     if (isBound(principal)) this.#components.identity.admit(principal, principal.namespace)
     else if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }

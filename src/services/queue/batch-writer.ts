@@ -32,18 +32,18 @@ interface BatchWriterComponents {
 }
 
 interface BatchWriterInit {
-  /** Each batch is a transaction. */
+  /** Whether each batch runs as one transaction. */
   readonly transaction: boolean
-  /** Ends the attempts. */
+  /** Aborts the current write attempt and stops retries. */
   readonly signal: AbortSignal
 }
 
 export interface QueuedRequest extends BatchItem {
-  /** A flush marker has no statements, and makes everything before it be written immediately. */
+  /** Whether this is a flush marker, which has no statements and forces all earlier requests to be written immediately. */
   readonly isMarker: boolean
 }
 
-/** The next `count` requests are done. With an error, they were dropped. */
+/** Completion callback for the next `count` requests. If `error` is set, they were dropped. */
 export type Through = (count: number, error: DebrosError | undefined) => void
 
 export class BatchWriter {
@@ -88,7 +88,7 @@ export class BatchWriter {
   ): Promise<'take-apart' | DebrosError | number> {
     const { counters } = this.#components
     try {
-      const { results } = await this.#persist(batch[0] as QueuedRequest, statements) // there are statements
+      const { results } = await this.#persist(batch[0] as QueuedRequest, statements) // the batch is not empty
       const isUndone = this.#init.transaction && results.some(({ kind }) => kind === 'error')
       if (isUndone && batch.length > 1) return 'take-apart'
       const written = writtenOf(batch, results)
@@ -123,7 +123,7 @@ export class BatchWriter {
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
         logger[level]({ error: errorMessage(error) }, 'could not commit queued writes; retrying')
       }
-      await sleep(delayMs, undefined, { signal }).catch(() => {}) // the next attempt ends immediately
+      await sleep(delayMs, undefined, { signal }).catch(() => {}) // if aborted, the next attempt fails immediately
       delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
     }
   }
@@ -161,7 +161,7 @@ export class BatchWriter {
   }
 }
 
-/** How many requests ran. They share the batch's time limit, so none started after the statement that exhausted it. */
+/** Counts the requests of a batch that ran. All share one time limit, so no request starts after a statement times out. */
 function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[]): number {
   const ended = results.findIndex(isEnded)
   if (ended < 0) return batch.length
@@ -175,7 +175,7 @@ function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[
   )
 }
 
-/** An empty string has no result. */
+/** Whether the statement produces a result. Empty SQL text does not. */
 function hasResult(statement: StatementInput): boolean {
   return (typeof statement === 'string' ? statement : statement.sql) !== ''
 }
@@ -197,13 +197,13 @@ export interface QueuedOptions extends Omit<QueueOptions, 'credentials'> {
 interface BatchItem {
   readonly statements: readonly StatementInput[]
   readonly options: QueuedOptions
-  /** See {@link entryBytesOf}. */
+  /** The size of the statements in a log entry, see {@link entryBytesOf}. */
   readonly bytes: number
-  /** It uses session state, which other requests must not see. @default false */
+  /** Whether the request uses session state, which other requests must not see. @default false */
   readonly usesSession?: boolean
 }
 
-/** Takes the first items that can be written together, at least one. */
+/** Returns how many leading items can be written as one batch: at least one, unless there are none. */
 export function batchLength(items: readonly BatchItem[], batchSize: number): number {
   const [first] = items
   if (first === undefined) return 0
@@ -211,7 +211,7 @@ export function batchLength(items: readonly BatchItem[], batchSize: number): num
   let bytes = first.bytes
   let length = 1
   for (; length < Math.min(items.length, batchSize); length++) {
-    const next = items[length] as BatchItem // below the length
+    const next = items[length] as BatchItem // in bounds
     statements += next.statements.length
     bytes += next.bytes
     if (statements > DEFAULT_SQL_LIMITS.statementsMax || bytes > WRITE_BATCH_BYTES_MAX) break

@@ -39,7 +39,7 @@ interface QueuedWritesComponents {
 }
 
 interface HeldRequest extends QueuedRequest {
-  /** Its size in memory. */
+  /** The request's size in memory. */
   readonly heldBytes: number
 }
 
@@ -60,11 +60,11 @@ export class QueuedWrites implements GuardedWriteQueue {
   readonly #components: QueuedWritesComponents
   readonly #init: QueueSettings
   readonly #writer: BatchWriter
-  /** Accepted writes, in order. Those being written stay at the front until that is done. */
+  /** Accepted writes in FIFO order. In-flight writes stay at the front until they complete. */
   #items: Item[] = []
   #bytes = 0
   #heldBytes = 0
-  /** Callers who wait for room, also in order. They come before new callers. */
+  /** Callers waiting for room in the queue, in FIFO order. They are admitted before new callers. */
   #waiters: Waiter[] = []
   #lastNumber = BigInt(Date.now()) * 1_000_000n
   #throughNumber = 0n
@@ -109,10 +109,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     return await this.#accept({ statements: [], options, bytes: 0, heldBytes: 0, isMarker: true })
   }
 
-  /**
-   * Stops accepting writes, and keeps writing what is queued for up to this long. The rest is dropped.
-   * Idempotent.
-   */
+  /** Stops accepting writes, and drains the queue for up to `drainMs`. Writes still queued then are dropped. Idempotent. */
   async stop(drainMs: number): Promise<void> {
     this.#isStopping = true
     for (const { admit } of this.#waiters.splice(0)) admit(undefined)

@@ -18,7 +18,7 @@ import { type SqlMachine, type SqlScratch, withJournalMode } from '../../sql/ind
 import type { Scratches } from '../imports/scratches.ts'
 import { checkKnown, type LeftOutComponents, leftOutOf } from './namespace-contents.ts'
 
-/** The most backups being read from one node at a time. Pages written meanwhile take twice the memory. */
+/** The maximum number of concurrent backups per node. Pages written while a backup is open take twice the memory. */
 const BACKUPS_MAX = 8
 /** A backup that nobody has read from for this long is abandoned. */
 export const BACKUP_IDLE_MS = 300_000
@@ -203,7 +203,7 @@ export class LentChunks implements AsyncIterableIterator<Uint8Array> {
   }
 
   #watch(): void {
-    if (this.#isOver) return // while its last chunk was on the way
+    if (this.#isOver) return // released while the last chunk was in flight
     this.#idle = setTimeout(() => {
       this.#isExpired = true
       this.#end()

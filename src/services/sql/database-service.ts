@@ -211,7 +211,7 @@ export class SqlService implements GuardedDatabase {
       yield* this.#reads.stream(prepared, level, options)
       return
     }
-    // Only the read's position goes into the log. This node then waits until it has applied that far.
+    // Log an empty request to mark the read's position, then read locally once this node has applied that entry.
     const place = { ...prepared, request: { ...prepared.request, statements: [] } }
     await this.#throughLog(place, limitsOf(options))
     yield* this.#reads.stream(prepared, 'linearizable', options)
@@ -219,7 +219,7 @@ export class SqlService implements GuardedDatabase {
 
   readFile: GuardedDatabase['readFile'] = async (request, given) => {
     const access = this.#authorize('query', given)
-    // At the level weak, the leader would read every file and send it here.
+    // Default to linearizable, which reads locally. At level `weak`, the leader would read every file and send it here.
     const options = { ...given, level: given.level ?? 'linearizable' }
     const read = async (prepared: Prepared): Promise<DatabaseResponse> => {
       await this.#untilRowSecurity(prepared, options)
@@ -259,14 +259,15 @@ export class SqlService implements GuardedDatabase {
     if (messages !== undefined) return false
     const { caller, namespace, statements } = request
     if (caller !== undefined) return !inspectCallerRequest(statements).writes
-    // Asking the database takes a round trip to another thread.
+    // Check the SQL text first, because asking the database takes a round trip to another thread.
     if (statements.some(({ sql }) => beginsAsWrite(sql))) return false
-    // While a table does not exist here yet, a read of it would look like a write and need a leader.
+    // Wait for log replay after a restart. A read of a table that does not exist here yet would be classified as a
+    // write, and need a leader.
     if (this.#reads.effectiveLevel(options.level) === 'none') await this.#reads.resumed(namespace, options)
     return !(await this.#components.sql.classify(namespace, statements)).includes(false)
   }
 
-  /** For `Batches`. Counts the request, and throws the same errors as `request`. */
+  /** Authorizes a request for `Batches`, and counts it against the rate limits. Throws the same errors as `request`. */
   authorizeBatch(inputs: readonly StatementInput[], options: SqlOptions): SqlCaller {
     const access = this.#authorize('request', options)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
@@ -325,14 +326,16 @@ export class SqlService implements GuardedDatabase {
       })
       const decided = await deciding.catch((cause: unknown) => {
         if (rest === writes || !(cause instanceof DebrosError)) throw cause
-        // Otherwise the client would mistake the writes of earlier entries for a clone's.
+        // Earlier entries were applied, so report an unknown outcome. Otherwise the sync client would attribute their
+        // writes to a clone of itself.
         throw new DebrosError(cause.code, cause.message, {
           outcome: 'unknown',
           retryable: cause.retryable,
           cause,
         })
       })
-      // Expensive writes end an entry early. Adapt the count, or the remaining writes would be logged repeatedly.
+      // Expensive writes make an entry stop early. Size the next entry by how many writes this one completed, or the
+      // remaining writes would be logged repeatedly.
       count = Math.min(countMax, 2 * rest.writes.filter(({ number }) => number <= decided).length || 1)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
@@ -340,8 +343,8 @@ export class SqlService implements GuardedDatabase {
   }
 
   /**
-   * For the queue, which has called {@link authorizeWrite}. Checks the statements as `execute` does, but throws
-   * immediately instead of rejecting.
+   * Prepares a retryable write for the write queue, which has already called {@link authorizeWrite}. Checks the
+   * statements as `execute` does, but throws synchronously.
    */
   repeatable(
     inputs: readonly StatementInput[],
@@ -352,7 +355,7 @@ export class SqlService implements GuardedDatabase {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
     }
     const { namespace = DEFAULT_NAMESPACE } = options
-    // Skipped for a batch, whose requests were already accepted.
+    // A merged batch skips this check, because each of its requests was already accepted.
     if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
     const prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
     const mayBeLarge = this.#checkWrite(prepared)
@@ -414,7 +417,10 @@ export class SqlService implements GuardedDatabase {
     this.#components.stateMachine.foreignKeys ||
     this.#components.sql.hasSetting(namespace, 'debros_foreign_keys')
 
-  /** Call this once for each request, which it counts. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`. */
+  /**
+   * Authorizes a request and counts it against the rate limits, so call this only once per request. Throws
+   * `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`.
+   */
   #authorize(mode: SqlMode, options: SqlOptions): SqlAccess {
     const { identity, authorizer } = this.#components
     const namespace = options?.namespace
@@ -426,7 +432,7 @@ export class SqlService implements GuardedDatabase {
     return access
   }
 
-  /** For writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */
+  /** Requires unrestricted access, for writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */
   authorizeWrite(options: CallOptions & SqlAccessOptions): void {
     if (this.#authorize('execute', options) === 'full') return
     // Authorizes again, to throw an error with the reason.
@@ -502,7 +508,10 @@ export class SqlService implements GuardedDatabase {
     return { ...(await read), servedBy: this.#init.servedBy() }
   }
 
-  /** The commit of a transaction is never shed, because the writes in the shedder may be waiting for it. */
+  /**
+   * Sends a request through the log. A transaction's commit bypasses the load shedder, because the writes that occupy
+   * the shedder may be waiting for that commit.
+   */
   async #throughLog(prepared: Prepared, limits: CallLimits, isCommit = false): Promise<DatabaseResponse> {
     const mayBeLarge = this.#checkWrite(prepared)
     const write = () =>
@@ -541,7 +550,7 @@ export class SqlService implements GuardedDatabase {
   ): Promise<DatabaseResponse> {
     const { requestId, principal, asked, executionTimeoutMs, usesSession, messages } = prepared
     const { featureLevel } = this.#components
-    // Only writes through the log need the effective mode.
+    // Only writes through the log need the effective mode. Other requests keep the mode that the caller asked for.
     const request = logged ? prepared.request : { ...prepared.request, mode: asked }
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
     const caller = () => principalToWire(principal, featureLevel)
@@ -554,7 +563,10 @@ export class SqlService implements GuardedDatabase {
       : send()
   }
 
-  /** Members of older versions would not restrict the caller. */
+  /**
+   * For a restricted caller, waits for the feature level with row-level security, which older members would not
+   * enforce.
+   */
   async #untilRowSecurity({ request }: Pick<Prepared, 'request'>, options: CallOptions): Promise<void> {
     const { featureLevel } = this.#components
     if (request.caller === undefined) return
@@ -576,7 +588,10 @@ function counted(
   return ownCounts ? { ...response, results: withOwnCounts(request.statements, response.results) } : response
 }
 
-/** Converts read results to their form in a write request. A transaction ends at its first error. */
+/**
+ * Converts read results to the form that `execute` returns. In a transaction, results after the first error are
+ * dropped.
+ */
 function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlResult[] {
   const failed = isTransaction ? results.findIndex(({ kind }) => kind === 'error') : -1
   return (failed < 0 ? results : results.slice(0, failed + 1)).map((result) =>
@@ -584,7 +599,10 @@ function asExecuted(results: readonly SqlResult[], isTransaction: boolean): SqlR
   )
 }
 
-/** The rejected attempt did nothing, but an earlier one may have. */
+/**
+ * Marks a `REQUEST_FORGOTTEN` error's outcome as unknown: this attempt did nothing, but an earlier one may have been
+ * applied.
+ */
 function forgotten(cause: DebrosError): DebrosError {
   return new DebrosError('REQUEST_FORGOTTEN', cause.message, { outcome: 'unknown', cause })
 }

@@ -1,6 +1,7 @@
 /**
- * Offline writes of sync clients (src/sql/sync). Whether one succeeds is decided and recorded when it is applied, because
- * its client cannot continue before that. So only requests that no client would send are rejected here.
+ * Offline writes of sync clients (src/sql/sync). A client cannot continue until its write has a recorded outcome, so
+ * success or failure is decided when the write is applied. This module rejects only requests that no real client would
+ * send.
  */
 
 import { deviceOwner, type SqlAccessOptions } from '../../api/access/index.ts'
@@ -77,7 +78,8 @@ function isCount(value: number): boolean {
 }
 
 /**
- * Returns the number of the last write that has an outcome. The rest has to be sent again. Throws if that would not help.
+ * Returns the sequence number of the last write that has an outcome. Later writes must be resent. Throws if resending
+ * would not help.
  */
 export function decidedBy([result]: readonly SqlResult[], { writes }: DeviceWrites): number {
   const answer = deviceAnswerOf(result)
@@ -90,7 +92,7 @@ export function decidedBy([result]: readonly SqlResult[], { writes }: DeviceWrit
   throw errorFor(problem, { last, isPartial: last >= (writes[0]?.number ?? 0) })
 }
 
-/** A rejected write does not fail its request, so it is logged separately. */
+/** Lists the rejected offline writes. They do not fail their request, so they are logged separately. */
 export function rejectionsIn(
   [result]: readonly SqlResult[],
   { writes }: DeviceWrites,

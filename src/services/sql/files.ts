@@ -1,4 +1,7 @@
-/** Reads a file as a query of its caller. Digests are compared afterwards, so knowing one grants nothing. */
+/**
+ * Reads a stored file with the caller's rights. The caller's cached digest is compared only after the read, so knowing
+ * a digest grants no access.
+ */
 import {
   checkFileRef,
   type DatabaseResponse,
@@ -13,7 +16,10 @@ import {
 import { sqlFailed } from '../../base/index.ts'
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 
-/** Restricted callers cannot query the catalog themselves, although column names are not secret. */
+/**
+ * The two ways to run a query. `inCatalog` looks up column names, which are not secret, because restricted callers
+ * cannot query the catalog themselves.
+ */
 type Reads = Record<'asCaller' | 'inCatalog', (statement: SqlStatement) => Promise<DatabaseResponse>>
 
 export async function readFile(request: FileRequest, reads: Reads): Promise<FileContent | undefined> {

@@ -58,7 +58,10 @@ export class LocalReads {
     this.#timeLimits = init.timeLimits
   }
 
-  /** `auto` asks the leader from a voter, and reads locally on a learner. Reads of restricted callers never use the log. */
+  /**
+   * Resolves the read level. `auto` means `weak` on a voter and `none` on a learner. Restricted callers never read
+   * through the log, so their `strong` becomes `linearizable`.
+   */
   effectiveLevel(level: ReadLevel = 'weak', caller?: SqlRequest['caller']): Exclude<ReadLevel, 'auto'> {
     if (level === 'strong' && caller !== undefined) return 'linearizable'
     if (level !== 'auto') return level
@@ -70,14 +73,14 @@ export class LocalReads {
     return untilResumed(this.#components.consensus, limitsOf(options), sqlScope(namespace))
   }
 
-  /** Level `none`. */
+  /** Serves a read at consistency level `none`. */
   async readStale(reading: Reading, options: ReadOptions): Promise<LocalResult> {
     await this.resumed(reading.request.namespace, options)
     this.#checkFreshness(options)
     return await this.#read(reading, options.signal)
   }
 
-  /** Level `weak`, on the leader. */
+  /** Serves a read at consistency level `weak`, on the leader. */
   async asLeader(reading: Reading, limits: CallLimits): Promise<LocalResult> {
     await untilLeading(this.#components.consensus, limits)
     return await this.#read(reading, limits.signal)
@@ -144,8 +147,8 @@ export class LocalReads {
   }
 
   /**
-   * Level `strong`. Only the read's position goes into the log, without its statements. When that entry is applied
-   * here, the database contains everything committed before, and the read runs like any other.
+   * Serves a read at level `strong` by logging a marker entry without statements. Once the marker is applied here, the
+   * database contains everything committed before it, and the read runs like any other.
    */
   async throughLog(
     request: SqlRequest,
@@ -190,7 +193,7 @@ export class LocalReads {
     }
   }
 
-  /** Ends when the caller gives up, so that it does not block a thread for others. */
+  /** Runs a read, and cancels it when the caller aborts, so that it does not keep a thread from other reads. */
   async #read(
     { request, executionTimeoutMs, ...timeAndSeed }: Reading,
     signal: AbortSignal | undefined,

@@ -25,7 +25,10 @@ import {
 } from '../../cluster/index.ts'
 import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
 
-/** A follower forwards weak reads, as rqlite does, until an I/O worker has more than this many. */
+/**
+ * A follower forwards weak reads to the leader, as rqlite does, unless an I/O worker has more than this many reads to
+ * serve.
+ */
 const BUSY_READS = 32
 /** After failing to catch up, a follower forwards weak reads for this long, because the leader can respond immediately. */
 const LAGGING_MS = 2_000
@@ -53,7 +56,10 @@ export class Lookups implements LookupService {
     this.#servedBy = servedBy
   }
 
-  /** Ends all permits. Call this when the node's role has changed, and before it transfers leadership. */
+  /**
+   * Revokes all read permits of I/O workers. Call this when the node's role has changed, and before it transfers
+   * leadership.
+   */
   expire(): void {
     for (const share of this.#shares) share.expire()
   }
@@ -71,7 +77,7 @@ export class Lookups implements LookupService {
       grant: async (asked) => {
         const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
         const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
-        // After a failure, each read is tried by itself, and reports the reason.
+        // The error can be dropped: each read is then retried individually, and reports its own error.
         const isFresh = await this.#untilFresh(request).catch(() => {
           this.#lagsUntilMs = performance.now() + LAGGING_MS
           return false
@@ -92,12 +98,13 @@ export class Lookups implements LookupService {
     }
   }
 
-  /** Resolves with false if the reads belong on the leader. */
+  /** Waits until the local state is fresh enough. Resolves with false if the reads should be forwarded to the leader. */
   async #untilFresh({ level, namespace, reads = 0 }: LookupRequest): Promise<boolean> {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
-    // Called even if already readable: it makes a follower apply entries without delay for longer than a permit lasts.
+    // Call `resume` even if the node is already readable: it makes a follower apply entries without delay until after
+    // the worker's read permit has expired.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
     else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
@@ -112,7 +119,8 @@ export class Lookups implements LookupService {
     if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
     if (!admitted.includes('trusted')) return { admitted }
-    // A namespace with a fair share of the log must not be throttled because of its own reads.
+    // Trusted activity throttles the namespaces that are limited to a fair share of the log. Reads of such a namespace
+    // do not count, or it would throttle itself.
     if (identity.tenants.sharerOf(ANONYMOUS, namespace, false) === undefined) admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined

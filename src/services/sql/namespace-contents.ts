@@ -49,7 +49,7 @@ interface LeftOutOptions {
   readonly showsNames: boolean
 }
 
-/** Parts of a sentence, such as `the key-value store`. Empty if the backup has everything. */
+/** Lists what the backup omits, as phrases such as `the key-value store`. Empty if it omits nothing. */
 export async function leftOutOf(
   { sql, kv }: LeftOutComponents,
   { namespace, showsNames }: LeftOutOptions,
@@ -68,7 +68,10 @@ export async function leftOutOf(
   ]
 }
 
-/** An upgrade creates the table of limits even in a cluster without API keys. */
+/**
+ * Whether the system database has access-control tables. `limits` does not count, because an upgrade creates it even in
+ * a cluster without API keys.
+ */
 async function hasAccessTables(sql: Stores['sql']): Promise<boolean> {
   const statement = { sql: `SELECT 1 FROM sqlite_schema WHERE name != 'limits'`, positional: [], named: {} }
   const [result] = await sql.query(SYSTEM_NAMESPACE, [statement]).catch(() => [])

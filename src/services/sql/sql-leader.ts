@@ -59,7 +59,7 @@ import type { TimeLimits } from './time-limits.ts'
 const FORWARDED_VALUES_MAX = 500_000
 
 export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' | 'asked'> {
-  /** Whether it goes through the log. */
+  /** Whether the request goes through the log. */
   readonly logged: boolean
 }
 
@@ -155,7 +155,7 @@ export class SqlLeader implements RequestKind<LeaderRequest, DatabaseResponse> {
     })
   }
 
-  /** The member's service has authorized the request, and set its restricted caller. */
+  /** Decodes a forwarded request. The forwarding member has already authorized it, and set its restricted caller. */
   async receive(bytes: Uint8Array): Promise<{ readonly write: LeaderRequest; readonly head: WriteHead }> {
     const { sql, logged, executionTimeoutMs, isMaintenance, ...rest } = WireRequest.decode(bytes)
     const { messages: wireMessages, ...head } = rest
@@ -179,7 +179,7 @@ export class SqlLeader implements RequestKind<LeaderRequest, DatabaseResponse> {
     return { write: classified(this.#components, write), head }
   }
 
-  /** A strong read only puts its position into the log. */
+  /** The admission cost of a write. Reads have none: even a strong read logs only a marker entry. */
   cost({ logged, request }: LeaderRequest): Cost | undefined {
     if (!logged || request.mode === 'query') return undefined
     const workMs = WORK_MS.full
@@ -212,14 +212,17 @@ export function classified<Write extends Pick<Prepared, 'request' | 'principal'>
   return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
 }
 
-/** Replicas ignore the effects of offline writes below their feature level, so the log need not carry them. */
+/** Strips the `effects` of offline writes below {@link WRITE_EFFECTS_LEVEL}, where replicas would ignore them anyway. */
 function atLevel(request: SqlRequest, level: number): SqlRequest {
   const { device } = request
   if (device === undefined || level >= WRITE_EFFECTS_LEVEL) return request
   return { ...request, device: { ...device, writes: device.writes.map(({ effects: _, ...write }) => write) } }
 }
 
-/** See `admission.ts`. `stepsMax`: the full budget, or 0 if that is unlimited. */
+/**
+ * The fields that make a write a trial run: a first attempt with a tiny budget (see `admission.ts`). `stepsMax` is the
+ * full budget, or 0 for unlimited.
+ */
 function trialOf(request: SqlRequest, stepsMax = 0) {
   return {
     isTrial: true,
@@ -228,7 +231,10 @@ function trialOf(request: SqlRequest, stepsMax = 0) {
   }
 }
 
-/** Each offline write needs a minimum share of the entry's budget, so the trial grows with their number. */
+/**
+ * The time budget of a trial run. It grows with the number of offline writes in the entry, because each needs a minimum
+ * budget.
+ */
 function trialMsOf({ device }: SqlRequest): number {
   if (device === undefined || device.writes.length === 1) return WORK_MS.trial
   return Math.min(WORK_MS.full, (device.writes.length * SHARE_WORK_MIN) / stepsIn(1))
@@ -256,7 +262,7 @@ function checkForwardable(results: readonly SqlResult[]): void {
   )
 }
 
-/** The total of all statements, in milliseconds. */
+/** The total execution time of all statements, in milliseconds. */
 function timeOf(results: readonly SqlResult[]): number {
   let seconds = 0
   for (const result of results) if (result.kind !== 'error') seconds += result.time

@@ -1,7 +1,7 @@
 /**
- * Decides how long a SQL request may take, and how large its values may be. The shortest time counts: that of the request, of
- * the namespace, or of a restricted caller. The leader puts the limits of a write into its entry, and the node that runs a
- * read applies those of the read, so no route and no forwarding node can leave them out.
+ * Decides how long a SQL request may take, and how large its values may be. The shortest time limit wins: the
+ * request's, the namespace's, or a restricted caller's. The leader puts a write's limits into its log entry, and a
+ * read's limits are applied by the node that runs it, so no route or forwarding node can omit them.
  */
 import { NODE } from '../../api/access/index.ts'
 import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
@@ -34,13 +34,16 @@ export class TimeLimits {
   readonly #components: TimeLimitsComponents
   readonly #defaultSteps: number
 
-  /** `writeTimeoutMs`: the default for writes, without which an endless one would block all others. 0: none. */
+  /**
+   * `writeTimeoutMs` is the default time limit for writes, or 0 for none. Without a limit, an endless write would block
+   * all others.
+   */
   constructor(components: TimeLimitsComponents, writeTimeoutMs: number) {
     this.#components = components
     this.#defaultSteps = stepsIn(writeTimeoutMs)
   }
 
-  /** The fields for the entry of a write. */
+  /** The limits to store in a write's log entry. */
   ofWrite(request: Target): Pick<SqlRequest, 'stepsMax' | 'countsWork' | 'valueBytesMax'> {
     const tenant = this.#tenantOf(request)
     const stepsMax = this.#stepsOf(request, tenant)
@@ -82,7 +85,10 @@ export class TimeLimits {
     })
   }
 
-  /** Also counts the rejection. The errors of all routes pass through here, so outdated wording is replaced here, too. */
+  /**
+   * Returns the error's message, naming any exceeded limit, and counts the rejection. Errors of all routes pass through
+   * here, so this also replaces outdated wording.
+   */
   explain(request: Target, error: SqlFailure): string {
     const { message } = error
     const { reason, extendedCode } = detailsOf(error)
@@ -104,13 +110,13 @@ export class TimeLimits {
     return `${message}: a write may take ${steps} of SQLite's instructions ${how} (see database.write_timeout)`
   }
 
-  /** 0: no limit. */
+  /** A write's budget in SQLite instructions, or 0 for unlimited. */
   #stepsOf({ stepsMax: own = 0 }: Target, tenant: Tenant): number {
     const operators = own === 0 || isUntrusted(tenant) ? this.#defaultSteps : 0
     return lower(lower(own, operators), stepsIn(tenant.limits[timeLimit(tenant, 'execute')] ?? 0))
   }
 
-  /** Limits do not depend on the principal. */
+  /** The tenant whose limits apply. Limits do not depend on the principal, so the node's own principal is used. */
   #tenantOf({ namespace, caller, publicCaller, isMaintenance }: Omit<Target, 'mode'>): Tenant {
     const limited = isMaintenance ? SYSTEM_NAMESPACE : namespace
     return this.#components.identity.tenants.of(NODE, limited, caller ?? publicCaller ?? false)
@@ -121,7 +127,7 @@ function isUntrusted({ isRestricted, share }: Tenant): boolean {
   return isRestricted || share === WALLETS_SHARE
 }
 
-/** 0 is no limit. */
+/** The lower of two limits, where 0 means unlimited. */
 function lower(a: number, b: number): number {
   return a === 0 || b === 0 ? a + b : Math.min(a, b)
 }

@@ -19,7 +19,10 @@ const NAME = 1
 const HIDDEN = 6
 const CONSTRAINT_FOREIGNKEY = 787
 
-/** Undefined for other statements, and before BATCH_LEVEL, whose builds of SQLite report a syntax error. */
+/**
+ * Parses libSQL's ALTER COLUMN. Returns undefined for other statements, and below {@link BATCH_LEVEL}, where SQLite
+ * reports a syntax error.
+ */
 export function alterColumnOf(connection: Connection, segment: SqlSegment): ColumnChange | undefined {
   const isPossible = segment.verb === 'alter' && connection.instance.api._debros_foreign_keys !== undefined
   return isPossible ? columnChangeOf(segment.sql) : undefined
@@ -39,14 +42,15 @@ export function alterColumn(
   const { handle, instance, sticky } = connection
   const rebuild = (): boolean => new TableRebuild(connection, guard, change).run()
   connection.run(`SAVEPOINT ${SAVEPOINT}`)
-  // Otherwise, DROP TABLE would run the actions of foreign keys.
+  // Disable foreign keys, or DROP TABLE would run their ON DELETE actions.
   const foreignKeys = instance.api._debros_foreign_keys?.(handle, 0) ?? 0
   try {
     if (changes === undefined) rebuild()
     else changes.rebuilding(rebuild)
     connection.run(`RELEASE ${SAVEPOINT}`)
   } catch (error) {
-    // Some errors roll back the whole transaction. After an engine failure, the connection is discarded.
+    // The savepoint may be gone, because some errors roll back the whole transaction. An engine failure needs no
+    // rollback, because the connection is discarded.
     const isReported = error instanceof StatementError || error instanceof CorruptionReport
     if (isReported && connection.isInTransaction) {
       connection.run(`ROLLBACK TO ${SAVEPOINT}`)
@@ -96,7 +100,8 @@ class TableRebuild {
     const representation = this.#representation()
     const counter = this.#counter()
 
-    // The unary plus removes the affinity. Values that older rows take from a default are stored from now on.
+    // The unary plus removes the column affinity. Copying also materializes the default values that older rows did not
+    // store.
     const rowId = this.#hasRowIds ? rowIdAlias(names) : undefined
     const copied = [...names.keys()].filter((i) => i === position || before[i]?.[HIDDEN] === '0')
     const values = copied.map((i) => `+${quoteIdentifier(names[i] ?? '')} AS c${i}`)
@@ -114,7 +119,8 @@ class TableRebuild {
         'ALTER COLUMN cannot add or remove PRIMARY KEY: keep it as it is in the definition',
       )
 
-    // An INTEGER PRIMARY KEY comes after the rowid, and so overrides it. OR ABORT overrides ON CONFLICT clauses.
+    // An INTEGER PRIMARY KEY column is listed after the rowid, so its value wins. OR ABORT overrides the table's ON
+    // CONFLICT clauses.
     const stored = copied.filter((i) => after[i]?.[HIDDEN] === '0')
     const targets = [...(rowId ? [rowId] : []), ...stored.map((i) => quoteIdentifier(names[i] ?? ''))]
     const sources = [...(rowId ? ['id'] : []), ...stored.map((i) => `c${i}`)]
@@ -174,7 +180,8 @@ class TableRebuild {
       try {
         counts.set(name, this.#countViolations(name))
       } catch (error) {
-        // SQLite cannot check a key whose parent has no unique index, and drizzle-kit drops all indexes first.
+        // Ignore statement errors: SQLite cannot check a foreign key whose parent has no unique index, and drizzle-kit
+        // drops all indexes first.
         if (error instanceof Interrupted || !(error instanceof StatementError)) throw error
       }
     }
@@ -193,7 +200,7 @@ class TableRebuild {
     return rows
   }
 
-  /** Unlike other internal statements, these are charged to the caller's budget. */
+  /** Runs `sql` and calls `see` for each row. Unlike other internal statements, it is charged to the caller's budget. */
   #each(sql: string, see: (row: readonly unknown[]) => void): void {
     const statement = this.#connection.prepare(sql, this.#guard?.meter)
     try {

@@ -9,11 +9,14 @@ export interface ColumnChange {
   readonly schema: string | undefined
   readonly table: string
   readonly column: string
-  /** Begins with the column's name. */
+  /** The new column definition, beginning with the column's name. */
   readonly definition: string
 }
 
-/** Undefined for any other statement, including SQLite's own ALTER COLUMN, which has no TO. */
+/**
+ * Parses libSQL's ALTER COLUMN. Returns undefined for any other statement, including SQLite's own ALTER COLUMN, which
+ * has no TO.
+ */
 export function columnChangeOf(sql: string): ColumnChange | undefined {
   const words = wordsOf(sql)
   if (words.at(-1)?.symbol === ';') words.pop()

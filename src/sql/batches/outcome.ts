@@ -25,13 +25,13 @@ import { stateFromWire, stateToWire } from './plan.ts'
 
 export interface AppliedBatch extends BatchOutcome {
   /**
-   * The step that began a transaction which was still open at the end, and was rolled back. `results` and `state` are
-   * those before that step.
+   * Set if the batch left a transaction open, which was then rolled back: the position of the step that began it.
+   * `results` and `state` are as of before that step.
    */
   readonly openAt?: number | undefined
 }
 
-/** The field of a `BatchRow`, with its wire type. */
+/** The protobuf tag (field number and wire type) of a value in a `BatchRow`. */
 const VALUE = 0x0a
 /** The codes of errors that roll back a whole request. */
 const CODES: Partial<Record<SqlReason, string>> = {
@@ -43,7 +43,10 @@ const CODES: Partial<Record<SqlReason, string>> = {
 
 const writer = new ByteWriter()
 
-/** `errors`: the errors in `results`, in order, followed by the errors of steps that have no result. */
+/**
+ * Encodes a batch's outcome as request results. `errors` lists the errors in `results`, in order, followed by the
+ * errors of steps that have no result.
+ */
 export function packOutcome(
   { results, state, openAt }: AppliedBatch,
   errors: readonly StepError[],
@@ -59,7 +62,7 @@ export function packDescription(found: StatementDescription | StepError): SqlRes
 }
 
 function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
-  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // out of the buffer pool, see `requestOf`
+  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // copy out of the buffer pool, see `requestOf`
   return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
 }
 

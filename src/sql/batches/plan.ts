@@ -23,21 +23,24 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['automatic_index', 1],
   ['case_sensitive_like', 0],
   ['defer_foreign_keys', 0],
-  ['foreign_keys', undefined], // configured
+  ['foreign_keys', undefined], // the default comes from the configuration
   ['ignore_check_constraints', 0],
   ['legacy_alter_table', 0],
   ['recursive_triggers', 0],
   ['reverse_unordered_selects', 0],
   ['strict_quotes', 0], // libSQL's dialect, see `SessionState`
-  ['lost_temporary', 0], // a temporary table that hid a real one has ended
+  ['lost_temporary', 0], // set once a temporary table that shadowed a real one has been discarded
 ])
 const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary'])
 
-/** `digest` hashes the step's result. It is empty if the result may differ between replicas. */
+/** The recorded time of a step, and the hash of its result. `digest` is empty if the result may differ between replicas. */
 export type StepRecord = readonly [timeMs: number, digest: string]
 export type RecordedStep = SqlStatement & { readonly record: StepRecord }
 
-/** An interactive transaction as its draft has run it, from BEGIN on. */
+/**
+ * The recording of an interactive transaction from BEGIN on, made while it ran on its draft (a private view of the
+ * database).
+ */
 export interface RecordedTransaction {
   /** The session state before the transaction. */
   readonly state: SessionState
@@ -60,7 +63,10 @@ export interface BatchRequest {
   readonly batch: EncodedPlan
 }
 
-/** `featureLevel` must be in force, unless the request stays on this node. Throws `REQUEST_INVALID`. */
+/**
+ * Encodes a batch as a request. The cluster must have reached `featureLevel`, unless the request stays on this node.
+ * Throws `REQUEST_INVALID`.
+ */
 export function batchRequest(batch: SqlBatch, featureLevel: number): BatchRequest {
   return requestOf(batch.steps, checkedPlan(batch), featureLevel)
 }
@@ -77,7 +83,10 @@ export function checkedPlan({ steps, state }: SqlBatch): BatchPlan {
   return { state, steps: planned }
 }
 
-/** The outcome holds only the result of the final, committing step. `featureLevel`: the level of the recording. */
+/**
+ * Builds the request that replays and commits a transaction recorded at `featureLevel`. Its outcome holds only the
+ * result of the final, committing step.
+ */
 export function commitRequest({ state, seed, salt, steps }: RecordedTransaction, featureLevel: number) {
   const replay = { seed, salt, records: steps.map(({ record }) => record) }
   return requestOf(steps, { state, replay }, featureLevel)
@@ -115,7 +124,7 @@ export function checkState({ lastInsertId, changes, totalChanges, settings }: Se
   }
 }
 
-/** A copy without unknown fields. */
+/** Validates a condition, and returns a copy without unknown fields. */
 function checked(condition: StepCondition, depth: number): StepCondition {
   if (depth >= CONDITION_DEPTH_MAX) throw invalid(`conditions can be nested ${CONDITION_DEPTH_MAX} deep`)
   const type = condition?.type
@@ -206,8 +215,9 @@ export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {
 }
 
 /**
- * Undefined: as configured for the database. Restricted callers have no choice, because enforced keys reveal hidden rows
- * and cascade without rules, and unenforced ones can be broken.
+ * The batch's `foreign_keys` setting, or undefined to use the database's. Restricted callers cannot override it:
+ * turning it on could reveal hidden rows and cascade past row-level security, and turning it off would let them violate
+ * constraints.
  */
 export function foreignKeysOf({ batch, caller }: Pick<SqlCommand, 'batch' | 'caller'>): boolean | undefined {
   const value = batch === undefined || caller ? undefined : planOf(batch).state.settings.foreign_keys

@@ -18,7 +18,7 @@ import { StepRunner, type StepRunnerInit } from './step-runner.ts'
 type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
   Partial<Omit<StepRunnerInit, 'seed'>> & {
-    /** The plan is one of feature level 5, whose digests do not cover the details of errors. */
+    /** Whether the plan uses the encoding of feature level 5, whose digests do not cover error details. */
     readonly isLegacy: boolean
   }
 
@@ -75,7 +75,8 @@ export class Recording extends StepRunner {
       const result = this.#run(step, timeMs, false)
       this.#steps.push(step)
       if (digest !== this.#digest.end(result) && digest !== '') return false
-      // After a schema change, the same error may end the transaction. Later steps must not run outside of it.
+      // After a schema change, a step may fail as recorded but now also end the transaction. Stop then, or later steps
+      // would run outside the transaction.
       return this.isInTransaction || (i === steps.length - 1 && result.kind === 'done')
     })
   }

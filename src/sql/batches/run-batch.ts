@@ -27,7 +27,7 @@ export function runBatch(
     ? new Recording(session, { ...init, ...replay, state, isLegacy })
     : new StepRunner(session, state, init)
   if (describes) {
-    // This is always a read, which restores the counters itself.
+    // Describing always runs as a read, and the read path restores the connection's counters itself.
     const description = runner.describe(statements[0]?.sql ?? '')
     return isLegacy ? [legacyRow(JSON.stringify(description))] : packDescription(description)
   }
@@ -67,12 +67,13 @@ function runSteps(
 }
 
 /**
- * Like `runSteps`, for a commit. A failed replay may have committed: a COMMIT that failed on the draft can succeed now.
+ * Like `runSteps`, but replays a recorded transaction. Even a failed replay may have committed, because a COMMIT that
+ * failed when it was recorded can succeed now.
  */
 function commit(runner: Recording, statements: readonly SqlStatement[], records: readonly StepRecord[]) {
   const recorded = statements.map(({ sql, positional, named }, at) => {
-    return { sql, positional, named, record: records[at] as StepRecord } // one for each
+    return { sql, positional, named, record: records[at] as StepRecord } // one record per statement
   })
   if (runner.repeat(recorded) && !runner.isInTransaction) return { results: [NO_ROWS], state: runner.state }
-  return runner.timeout ?? errorResult(CONFLICT, 'conflict') // a retry would exceed the budget again
+  return runner.timeout ?? errorResult(CONFLICT, 'conflict') // a timeout is no conflict: a retry would time out too
 }

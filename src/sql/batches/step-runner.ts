@@ -37,9 +37,12 @@ export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
   /** The analyses for a restricted caller, see `SqliteSession.limit`. */
   readonly restricted?: Texts | undefined
-  /** The connection's transaction is a shared one, which the steps must not notice. */
+  /** Whether the steps run inside a transaction shared with other log entries, which they must not notice. */
   readonly isShared?: boolean
-  /** Only for reads, because replicas must agree on the limit of an entry. @default SQL_RESULT_BYTES_MAX */
+  /**
+   * The size limit for results. Only reads may set it, because all replicas must use the same limit for a log entry.
+   * @default SQL_RESULT_BYTES_MAX
+   */
   readonly resultBytesMax?: number | undefined
   /** Sees every row, even if the step's result leaves it out. */
   readonly onRow?: (row: readonly TypedValue[]) => void
@@ -94,7 +97,10 @@ export class StepRunner {
   #done = NO_ROWS
   #error: Error | undefined
 
-  /** Replaces the connection's counters. Settings other than `foreign_keys` remain until it is closed. */
+  /**
+   * Loads `state` into the connection, overwriting its counters. Settings other than `foreign_keys` stay in effect
+   * until the connection is closed.
+   */
   constructor(session: SqliteSession, state: SessionState, init: StepRunnerInit) {
     const { connection } = session
     const { foreign_keys: foreignKeys, strict_quotes: strictQuotes } = state.settings
@@ -118,16 +124,21 @@ export class StepRunner {
     this.#runner = new StatementRunner(connection, { get: (sql) => this.#textOf(sql) }, this.#options)
   }
 
-  /** The last error. A timeout takes precedence, because it determines whether a trial is stopped. */
+  /**
+   * The last error. A timeout takes precedence, because it shows that a trial run (a first attempt with a tiny budget)
+   * must be stopped.
+   */
   get failure(): StepError | undefined {
     return this.timeout ?? this.errors.at(-1)
   }
 
   /** The error, if any, that aborts the batch and rolls back all its steps. */
   get fatal(): SqlErrorResult | undefined {
-    // Every replica builds the results, so all their parts count. The rows of RETURNING come after the write.
+    // Every replica builds the results, so every part of them counts towards the limit. Exceeding it aborts the batch,
+    // because RETURNING yields its rows only after the write is done.
     if (this.#resultBytes > this.#resultBytesMax) return errorResult(RESULTS_TOO_LARGE, 'results-too-large')
-    // An error may have ended a shared transaction, and the next step would commit by itself.
+    // In a shared transaction, any error is fatal: it may have ended the transaction, and the next step would then
+    // autocommit.
     return this.init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
   }
 
@@ -157,7 +168,10 @@ export class StepRunner {
     return result
   }
 
-  /** A stream's client expects temporary objects to last, but they end with the batch or the transaction. */
+  /**
+   * Rejects steps that rely on temporary objects persisting. A libSQL stream's client expects them to, but here they
+   * are dropped when the batch or transaction ends.
+   */
   #checkTemporary({ segments: [segment] }: SqlText, isLast: boolean): StepError | undefined {
     if (!this.#isStream) return undefined
     if (this.#settings.lost_temporary === 1) return stepError('SQL_REFUSED', TEMPORARY_LOST, 'refused')
@@ -178,7 +192,8 @@ export class StepRunner {
     if (problem !== undefined) return problem
     const segment = text.segments[0] as SqlSegment // known to exist
     const bare = { kind: 'description', parameters: [], columns: [], isExplain: segment.explain } as const
-    // A PRAGMA may take effect while it is compiled, and SQLite cannot compile ALTER COLUMN.
+    // Describe these statements without compiling them: a PRAGMA may take effect at compile time, and SQLite cannot
+    // compile ALTER COLUMN.
     if ((segment.session && segment.session !== 'temporary') || alterColumnOf(this.#connection, segment))
       return { ...bare, isReadOnly: actsOnConnection(segment) }
     let compiled: Statement | undefined
@@ -202,11 +217,12 @@ export class StepRunner {
       const created = this.#attempt({ ...NO_ARGUMENTS, sql: CREATE_RULES_TABLE }, at)
       if (created !== undefined) return created
     }
-    // Nobody competes for locks, and IMMEDIATE would write the first page of an empty database.
+    // Always use a plain BEGIN: there is no lock contention, and IMMEDIATE would write the first page of an empty
+    // database.
     const beginning = segment.verb === 'begin' ? beginningOf(segment.sql) : undefined
     const counters = segment.explain ? this.#connection.sticky : undefined
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
-    if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write sets them
+    if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write changes the counters
     if (segment.session === 'setting') this.#readSetting(segment.pragma)
     if (error === undefined && beginning === 'read-only') this.#options.mode = 'query'
     return error ?? this.#done
@@ -218,7 +234,7 @@ export class StepRunner {
     const result = this.#runner.run(statement, at)
     if (result?.kind !== 'error') return undefined
     if (this.#error !== undefined) return errorOf(this.#error, result, this.#extendsCodes)
-    // The budget is spent, so no later step could end the transaction.
+    // Roll back now: the budget is spent, so no later step could end the transaction.
     const isUndone = this.isInTransaction
     if (isUndone) this.rollBack()
     this.timeout = { ...(isUndone ? errorResult(result.message, 'timeout') : result), code: 'SQL_TIMEOUT' }
@@ -238,7 +254,10 @@ export class StepRunner {
     return setsKeys ? text : restricted.get(sql)
   }
 
-  /** Defaults are left out, because other settings cost every later batch a new connection. */
+  /**
+   * Copies a setting from the connection into the session state. Default values are omitted, because a stored setting
+   * makes every later batch open a new connection.
+   */
   #readSetting(name = ''): void {
     if (!SESSION_SETTINGS.has(name)) return
     const query = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : `PRAGMA ${name}`
@@ -250,7 +269,8 @@ export class StepRunner {
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
     const { keeper, keepStatements, onRow } = this.init
     const guard = this.#runner.guardFor(segment)
-    // SQLite's own switch would also affect views and triggers, and what it has cached about them.
+    // Reject double-quoted strings by compiling the statement with backticks instead. SQLite's own option for this
+    // would also affect views and triggers, and what SQLite has cached about them.
     if (this.#settings.strict_quotes === 1 && DATA_VERBS.has(segment.verb) && segment.sql.includes('"'))
       this.#connection[keepStatements ? 'use' : 'useOnce'](withBackticks(segment), () => undefined)
     if (!(segment.explain && this.#connection.tracksChanges && hasNoArguments(statement)))
@@ -270,7 +290,7 @@ export class StepRunner {
       if (this.#wantsRows && keeper.isGathering) values.push(row)
     }
     const last = isReadOnly(segment, compiled) ? undefined : this.#connection.lastWrite
-    // After other statements, SQLite still reports an earlier statement's count.
+    // Only DML updates SQLite's change count. After any other statement, the count is stale.
     const rowsAffected = last !== undefined && DATA_VERBS.has(segment.verb) ? last.rowsAffected : 0
     const lastInsertId = last && BigInt(last.lastInsertId)
     this.#done = { kind: 'done', columns, values, rowsAffected, lastInsertId }
@@ -307,7 +327,10 @@ function hasNoArguments({ positional, named }: SqlStatement): boolean {
   return positional.length + Object.keys(named).length === 0
 }
 
-/** Every placeholder needs an argument, and every argument a placeholder. Names may have their prefix. */
+/**
+ * Binds the arguments strictly: every placeholder needs an argument, and vice versa. Argument names may include the
+ * placeholder's prefix, such as `:`.
+ */
 function bind(compiled: Statement, statement: SqlStatement): void {
   const { named } = statement
   const unused = new Set(Object.keys(named))

@@ -23,7 +23,10 @@ export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean 
   )
 }
 
-/** Undefined for other statements, and for forms of BEGIN that are left to SQLite. */
+/**
+ * The kind of transaction that a BEGIN starts. Undefined for other statements, and for forms of BEGIN that are left to
+ * SQLite.
+ */
 export function beginningOf(sql: string): 'read-only' | 'read-write' | undefined {
   const match = BEGIN.exec(headOf(sql, 6).join(' '))
   return match === null ? undefined : (match[1] ?? match[2]) ? 'read-only' : 'read-write'

@@ -7,7 +7,6 @@ export class ByteReader {
   readonly #bytes: Buffer
   #at: number
 
-  /** Starts at position `at`. */
   constructor(bytes: Uint8Array, at = 0) {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     this.#at = at
@@ -32,7 +31,7 @@ export class ByteReader {
   }
 
   byte(): number {
-    return this.#bytes[this.skip(1)] as number // `skip` has checked
+    return this.#bytes[this.skip(1)] as number // `skip` checks the bounds
   }
 
   count(): number {
@@ -69,7 +68,7 @@ export class ByteReader {
     this.skip(this.count())
   }
 
-  /** The result shares no memory with the source. */
+  /** Reads a length-prefixed byte string into a new buffer. */
   bytes(): Uint8Array<ArrayBuffer> {
     const length = this.count()
     const from = this.skip(length)
@@ -129,7 +128,7 @@ export class ByteReader {
   }
 }
 
-/** For protobuf messages that are read by hand: the end of a message whose length comes next. */
+/** Reads a protobuf message's length prefix, and returns the position at which the message ends. */
 export function messageEnd(reader: ByteReader): number {
   const length = reader.count()
   return reader.at + length

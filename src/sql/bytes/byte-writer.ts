@@ -3,7 +3,7 @@ import { varintBytes } from '../../base/index.ts'
 
 /** The initial size, which is enough in most cases. */
 const SCRATCH_BYTES = 1024
-/** A larger buffer is not kept. */
+/** The largest buffer that is retained for reuse. */
 const SCRATCH_BYTES_MAX = 256 * 1024
 /** A large buffer is handed over without a copy if at least this fraction of it is used. */
 const FULL = 0.9
@@ -105,11 +105,11 @@ export class ByteWriter {
 
   /** Starts a part whose length is not known yet. `close` inserts the length before it. */
   open(): number {
-    this.byte(0) // enough in most cases
+    this.byte(0) // one byte is enough for most lengths
     return this.#length
   }
 
-  /** `from`: the result of `open`. */
+  /** Ends a length-prefixed section by inserting its length. `from` is the position that `open` returned. */
   close(from: number): void {
     const count = this.#length - from
     if (count < 0x80) {
@@ -124,7 +124,7 @@ export class ByteWriter {
     this.#length = to + count
   }
 
-  /** Succeeds only for ASCII, where the number of bytes equals the number of characters. */
+  /** Fast path for writing a short string. Returns false unless it is ASCII, where byte length equals character count. */
   #isShortText(text: string): boolean {
     this.#reserve(SHORT_TEXT + 1)
     const from = this.#length + 1

@@ -7,7 +7,7 @@ import type { SqlParameter, SqlStatement } from '../types.ts'
 import { type ByteReader, checkEnd, messageEnd, skipField } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
 
-/** A field's number and its wire type, see entry-codec.ts. NULL has none. */
+/** The protobuf tag (field number and wire type) of each value type, see entry-codec.ts. NULL has no tag. */
 export const VALUE_FIELD = { integer: 0x08, real: 0x11, text: 0x1a, blob: 0x22 } as const
 
 /** The largest number whose zigzag form is a safe integer. */
@@ -91,14 +91,14 @@ function readInteger(reader: ByteReader): number | bigint {
   const from = reader.at
   const zigzag = reader.count()
   if (zigzag <= Number.MAX_SAFE_INTEGER) return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
-  reader.back(from) // it was rounded
+  reader.back(from) // precision was lost, so reread as a bigint
   const exact = BigInt.asUintN(64, reader.bigCount())
   const integer = exact & 1n ? -(exact >> 1n) - 1n : exact >> 1n
   const number = Number(integer)
   return Number.isSafeInteger(number) ? number : integer
 }
 
-/** NULL has no field. */
+/** Writes a parameter as a `SqlValue` message. NULL is an empty message. */
 export function writeParameter(writer: ByteWriter, field: number, parameter: SqlParameter): void {
   writer.byte(field)
   const from = writer.open()

@@ -20,7 +20,7 @@ export function writeStep(writer: ByteWriter, result: StepResult): void {
   writeInteger(writer, result.lastInsertId)
 }
 
-/** Small numbers take fewer bytes. */
+/** Writes a bigint as a number if that is exact, because small numbers take fewer bytes. */
 export function writeInteger(writer: ByteWriter, integer: bigint | undefined): void {
   writeResultValue(writer, Number.isSafeInteger(Number(integer)) ? Number(integer) : (integer ?? null))
 }

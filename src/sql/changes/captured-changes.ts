@@ -20,18 +20,18 @@ export interface ChangedTable {
 
 export interface CapturedChanges {
   readonly tables: readonly ChangedTable[]
-  /** May be a getter that creates the bytes, so use `length` if that is enough. */
+  /** The encoded events. May be a getter that allocates, so use `length` if only the size is needed. */
   readonly bytes: Uint8Array
   readonly length: number
   /** An upper bound for the size of the events as JSON. */
   readonly jsonBytesMax: number
   /** The number of events. Set only if all are of kinds that CDC reports. */
   readonly count?: number | undefined
-  /** Set if the changes were too large. There are no events then. */
+  /** Why there are no events. Set if the changes were too large to record. */
   readonly missing?: string
 }
 
-/** `json`: a CDC event that is already serialized. `copied`: a row that a table was created with. */
+/** Event kinds. `json` is a CDC event that is already serialized, and `copied` an initial row of `CREATE TABLE AS`. */
 export const EVENT = {
   insert: 0,
   update: 1,
@@ -51,7 +51,7 @@ export interface CapturedRow {
   readonly table: ChangedTable
   readonly oldId: RowValue
   readonly newId: RowValue
-  /** Undefined if the values are left out, or there are none. */
+  /** The row's values before and after the change. Undefined if values were not recorded, or the row did not exist. */
   readonly before: readonly RowValue[] | undefined
   readonly after: readonly RowValue[] | undefined
 }
@@ -93,7 +93,7 @@ export function* capturedEvents({
       yield { kind, text: String(value()) }
       continue
     }
-    const table = tables[buffer.readUInt16LE(at)] as ChangedTable // as it was written
+    const table = tables[buffer.readUInt16LE(at)] as ChangedTable // the recorder wrote a valid index
     at += 2
     const oldId = value()
     const newId = value()

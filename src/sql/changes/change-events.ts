@@ -22,7 +22,7 @@ type RowEvent =
       readonly table: string
       /** The row's id after the change. For a deleted row, the id before it. Undefined if its table has none. */
       readonly rowId: number | bigint | undefined
-      /** Only set if the update has changed it. */
+      /** The previous rowid. Only set if the update changed the rowid. */
       readonly oldRowId?: number | bigint
       readonly before?: ChangedValues
       readonly after?: ChangedValues
@@ -96,7 +96,10 @@ function plain(value: RowValue): SqlValue {
   return typeof value === 'object' && value !== null && 'real' in value ? value.real : value
 }
 
-/** Works even for a column named `__proto__`, which an assignment would lose. */
+/**
+ * Builds an object from column names and values. Works even for a column named `__proto__`, which an assignment would
+ * lose.
+ */
 export function byColumn<T>(columns: readonly string[], values: readonly T[]): Readonly<Record<string, T>> {
   return Object.fromEntries(columns.map((column, i) => [column, values[i] as T])) // one value for each column
 }
@@ -137,7 +140,7 @@ export interface ChangeEvents {
   readonly events: Uint8Array
 }
 
-/** Undefined if there is nothing to report. */
+/** Serializes changes as CDC events. Returns undefined if there is nothing to report. */
 export function eventsJson(changes: CapturedChanges, watch?: ChangeWatch): ChangeEvents | undefined {
   if (changes.missing !== undefined) {
     return { count: 1, events: ENCODER.encode(JSON.stringify([{ error: changes.missing }])) }

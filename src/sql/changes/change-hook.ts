@@ -31,7 +31,7 @@ export class ChangeHook implements ChangeSource {
   readonly isHook = true
   recorder: ChangeRecorder | undefined
   readonly #instance: SqliteInstance
-  /** Both callable from WebAssembly. */
+  /** Function pointers through which WebAssembly calls the two callbacks. */
   readonly #identify: number
   readonly #onRowChange: number
   /** Indexed by the table number given to SQLite, starting at 1. Identical tables share a number. */
@@ -76,7 +76,8 @@ export class ChangeHook implements ChangeSource {
   }
 
   /**
-   * The hook caches the last table. Non-DML statements, such as ROLLBACK and VACUUM, may make SQLite reload the schema.
+   * Invalidates the hook's cached table before non-DML statements, such as ROLLBACK and VACUUM, which may make SQLite
+   * reload the schema.
    */
   expect(_connection: Connection, sql: string): void {
     if (!KEEPS_SCHEMA.test(sql)) this.refresh()
@@ -92,7 +93,7 @@ export class ChangeHook implements ChangeSource {
     this.#instance.api._debros_expect_schema?.(0)
   }
 
-  /** The hook does not report the initial rows of `CREATE TABLE AS`. */
+  /** Records the initial rows of `CREATE TABLE AS`, which the hook does not report. */
   recordRows(connection: Connection, name: string): void {
     const { recorder } = this
     if (recorder === undefined || !this.#isWatched(name) || !isWithRowIds(connection, name)) return
@@ -155,7 +156,7 @@ export class ChangeHook implements ChangeSource {
     }
   }
 
-  /** An exception must not pass through SQLite, which would leave its state half changed. */
+  /** Catches a callback's exceptions, because unwinding through SQLite would leave SQLite's state inconsistent. */
   #guarded<T>(run: () => T): T | undefined {
     try {
       return run()

@@ -20,7 +20,7 @@ export interface LostChanges {
   readonly messages: number
 }
 
-/** The state in a snapshot. Messages never change. */
+/** The CDC queue as stored in a snapshot. Its messages are immutable. */
 export interface ChangeLogState {
   readonly settings: ChangeSettings | undefined
   readonly deliveredThrough: number
@@ -46,7 +46,7 @@ class CapturedMessage implements ChangeMessage {
   readonly timeMs: number
   readonly namespace: string
   readonly count: number
-  /** The counted size: an upper bound, until the actual size is measured. */
+  /** The size charged against the queue's limit: an upper bound, until the actual size is measured. */
   size: number
   #captured: { readonly changes: CapturedChanges; readonly watch: ChangeWatch } | undefined
   #events: Uint8Array | undefined
@@ -85,7 +85,7 @@ export class ChangeLog {
   #messages: ChangeMessage[] = []
   /** How many messages at the beginning of `#messages` are already delivered. */
   #head = 0
-  /** The sizes of the messages before this position are known. */
+  /** Messages before this position have exact sizes rather than estimates. */
   #measured = 0
   #bytes = 0
 
@@ -93,14 +93,14 @@ export class ChangeLog {
     this.#limits = limits
   }
 
-  /** Undefined while nothing is captured. */
+  /** The tables to capture. Undefined while CDC is off. */
   get watch(): ChangeWatch | undefined {
     return this.#watch
   }
 
   /**
-   * Applies from the log entry at `index` on. Undefined stops CDC and drops all messages; other
-   * new settings keep them.
+   * Changes the CDC settings from the log entry at `index` on. Passing undefined stops CDC and drops all queued
+   * messages; any other change keeps them.
    */
   configure(settings: ChangeSettings | undefined, index: number): void {
     if (settings === undefined) {
@@ -182,7 +182,7 @@ export class ChangeLog {
     }
   }
 
-  /** The current state. It does not change later. */
+  /** Returns an immutable snapshot of the current state. */
   snapshot(): ChangeLogState {
     return {
       settings: this.#settings,
@@ -208,7 +208,7 @@ export class ChangeLog {
   }
 
   get #oldest(): ChangeMessage {
-    return this.#messages[this.#head] as ChangeMessage // only called if there is one
+    return this.#messages[this.#head] as ChangeMessage // only called on a non-empty queue
   }
 
   *#from(after: number): Generator<ChangeMessage> {
@@ -271,7 +271,7 @@ function lossMessage({ from, through, timeMs, messages }: LostChanges): ChangeMe
   return { index: through, timeMs, namespace: '', count: messages, isLoss: true, events }
 }
 
-/** The error in the expression. Undefined if it is valid. */
+/** Validates a table filter's regular expression. Returns the error message, or undefined if it is valid. */
 export function checkTableFilter(text: string): string | undefined {
   try {
     compileTableFilter(text)
@@ -282,8 +282,9 @@ export function checkTableFilter(text: string): string | undefined {
 }
 
 /**
- * Compiles the regular expression that selects the captured tables, which is replicated state. It comes from files
- * written for Go, where flags come first (`(?i)`). "" matches every name. Throws a SyntaxError.
+ * Compiles the regular expression that selects the captured tables. The expression is replicated state, and uses Go's
+ * syntax for leading flags (`(?i)`), because it comes from files written for Go. "" matches every name. Throws a
+ * SyntaxError.
  */
 export function compileTableFilter(text: string): RegExp {
   const [front = '', flags = ''] = /^\(\?([ims]+)\)/.exec(text) ?? []

@@ -13,7 +13,7 @@ import { eventJsonTexts } from './change-events.ts'
 import type { RecordedChanges } from './entry-blocks.ts'
 import type { ChangeWatch } from './types.ts'
 
-/** The initial size, and the largest that is kept for the next entry. */
+/** The buffer's initial size, and the largest size at which it is reused for the next entry. */
 const BUFFER_BYTES = 4 * 1024
 const BUFFER_BYTES_KEPT = 1024 * 1024
 /** Small changes share a buffer of this size. Posting one of them to another thread copies the whole buffer. */
@@ -36,7 +36,10 @@ export interface RowBytes {
   readonly textLength: number
 }
 
-/** Creates its view lazily: most changes are never read, and a view costs more memory and time than their bytes. */
+/**
+ * Small changes stored in a shared buffer. The `bytes` view is created lazily, because most changes are never read, and
+ * a typed array costs more memory and time than their bytes.
+ */
 class SmallChanges implements CapturedChanges {
   readonly tables: readonly ChangedTable[]
   readonly length: number
@@ -68,7 +71,7 @@ const NO_TABLES: readonly ChangedTable[] = []
 /** Caches each table's JSON overhead per event. */
 const overheads = new WeakMap<ChangedTable, number>()
 
-/** Exposes its contents as `RecordedChanges` until it is cleared. */
+/** Records the changes of one log entry. They can be read in place, as `RecordedChanges`, until the recorder is cleared. */
 export class ChangeRecorder implements RecordedChanges {
   readonly #bytesMax: number
   #scratch = new Uint8Array(BUFFER_BYTES)
@@ -77,15 +80,18 @@ export class ChangeRecorder implements RecordedChanges {
   #length = 0
   #shared = new Uint8Array(0)
   #sharedLength = SHARED_BYTES
-  /** Only the first `#tableCount` items are valid, because truncating an array costs more than everything else here. */
+  /**
+   * The changed tables. Only the first `#tableCount` items are valid: truncating the array would cost more than the
+   * rest of the recording.
+   */
   readonly #tables: ChangedTable[] = []
   #tableCount = 0
-  /** Most entries change the same single table as the previous entry. They share this list. */
+  /** A cached one-table list, reused because most entries change the same single table as the previous entry. */
   #singleTableList: readonly ChangedTable[] = []
   /** The offset of each event. Only the first `#eventCount` items are valid. */
   readonly #starts: number[] = []
   #eventCount = 0
-  /** Most changes are of the same table as the one before. */
+  /** Caches the last table and its JSON overhead, because consecutive changes usually affect the same table. */
   #lastTable: ChangedTable | undefined
   #lastOverhead = 0
   /** An upper bound for the size of everything as JSON. Includes undone changes. */
@@ -100,7 +106,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.#bytesMax = bytesMax
   }
 
-  /** Marks the current position in the recording. */
+  /** The current position in the recording, to pass to `undo` or `rewind`. */
   get mark(): number {
     return this.#eventCount
   }
@@ -115,7 +121,10 @@ export class ChangeRecorder implements RecordedChanges {
     this.#overflowed = true
   }
 
-  /** For `json`, the text is an object that is sent to an endpoint as it is. */
+  /**
+   * Records an event that is not a row change. For the kind `json`, `text` is a JSON object that is sent to the CDC
+   * endpoint verbatim.
+   */
   note(kind: (typeof EVENT)['json' | 'schema' | 'reset'], text: string): void {
     if (this.#overflowed) return
     if (kind !== EVENT.json) this.#hasNonCdcEvents = true
@@ -130,7 +139,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.end()
   }
 
-  /** Begins a change of a row. The old and the new rowid and all values follow, and then {@link end}. */
+  /** Begins a row change. The caller then writes the old rowid, the new rowid and all values, and calls {@link end}. */
   begin(kind: CapturedRow['kind'], table: ChangedTable, hasValues: boolean): void {
     if (kind === EVENT.copied) this.#hasNonCdcEvents = true
     this.#starts[this.#eventCount++] = this.#length
@@ -169,7 +178,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.#length = this.#buffer.writeDoubleLE(value, this.#length)
   }
 
-  /** A text in UTF-8, or a blob: `length` bytes of the source. */
+  /** Appends a UTF-8 string or a blob, taken from `length` bytes of `source`. */
   putBytes(type: number, source: Uint8Array, from: number, length: number): void {
     this.#reserve(1 + LENGTH_BYTES)
     this.#scratch[this.#length++] = type
@@ -178,7 +187,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.#jsonBytesMax += JSON_CHARACTER_BYTES_MAX * length
   }
 
-  /** Adds a change with all its values as bytes, a part of `source`. */
+  /** Adds a row change whose values are already encoded in a range of `source`. */
   addRow(
     kind: CapturedRow['kind'],
     table: ChangedTable,
@@ -192,14 +201,14 @@ export class ChangeRecorder implements RecordedChanges {
     this.end()
   }
 
-  /** Adds a change with values that were copied before, see {@link takeBack}. */
+  /** Adds a row change with encoded values that {@link takeBack} returned earlier. */
   add(kind: CapturedRow['kind'], table: ChangedTable, values: Uint8Array, hasValues: boolean): void {
     this.begin(kind, table, hasValues)
     this.append(values)
     this.end()
   }
 
-  /** Adds values that were copied before. */
+  /** Appends already encoded values. */
   append(values: Uint8Array): void {
     this.#put(values, 0, values.length)
     this.#jsonBytesMax += JSON_CHARACTER_BYTES_MAX * values.length
@@ -292,7 +301,7 @@ export class ChangeRecorder implements RecordedChanges {
     return this.#overflowed ? (this.missing?.length ?? 0) + JSON_EVENT_BYTES : this.#jsonBytesMax + 1
   }
 
-  /** Copies everything. Undefined if there is nothing to report. */
+  /** Returns a copy of the recorded changes, or undefined if there is nothing to report. */
   take(): CapturedChanges | undefined {
     if (this.isEmpty) return undefined
     const { tables, missing, length, jsonBytesMax } = this
@@ -315,7 +324,7 @@ export class ChangeRecorder implements RecordedChanges {
     return taken
   }
 
-  /** Copies everything to memory shared by small changes. Returns its position there. */
+  /** Copies the recorded bytes into the buffer that small changes share, and returns their offset in that buffer. */
   #share(length: number): number {
     if (this.#sharedLength + length > SHARED_BYTES) {
       this.#shared = new Uint8Array(SHARED_BYTES)
@@ -366,11 +375,11 @@ function overheadOf(table: ChangedTable): number {
 export interface ChangeSource {
   /** Receives the changes. Undefined: they are not recorded. */
   recorder: ChangeRecorder | undefined
-  /** An error while a change was being recorded. SQLite has continued. */
+  /** An error thrown while a change was being recorded. It did not stop SQLite's statement. */
   readonly failure: Error | undefined
-  /** Whether errors may depend on earlier statements. */
+  /** Whether the error that SQLite reports for a row may depend on which statements ran earlier on this connection. */
   readonly misreports: boolean
-  /** Whether it is SQLite's hook, which needs no preparation per statement, and misses nothing. */
+  /** Whether this source is SQLite's preupdate hook, which needs no preparation per statement and misses no changes. */
   readonly isHook: boolean
   /** Starts watching the existing tables on a new connection. */
   install(connection: Connection, watch: ChangeWatch): void

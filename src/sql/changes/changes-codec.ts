@@ -146,7 +146,10 @@ function encodeEntry({ index, timeMs, changes }: RowHistoryEntry, tables: string
   return entry
 }
 
-/** Tables are compared as strings, because a new session creates new objects for the same tables. */
+/**
+ * Serializes the tables so that they can be compared by value, because a new session creates new objects for the same
+ * tables.
+ */
 function tablesText({ tables, missing }: CapturedChanges): string {
   return JSON.stringify(missing ?? tables.map(({ name, columns }) => [name, columns]))
 }

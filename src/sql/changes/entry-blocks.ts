@@ -17,12 +17,15 @@ const HEADER_BYTES = 26
 /** Each block is twice as large as the previous one, up to the maximum, because allocation is slow. */
 const BLOCK_BYTES_MIN = 8 * 1024
 const BLOCK_BYTES_MAX = 64 * 1024
-/** Larger changes have memory of their own. */
+/** Changes larger than this get a separate buffer, outside the blocks. */
 const SMALL_BYTES = 1024
 /** Up to this length, a loop is faster than a native call. */
 const SHORT = 100
 
-/** Changes at the beginning of `memory`, which may be longer and is not kept. */
+/**
+ * Changes stored in the first `length` bytes of `memory`. The buffer is only borrowed, so consumers must copy the
+ * bytes.
+ */
 export interface RecordedChanges extends Pick<CapturedChanges, 'tables' | 'length' | 'jsonBytesMax'> {
   readonly missing?: string | undefined
   readonly memory: Uint8Array
@@ -30,7 +33,7 @@ export interface RecordedChanges extends Pick<CapturedChanges, 'tables' | 'lengt
 
 /** Metadata that consecutive entries usually share. */
 interface Metadata extends Pick<RecordedChanges, 'tables' | 'missing'> {
-  /** Set if the changes are large. */
+  /** The encoded changes, if they are too large to be stored in the block. */
   readonly bytes: Uint8Array | undefined
 }
 
@@ -93,7 +96,10 @@ class Block {
     return metadata.push({ tables, missing, bytes: undefined }) - 1
   }
 
-  /** The changes may be a view, so posting them to another thread would copy the whole block. */
+  /**
+   * Decodes the entry at offset `at`. Its changes may be a view into the block, so posting them to another thread would
+   * copy the whole block.
+   */
   entryAt(at: number): RowHistoryEntry {
     const { view, memory } = this
     const length = this.lengthAt(at)
@@ -119,7 +125,7 @@ class EntrySlice implements Iterable<RowHistoryEntry> {
   readonly #blocks: readonly Block[]
   readonly #from: number
 
-  /** Begins at a position in the first block. */
+  /** `from` is the offset of the first entry in the first block. */
   constructor(blocks: readonly Block[], from: number, length: number) {
     this.#blocks = blocks
     this.#from = from
@@ -139,7 +145,10 @@ class EntrySlice implements Iterable<RowHistoryEntry> {
   }
 }
 
-/** New entries are tentative until they are settled. Only settled ones can be read. */
+/**
+ * A FIFO queue of log entries with their changes. New entries are tentative, and become readable once they are settled
+ * (committed).
+ */
 export class EntryBlocks {
   readonly #blocks: Block[] = [new Block(BLOCK_BYTES_MIN)]
   /** Where the oldest entry is in the first block. */
@@ -156,11 +165,11 @@ export class EntryBlocks {
   }
 
   get oldestIndex(): number | undefined {
-    return this.#count === 0 ? undefined : (this.#blocks[0] as Block).indexAt(this.#oldestAt) // there is always one
+    return this.#count === 0 ? undefined : (this.#blocks[0] as Block).indexAt(this.#oldestAt) // there is always a block
   }
 
   push(index: number, timeMs: number, changes: RecordedChanges): void {
-    const last = this.#blocks.at(-1) as Block // there is always one
+    const last = this.#blocks.at(-1) as Block // there is always a block
     if (last.push(index, timeMs, changes)) return
     const next = new Block(Math.min(2 * last.memory.length, BLOCK_BYTES_MAX))
     next.push(index, timeMs, changes)
@@ -187,14 +196,14 @@ export class EntryBlocks {
   /** Removes the tentative entries. */
   takeBack(): void {
     this.#blocks.length = this.#settledBlocks
-    const last = this.#blocks.at(-1) as Block // there is always one
+    const last = this.#blocks.at(-1) as Block // there is always a block
     last.length = this.#settledAt
     last.metadata.length = this.#settledMetadata
   }
 
   /** Returns the length of the dropped entry's changes. Requires at least one settled entry. */
   dropOldest(): number {
-    const block = this.#blocks[0] as Block // there is always one
+    const block = this.#blocks[0] as Block // there is always a block
     const length = block.lengthAt(this.#oldestAt)
     this.#oldestAt = block.after(this.#oldestAt)
     this.#count--

@@ -1,10 +1,13 @@
 /**
  * The recent row changes of namespaces that have subscribers, for any number of readers with separate cursors. This is
- * replicated state, so a cursor means the same on every node. A log entry starts a history, which expires unless
- * another one renews it. Expiry follows the timestamps in the log, so a failing node cannot end a history by itself.
- * Timestamps come from wall clocks, which may jump, so only the time between two entries counts, up to a minute.
+ * replicated state, so a cursor means the same on every node.
  *
- * A history is bounded by count and size. If changes are missing, readers learn the index after which it is complete.
+ * A log entry starts a history, which expires unless a later entry renews it. Expiry follows the timestamps in the log,
+ * so a faulty node cannot end a history on its own. Timestamps come from wall clocks, which may jump, so a history ages
+ * only by the gaps between consecutive entries, each capped at a minute.
+ *
+ * A history is bounded by count and size. If changes are missing, readers learn the index after which the history is
+ * complete.
  */
 import { ROW_HISTORY_LIMITS } from '../limits.ts'
 import { EntryBlocks, type RecordedChanges } from './entry-blocks.ts'
@@ -12,7 +15,7 @@ import type { RowHistoryEntry, RowHistoryPage, RowHistoryReadLimits } from './ty
 
 type RowHistoryLimits = Readonly<Record<keyof typeof ROW_HISTORY_LIMITS, number>>
 
-/** The state in a snapshot. Entries never change. */
+/** A namespace's row history as stored in a snapshot. Its entries are immutable. */
 export interface RowHistoryState {
   readonly namespace: string
   /** The history is complete after this index. */
@@ -46,7 +49,7 @@ class RowHistory {
     }
   }
 
-  /** Returns false if there is no tentative entry. */
+  /** Commits the next tentative entry. Returns false if there is none. */
   settleNext(): boolean {
     const length = this.entries.settleNext()
     if (length === undefined) return false
@@ -65,10 +68,10 @@ export class RowHistories {
   readonly #histories = new Map<string, RowHistory>()
   /** Time since the first history began, or since the snapshot was taken. */
   #clockMs = 0
-  /** The last log entry. */
+  /** The index and timestamp of the last log entry seen. */
   #seenIndex = 0
   #seenMs = 0
-  /** When the next history ends, on the same clock. */
+  /** The earliest expiry of any history, in terms of `#clockMs`. */
   #nextEndMs = Number.POSITIVE_INFINITY
   #bytes = 0
   /** The history with tentative entries. */
@@ -112,7 +115,7 @@ export class RowHistories {
     return clockMs > this.#nextEndMs
   }
 
-  /** An entry may be tried several times, but counts once. */
+  /** Advances the expiry clock. Idempotent per index, because applying an entry may take several attempts. */
   #advance(index: number, timeMs: number): void {
     if (index <= this.#seenIndex) return
     this.#clockMs = this.#histories.size === 0 ? 0 : this.#clockMs + passed(this.#seenMs, timeMs)
@@ -120,7 +123,7 @@ export class RowHistories {
     this.#seenMs = timeMs
   }
 
-  /** Call this for each entry. Returns true if any history has expired. */
+  /** Drops expired histories, and returns whether there were any. Call this for each log entry. */
   endOld(index: number, timeMs: number): boolean {
     this.#advance(index, timeMs)
     if (this.#clockMs <= this.#nextEndMs) return false
@@ -156,7 +159,10 @@ export class RowHistories {
     this.#tentative = undefined
   }
 
-  /** Evicts after each new entry, so that the result does not depend on how entries were batched. */
+  /**
+   * Commits the tentative entries. Eviction runs after each entry, so that the result does not depend on how entries
+   * were batched.
+   */
   settle(): void {
     const history = this.#tentative
     if (history === undefined) return
@@ -169,7 +175,7 @@ export class RowHistories {
     }
   }
 
-  /** Drops the oldest entry of all namespaces. */
+  /** Evicts the oldest entry across all namespaces. */
   #dropOldest(): void {
     let found: RowHistory | undefined
     for (const history of this.#histories.values()) {
@@ -199,7 +205,7 @@ export class RowHistories {
     return { completeSince, entries, hasMore: false }
   }
 
-  /** The current state, in the order of the names. It does not change later. */
+  /** Returns an immutable snapshot of all histories, sorted by namespace. */
   snapshot(): readonly RowHistoryState[] {
     return [...this.#histories]
       .sort(([a], [b]) => (a < b ? -1 : 1))

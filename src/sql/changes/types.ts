@@ -3,7 +3,7 @@ import type { CapturedChanges } from './captured-changes.ts'
 
 /** Determines which changes to capture. The same on every replica. */
 export interface ChangeSettings {
-  /** Sent to the endpoint. "" for none. */
+  /** An identifier that is sent to the CDC endpoint, or "" for none. */
   readonly serviceId: string
   /** Leave out the content of the rows. */
   readonly rowIdsOnly: boolean
@@ -26,13 +26,13 @@ export interface ChangeMessage {
 }
 
 export interface ChangePage {
-  /** Undefined: nothing is captured. */
+  /** The CDC settings. Undefined while CDC is off. */
   readonly settings: ChangeSettings | undefined
   /** Everything up to this index was delivered. */
   readonly deliveredThrough: number
   /** Oldest first. */
   readonly messages: readonly ChangeMessage[]
-  /** Number of all waiting messages, including these. */
+  /** The number of undelivered messages, including those in `messages`. */
   readonly waiting: number
   readonly waitingBytes: number
 }
@@ -58,7 +58,7 @@ export interface RowHistoryEntry {
 }
 
 export interface RowHistoryPage {
-  /** Undefined if the namespace has no subscribers. */
+  /** The log index after which the history has no gaps. Undefined if the namespace has no subscribers. */
   readonly completeSince: number | undefined
   readonly entries: readonly RowHistoryEntry[]
   /** Whether there are more entries. */

@@ -5,10 +5,13 @@
 import { quoteString } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 
-/** Appears in names that are not valid UTF-8, which a loaded file may have. No statement can refer to those. */
+/**
+ * The replacement character, which appears in names that are not valid UTF-8. An imported file may have such names, and
+ * no statement can refer to them.
+ */
 export const UNSPEAKABLE = '\ufffd'
 
-/** Whether events may name a table: it is not SQLite's own. */
+/** Whether a table's changes can be captured: it is not internal to SQLite, and its name is valid UTF-8. */
 export function isWatchable(name: string): boolean {
   return !/^sqlite_/i.test(name) && !name.includes(UNSPEAKABLE)
 }
@@ -48,7 +51,10 @@ export interface ChangedText {
   readonly sql?: string
 }
 
-/** Call this before the statement, and the returned function after it. */
+/**
+ * Detects the tables that a DDL statement changes. Call this before the statement, and the returned function
+ * afterwards.
+ */
 export function schemaChanges(
   connection: Connection,
   verb: 'create' | 'alter' | 'drop',
@@ -114,7 +120,7 @@ function tableTexts(connection: Connection): Map<string, string> {
   return texts
 }
 
-/** A name for the rowid that none of these columns has. */
+/** An alias for the rowid that none of these columns shadows. */
 export function rowIdAlias(columns: readonly string[]): string | undefined {
   return ['rowid', '_rowid_', 'oid'].find((alias) =>
     columns.every((column) => column.toLowerCase() !== alias),

@@ -1,6 +1,7 @@
 /**
- * The connection of a draft, without any threads. It can be rebuilt from the recorded steps: on the same version to
- * continue in another thread, or on a newer one to rebase.
+ * The SQLite connection of a draft (an uncommitted interactive transaction), independent of threading. It can be
+ * rebuilt from the recorded steps: on the same database version to continue in another thread, or on a newer version to
+ * rebase.
  */
 import { DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
 import { commitRequest, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
@@ -18,8 +19,8 @@ import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 import type { DraftInit, DraftOutcome } from './types.ts'
 
 /**
- * The fraction of the budget that a draft may use. The commit may need more, for example to load what `describe` cached
- * on the draft.
+ * The fraction of a transaction's budget that its draft may use. The rest is headroom for the replay at commit, which
+ * may, for example, have to load data that `describe` had cached on the draft.
  */
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
@@ -65,7 +66,7 @@ export class DraftSession {
   #recordedBytes = 0
   #isReusable = true
 
-  /** Throws `SQLITE_BUSY` if a recorded step has another result on `base`. */
+  /** Replays the recorded steps on `base`. Throws `SQLITE_BUSY` if a step's result differs from the recording. */
   constructor(components: DraftComponents, base: OverlayBase, init: DraftSessionInit) {
     const { limits, replay } = init
     const { writtenBytesMax = DRAFT_WRITTEN_BYTES_MAX } = init.sizes
@@ -97,7 +98,7 @@ export class DraftSession {
    * because two threads hold them.
    */
   get heldBytes(): number {
-    if (!this.#recording.isInTransaction) return 0 // it is about to be closed
+    if (!this.#recording.isInTransaction) return 0 // the session is about to be closed
     const { initialBytes, memoryBytes, vfs } = this.#session
     return memoryBytes - initialBytes + this.#file.writtenBytes + vfs.temporaryBytes + 2 * this.#recordedBytes
   }
@@ -105,7 +106,8 @@ export class DraftSession {
   /** See `Draft.run`. */
   run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
     const recording = this.#recording
-    // A commit could not replay this step, but a rehearsal never commits.
+    // The rule check cannot be replayed at commit, so it is only allowed in a rehearsal, a transaction that never
+    // commits.
     if (steps.length === 1 && steps[0]?.sql === RULE_CHECK && this.recorded[0]?.sql === BEGIN_REHEARSAL)
       return { results: [this.#limited(() => this.#brokenRules())], state: recording.state, isOpen: true }
     const results: StepResult[] = []
@@ -128,7 +130,7 @@ export class DraftSession {
   close(): void {
     if (!this.#isReusable || (this.#recording.isInTransaction && this.#file.writtenBytes > 0)) return
     this.#isReusable = false
-    this.#file.detach() // its version is no longer pinned
+    this.#file.detach() // the base version is no longer pinned
     this.#components.sessions.release(this.#session)
   }
 
@@ -154,7 +156,10 @@ export class DraftSession {
     return { results, state, isOpen: false, commit }
   }
 
-  /** A limit ends the whole transaction: its commit would not fail at the same point, so the digests would differ. */
+  /**
+   * Runs `run` under the draft's limits. Exceeding a limit ends the whole transaction, because the replay at commit
+   * would not fail at the same point, so the result digests would differ.
+   */
   #limited<T>(run: () => T): T {
     const { guard, vfs } = this.#session
     const { limits, sizes } = this.#init

@@ -35,7 +35,7 @@ export function dryRun(
   return results
 }
 
-/** Each undo scope is an overlay on the previous one. */
+/** An undoable file made of stacked copy-on-write overlays, one per undo scope. */
 class LayeredFile implements DatabaseFile, UndoableFile {
   readonly #layers: OverlayFile[] = []
   #below: OverlayBase
@@ -65,7 +65,7 @@ class LayeredFile implements DatabaseFile, UndoableFile {
     this.#top = this.#overlay()
   }
 
-  /** The next scope begins on top of these changes. */
+  /** Nothing to do: the next undo scope is layered on top of these changes. */
   settle(): void {}
 
   /** Frees the temporary files without waiting for the garbage collector. */

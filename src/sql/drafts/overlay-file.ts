@@ -47,7 +47,10 @@ export class OverlayFile implements DatabaseFile {
     this.size = Math.max(this.size, offset + source.length)
   }
 
-  /** SQLite only truncates when a transaction ends, so the file never grows again over the old bytes. */
+  /**
+   * Only reduces the size. SQLite truncates only when a transaction ends, so the file never regrows and exposes the
+   * stale bytes.
+   */
   truncate(size: number): void {
     this.size = Math.min(this.size, size)
   }

@@ -12,7 +12,7 @@ import type {
 } from '../portable/index.ts'
 
 export interface DraftInit {
-  /** The caller's state before the transaction. */
+  /** The caller's session state before the transaction. */
   readonly state: SessionState
   /** As in `SqlCommand`, for the whole transaction. The commit must be proposed with the same limits. */
   readonly limits: Partial<
@@ -23,12 +23,13 @@ export interface DraftInit {
 export interface DraftOutcome extends BatchOutcome {
   /** False if the last step in `results` ended the transaction. The draft is then closed. */
   readonly isOpen: boolean
-  /** The fields of the command to propose. Undefined unless the transaction has committed, and has written. */
+  /** The fields of the command to propose. Only set once a transaction that wrote something has committed. */
   readonly commit?: { readonly statements: readonly BatchStep[]; readonly batch: EncodedPlan } | undefined
 }
 
 /**
- * One call at a time. After a rejection, the draft is closed and nothing was applied:
+ * An interactive transaction that is not yet in the log. Calls must not overlap. If a call rejects, the draft is closed
+ * and nothing was applied:
  * - `SQLITE_BUSY`: the database was replaced or deleted, or the feature level has changed;
  * - `SQL_TOO_LARGE`, `SQL_READ_TIMEOUT`, `LIMIT_EXCEEDED`: the transaction has exceeded a limit;
  * - `SQL_BUSY`, `CALL_TIMEOUT`: its namespace has used up its fair share;
@@ -36,8 +37,8 @@ export interface DraftOutcome extends BatchOutcome {
  */
 export interface Draft {
   /**
-   * Runs steps until none is left, or a step leaves no transaction open. So a draft's first step is BEGIN or SAVEPOINT.
-   * `stopsAtWrite`: also stop before the first step that may write.
+   * Runs steps in order, and stops early after a step that leaves no transaction open. A draft's first step must
+   * therefore be BEGIN or SAVEPOINT. With `stopsAtWrite`, it also stops before the first step that may write.
    */
   run(steps: readonly BatchStep[], options?: { readonly stopsAtWrite?: boolean }): Promise<DraftOutcome>
   describe(sql: string): Promise<StatementDescription | StepError>

@@ -12,10 +12,11 @@ export interface SchemaEntry {
 
 export interface DumpedTable extends SchemaEntry {
   /**
-   * - `rows`: an ordinary one;
+   * The kind of table, which determines how it is dumped:
+   * - `rows`: an ordinary table;
    * - `documents`: a virtual table that is restored from the rows that a query returns;
    * - `virtual`: a virtual table that is restored from its shadow tables, if it has any;
-   * - `shadow`: such a shadow table;
+   * - `shadow`: a shadow table of a `virtual` table;
    * - `covered`: a shadow table that its virtual table restores;
    * - `own`: a table that SQLite maintains itself.
    */
@@ -33,12 +34,15 @@ export interface DumpSchema {
   readonly others: readonly SchemaEntry[]
 }
 
-/** `names`: only these tables, with everything that belongs to them. Throws `BACKUP_INVALID` if one does not exist. */
+/**
+ * Reads the schema to dump. `names` restricts it to these tables and everything that belongs to them. Throws
+ * `BACKUP_INVALID` if a named table does not exist.
+ */
 export function readDumpSchema(connection: Connection, names: readonly string[] | undefined): DumpSchema {
   const tables = readTables(connection)
   const others = entriesOf(connection, "type IN ('index', 'trigger', 'view') ORDER BY rowid")
   if (names === undefined) return { tables, others }
-  const owners = new Map(others.map(({ table }) => [foldCase(table), table])) // views are among them
+  const owners = new Map(others.map(({ table }) => [foldCase(table), table])) // includes views
   for (const { name, owner } of tables) owners.set(foldCase(name), owner)
   const missing = names.filter((name) => !owners.has(foldCase(name)))
   if (missing.length > 0) throw new DebrosError('BACKUP_INVALID', `no such table: ${missing.join(', ')}`)
@@ -66,8 +70,8 @@ function readTables(connection: Connection): DumpedTable[] {
   virtual.sort((a, b) => b.name.length - a.name.length)
   return found.map((entry): DumpedTable => {
     const { name } = entry
-    // If the module is missing, its shadow tables are unknown. Taking other tables for shadow tables does no
-    // harm then.
+    // If a virtual table's module is missing, SQLite cannot identify its shadow tables, so match by name prefix alone.
+    // False positives are harmless in that case.
     const mayBeShadow = (isKnown: boolean): boolean => !isKnown || shadows.has(name)
     const owner = virtual.find(
       (table) => name === table.name || (mayBeShadow(table.isKnown) && name.startsWith(`${table.name}_`)),
@@ -83,7 +87,10 @@ function readTables(connection: Connection): DumpedTable[] {
   })
 }
 
-/** Whether a full-text table can be restored from its documents alone. A language id, for example, is a hidden column. */
+/**
+ * Whether a full-text table can be restored from its documents alone. A table with a language id cannot, because that
+ * id is a hidden column.
+ */
 function isRestorableFromDocuments(module: string, sql: string): boolean {
   return (module === 'fts3' || module === 'fts4') && !/\blanguageid\b/i.test(sql)
 }
@@ -95,9 +102,9 @@ function entriesOf(connection: Connection, where: string): SchemaEntry[] {
 }
 
 interface VirtualTable {
-  /** Its name, without quotes, in lower case. */
+  /** The table's name, unquoted and in lower case. */
   readonly name: string
-  /** The module that implements it, in lower case. */
+  /** The module that implements the table, in lower case. */
   readonly module: string
 }
 

@@ -14,8 +14,8 @@ import type { Statement } from '../sqlite/statement.ts'
 import { type DumpedTable, type DumpSchema, readDumpSchema, type SchemaEntry } from './dump-schema.ts'
 
 /**
- * Returns the statements in pieces. A text or blob is never split, however large it is. `names`: only these tables,
- * with everything that belongs to them. Throws `BACKUP_INVALID` if one does not exist.
+ * Yields the dump as string fragments. A string or blob value is never split, however large. `names` restricts the dump
+ * to these tables and everything that belongs to them. Throws `BACKUP_INVALID` if a named table does not exist.
  */
 export function dumpSql(connection: Connection, names: readonly string[] | undefined): Generator<string> {
   return statements(connection, readDumpSchema(connection, names), names === undefined)
@@ -51,15 +51,18 @@ function* tableOf(connection: Connection, table: DumpedTable): Generator<string>
   if (kind !== 'virtual') yield* insertsOf(connection, name, kind === 'documents' ? { key: 'docid' } : {})
 }
 
-/** Some shadow tables are created with their virtual table, others on first use. */
+/**
+ * Creates a shadow table if necessary, and empties it. Some shadow tables are created with their virtual table, others
+ * only on first use.
+ */
 function* shadowHead({ name, sql }: SchemaEntry): Generator<string> {
   yield ended(sql.replace(/^CREATE\s+TABLE\s+/i, 'CREATE TABLE IF NOT EXISTS '))
   yield `DELETE FROM ${quoteIdentifier(name)};\n`
 }
 
 /**
- * SQLite stores a statement as it was written, up to its semicolon. If it ends within a comment, another
- * semicolon would be part of that comment.
+ * Terminates a schema statement with a semicolon. SQLite stores statements verbatim, so a trailing comment must be
+ * closed first, or it would swallow the semicolon.
  */
 function ended(sql: string): string {
   const end = ['', '\n', '*/'].find((closing) => wordsOf(`${sql}${closing};`).at(-1)?.symbol === ';') ?? ''
@@ -67,8 +70,8 @@ function ended(sql: string): string {
 }
 
 /**
- * The next values of AUTOINCREMENT. Their table is created when the first table needs it, and is never
- * dropped.
+ * Dumps the AUTOINCREMENT counters. SQLite creates their table, `sqlite_sequence`, when it is first needed, and never
+ * drops it.
  */
 function* sequencesOf(
   connection: Connection,
@@ -85,7 +88,10 @@ function* sequencesOf(
   yield* insertsOf(connection, 'sqlite_sequence', { where })
 }
 
-/** Numbers that applications store in the file, mostly the version of their schema, and the namespace's settings. */
+/**
+ * Dumps the PRAGMA values stored in the file: `application_id`, `user_version` (usually a schema version), and the
+ * namespace's settings.
+ */
 function* numbersOf(connection: Connection): Generator<string> {
   for (const name of ['application_id', 'user_version', ...STORED_SETTINGS]) {
     const [[value = '0'] = []] = connection.texts(`PRAGMA ${name}`)
@@ -93,7 +99,10 @@ function* numbersOf(connection: Connection): Generator<string> {
   }
 }
 
-/** Leaves out generated columns, which cannot be inserted. `key`: a hidden column to include. */
+/**
+ * Dumps a table's rows as INSERTs, without generated columns, which cannot be inserted. `key` names a hidden column to
+ * include.
+ */
 function* insertsOf(
   connection: Connection,
   table: string,
@@ -132,7 +141,7 @@ const PIECE_LENGTH = 64 * 1024
 
 const HEX_PIECE_BYTES = 32 * 1024
 
-/** A value of the current row, in pieces. */
+/** Yields a column of the current row as a SQL literal, in fragments. */
 function* literal(statement: Statement, column: number): Generator<string> {
   switch (statement.storageClass(column)) {
     case 'integer':
@@ -143,13 +152,13 @@ function* literal(statement: Statement, column: number): Generator<string> {
       return
     case 'text': {
       const bytes = statement.textBytes(column)
-      // SQL text ends at a NUL, and may contain bytes that are not valid text.
+      // A string literal cannot hold a NUL or invalid UTF-8, so such values are dumped as a blob cast to TEXT.
       if (!bytes.includes(0) && isUtf8(bytes)) yield stringExpression(bytes.toString('utf8'))
       else yield* blobLiteral(Buffer.from(bytes), 'CAST(', ' AS TEXT)')
       return
     }
     case 'blob':
-      yield* blobLiteral(statement.value(column) as Uint8Array) // likewise
+      yield* blobLiteral(statement.value(column) as Uint8Array) // the storage class is blob
       return
     default:
       yield 'NULL'

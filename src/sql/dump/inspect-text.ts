@@ -21,7 +21,7 @@ import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
 /** A text without any of these words needs no inspection. */
 const NOTABLE_WORDS = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
-/** A word may be split between two parts of a text. */
+/** The length of the longest notable word, which may straddle a chunk boundary. */
 const WORD_LENGTH_MAX = VECTOR_METADATA.length
 /**
  * How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so foreign keys must be off, as
@@ -50,7 +50,7 @@ export function isPlainText(text: Uint8Array): boolean {
   )
 }
 
-/** `open`: opens a session on an empty database. */
+/** Inspects and, if necessary, rewrites a SQL script. `open` must open a session on an empty database. */
 export function inspectText(text: BlockFile, open: () => SqliteSession): InspectedText {
   const words = notableWords(text)
   if (words.size === 0) return { text }
@@ -81,7 +81,10 @@ function objectOf(head: readonly string[]): string {
   return head[head[2] === 'if' ? 5 : 2] ?? ''
 }
 
-/** The tables and indexes with the graphs of libSQL's vector indexes. A dump has them before those indexes. */
+/**
+ * The names of the shadow tables and indexes that store the graphs of libSQL's vector indexes. In a dump, they precede
+ * the vector indexes themselves.
+ */
 function vectorShadows(text: BlockFile): Set<string> {
   const names: string[] = []
   for (const sql of splitStatements(partsOf(text))) {
@@ -146,7 +149,7 @@ class ShellDump {
   }
 }
 
-/** Creates the schema of a text, without rows. */
+/** Builds a SQL script's schema in an empty database, without the rows. */
 class Skeleton {
   readonly #session: SqliteSession
   readonly #failed: FailedStatement[] = []
@@ -156,8 +159,8 @@ class Skeleton {
   }
 
   /**
-   * A statement may fail because it depends on existing data in the database. Forbidden statements are skipped: the
-   * replicas reject them.
+   * Runs a schema statement. It is allowed to fail, because it may depend on data in the real database. Forbidden
+   * statements are skipped, because the replicas will reject them.
    */
   make(sql: string): void {
     if (analyzeSql(sql).refusal !== undefined) return

@@ -41,7 +41,7 @@ export class Scratch {
   constructor(binary: SqliteBinary, directory?: string) {
     const disk = directory === undefined ? undefined : new TemporaryFile(directory, { failsWhenFull: true })
     this.#file = temporaryIn(disk)
-    this.#sessions = new SessionFactory(binary, false, 'normal') // to dump values of any size
+    this.#sessions = new SessionFactory(binary, false, 'normal') // `normal` allows dumping values of any size
   }
 
   /** Appends to the file. Throws `SQL_IMAGE_INVALID` if it becomes too large. */
@@ -57,16 +57,15 @@ export class Scratch {
   }
 
   /**
-   * Throws `SQL_IMAGE_INVALID` if the file cannot become a database here. Otherwise converts its header to
-   * the replicated form. A replica must not discover problems later: the pages must be valid, the schema
-   * must contain nothing that a statement could not have created, and no write may fail because this build of
-   * SQLite lacks a feature.
+   * Validates the file for import, and converts its header to the replicated form. Throws `SQL_IMAGE_INVALID`. Replicas
+   * must not discover problems later, so the pages must be valid, the schema must contain only what allowed statements
+   * could create, and no write may need a feature that this SQLite build lacks.
    */
   check(): void {
     this.#check(this.#file)
   }
 
-  /** The same for a file on disk, which is not changed, and not read into memory as a whole. */
+  /** Like {@link check}, for a file on disk, which is neither changed nor read into memory as a whole. */
   checkAt(path: string): void {
     const file = new DiskFile(path)
     try {
@@ -154,7 +153,7 @@ export class Scratch {
   }
 }
 
-/** The statements that created the file never passed the SQL filter, so its schema is filtered here. */
+/** Runs the file's schema through the SQL filter, because the statements that created it were never checked. */
 function checkSchema(connection: Connection): void {
   const analyses = new AnalysisCache()
   for (const sql of connection.column('SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL')) {

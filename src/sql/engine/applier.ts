@@ -44,7 +44,10 @@ export class SqlApplier {
     this.#sharing = sharing
   }
 
-  /** See `SqlMachine.apply`. Items that share a transaction are of one namespace, and divide its time evenly. */
+  /**
+   * See `SqlMachine.apply`. Items that share a transaction belong to one namespace, and each is charged an equal part
+   * of the transaction's time.
+   */
   apply(items: readonly EngineItem[], timesMs?: number[]): SqlOutcome[] {
     const outcomes: SqlOutcome[] = []
     let lapMs = performance.now()
@@ -72,7 +75,8 @@ export class SqlApplier {
    * transaction, and includes its outcome.
    */
   #applyTogether(items: readonly SharingItem[]): SqlOutcome[] {
-    // The watched tables must not depend on which items are tried together.
+    // An expiring row history changes which tables are watched. That must not depend on batching, so the items are then
+    // applied one by one.
     const expiresHistory = this.#state.captures.rowHistories.endsDuring(
       items.map(({ command }) => command.timeMs),
     )
@@ -91,8 +95,9 @@ export class SqlApplier {
   }
 
   /**
-   * Returns one outcome per item on success. A shorter list means that everything was rolled back, and its length is
-   * the position of the failed item. Undefined if the items cannot share a transaction.
+   * Applies the items in one transaction, and returns one outcome per item. A shorter list means that everything was
+   * rolled back, and the list's length is the position of the failed item. Returns undefined if the items cannot share
+   * a transaction.
    */
   #share(items: readonly SharingItem[]): SqlOutcome[] | undefined {
     const { index, command } = items[0] as SharingItem // known to exist
@@ -128,7 +133,7 @@ export class SqlApplier {
     return items.map((item) => this.#applyOnce(item))
   }
 
-  /** Only a command that runs creates a namespace. */
+  /** Applies one item, unless it is a duplicate. Its namespace is only created if the command actually runs. */
   #applyOnce(item: EngineItem): SqlOutcome {
     const { command, index, isAbandoned } = item
     if (command.mode === 'load' && command.step === 'commit' && command.content === 'request') {
@@ -150,7 +155,7 @@ export class SqlApplier {
     })
   }
 
-  /** A request that came in pieces is applied like any other. If a piece is missing, no outcome is recorded. */
+  /** Applies a request that was split across several log entries. If a chunk is missing, no outcome is recorded. */
   #applyStaged(item: EngineItem, load: LoadCommit): SqlOutcome {
     const { timeMs, seed, featureLevel = FIRST_LEVEL, databaseBytesMax } = load
     this.#state.loads.forget(timeMs)
@@ -215,7 +220,10 @@ export class SqlApplier {
     }
   }
 
-  /** Any import can rewind the rows of `debros_devices`, see `restored-devices.ts`. */
+  /**
+   * Commits an import. Any import can rewind the progress of sync clients in `debros_devices`, so this also records the
+   * undone writes (see `restored-devices.ts`).
+   */
   #commit(load: LoadCommit, content: BlockFile, recorder: ChangeRecorder | undefined): SqlResult[] {
     const { databases } = this.#state
     const { namespace, timeMs, seed, featureLevel = FIRST_LEVEL } = load
@@ -224,8 +232,8 @@ export class SqlApplier {
     const results = loadContent({ ...load, databases, recorder }, content)
     if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results
     const database = databases.obtain(namespace)
-    // An SQL script that merely deletes a client's row is not a restore. After a file import, subscribers reread
-    // everything.
+    // Only a file import re-registers missing sync clients: a SQL script that merely deletes a client's row is not a
+    // restore. Only a script needs these changes captured, because subscribers reread everything after a file import.
     const isText = load.content === 'text'
     const undone = recordingUndone(database.open().connection, devices, { timeMs, registers: !isText })
     if (undone.statements.length === 0) return results
@@ -235,7 +243,7 @@ export class SqlApplier {
     return results
   }
 
-  /** An error here fails the engine: the entry may be half applied. */
+  /** Runs `run`, and marks the engine as failed if it throws, because the entry may be half applied. */
   #orFail<T>(index: number, run: () => T): T {
     try {
       return run()

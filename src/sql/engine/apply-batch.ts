@@ -26,13 +26,13 @@ const PACKED_BLOB_BYTES_MAX = 4096
 
 export interface PackedItems {
   readonly bytes: Uint8Array
-  /** Items that are not encoded, in order. */
+  /** Items that are passed as objects instead of being encoded, in order. */
   readonly beside: readonly SqlApplyItem[]
 }
 
 export interface PackedOutcomes {
   readonly bytes: Uint8Array
-  /** Outcomes with rows, in order. */
+  /** Outcomes with rows, which are passed as objects instead of being encoded, in order. */
   readonly beside: readonly SqlOutcome[]
 }
 
@@ -63,9 +63,8 @@ export function packItems(
 }
 
 /**
- * Returns the items in groups. Each group is decoded when requested, so that earlier ones can be garbage-collected.
- * After a restart, a batch has tens of thousands of statements, and garbage collection took a tenth of the time while
- * all of them were in use.
+ * Decodes the items lazily, in groups, so that earlier groups can be garbage-collected. After a restart, a batch has
+ * tens of thousands of statements, and keeping them all live made garbage collection take a tenth of the time.
  */
 export function* unpackItems(
   { bytes, beside }: PackedItems,
@@ -121,7 +120,10 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
   for (const result of outcome.result) if (result.kind !== 'error') writer.doubleLE(result.time)
 }
 
-/** True for a large batch outcome and for rows, except a single small BLOB (a batch outcome at feature level 5). */
+/**
+ * Whether a result is too large to encode into the buffer: a large batch outcome, or any rows other than a single small
+ * BLOB (the form of a batch outcome at feature level 5).
+ */
 function hasManyBytes(result: AnySqlResult): boolean {
   if (result.kind === 'batch') return result.outcome.length > PACKED_BLOB_BYTES_MAX
   if (result.kind !== 'rows') return false

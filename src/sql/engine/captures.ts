@@ -8,7 +8,7 @@ import { RowHistories } from '../changes/row-history.ts'
 import type { ChangeSettings, ChangeWatch, RowHistoryEntry } from '../changes/types.ts'
 import type { RestoredState } from './snapshot-format.ts'
 
-/** The source of changes. */
+/** The time and namespace of the log entry that made the changes. */
 interface Source {
   readonly timeMs: number
   readonly namespace: string
@@ -41,7 +41,7 @@ export class Captures {
     if (this.rowHistories.endOld(index, timeMs)) this.#watches.clear()
   }
 
-  /** Undefined: nothing is watched. Changes of `_system` are never captured. */
+  /** The tables to capture in a namespace, or undefined for none. Changes of `_system` are never captured. */
   watchOf(namespace: string): ChangeWatch | undefined {
     if (namespace === SYSTEM_NAMESPACE || namespace === DEPLOYMENTS_NAMESPACE) return undefined
     if (this.#watches.has(namespace)) return this.#watches.get(namespace)

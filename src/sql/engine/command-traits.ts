@@ -12,11 +12,14 @@ type Inspected = Pick<SqlCommand, 'statements' | 'batch' | 'caller' | 'featureLe
 
 export interface CommandTraits {
   readonly command: Inspected
-  /** Why the whole command is rejected. Batches and the first feature level reject single statements instead. */
+  /**
+   * Why the whole command is rejected. In batches, and at the first feature level, statements are rejected individually
+   * instead.
+   */
   readonly refusal: string | undefined
-  /** Needs its own connection, from its first statement to its last. */
+  /** Whether the command needs a dedicated connection from its first statement to its last. */
   readonly usesSession: boolean
-  /** A batch that begins transactions or savepoints, which needs no connection of its own. */
+  /** Whether the command is a batch that begins transactions or savepoints. That alone needs no dedicated connection. */
   readonly usesTransactions: boolean
   readonly reshapes: boolean
   /** Whether the results would depend on the connection's history. */
@@ -70,7 +73,7 @@ export function limitOf({ stepsMax = 0 }: SqlCommand): { readonly limit?: Execut
   return stepsMax > 0 ? { limit: { kind: 'steps', steps: stepsMax } } : {}
 }
 
-/** Matches the REPLACE conflict clause, with false positives. */
+/** Whether a statement may use the REPLACE conflict clause. Can give false positives. */
 export function mayReplace({ statements }: SqlCommand): boolean {
   return statements.some(({ sql }) => REPLACE.test(sql))
 }

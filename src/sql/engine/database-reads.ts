@@ -27,13 +27,13 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   /** Whether the caller has cancelled, in which case the remaining statements fail. Called often. */
   readonly isAbandoned?: (() => boolean) | undefined
   /**
-   * Receives the first rows of a large result, with the position of that result. The result contains the
-   * rest. If the statement then fails, these rows must be discarded. @default the result contains all
+   * Streams the leading rows of a large result, whose index is `result`. The final result holds only the remaining
+   * rows. If the statement then fails, the streamed rows must be discarded. @default all rows are in the result
    */
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
   /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
-  /** For the queries of an app on its local replica. */
+  /** The sync client's scope, set for an app's queries on its local replica. */
   readonly scope?: SqlCommand['scope']
 }
 
@@ -81,7 +81,7 @@ export class DatabaseReads {
     })
   }
 
-  /** Changes nothing, whatever the statements are. Internal errors are results, too. */
+  /** Runs statements read-only, whatever they contain. Even internal errors are returned as results. */
   read(
     statements: readonly SqlStatement[],
     { deadlineMs, isAbandoned, timeMs, seed, valueBytesMax, ...reading }: EngineReadOptions = {},
@@ -112,7 +112,7 @@ export class DatabaseReads {
 
   #parse(segment: SqlSegment): string | undefined {
     const { sql, verb, reshapes } = segment
-    if (verb === 'pragma') return undefined // it may take effect while it is compiled
+    if (verb === 'pragma') return undefined // a PRAGMA may take effect at compile time
     const outcome = this.#database.guarded(this.#database.components.now(), ({ connection }) => {
       try {
         if (!alterColumnOf(connection, segment)) connection.useOnce(sql, () => undefined)
@@ -173,7 +173,7 @@ export class DatabaseReads {
     return batch === undefined ? withFailure(statements, results, outcome) : [outcome]
   }
 
-  /** `results`: the request's results so far. */
+  /** Creates the statement runner for a read. `results` holds the request's results so far. */
   #readerOf(
     session: SqliteSession,
     reading: Reading,
@@ -215,7 +215,7 @@ export class DatabaseReads {
         )
       })
       if (result !== undefined) results.push(result)
-      if (reshapes) this.#database.session?.reopen(this.#database.sticky) // compiled, even if rejected or only explained
+      if (reshapes) this.#database.session?.reopen(this.#database.sticky) // even rejected or explained DDL was compiled
     }
     return results
   }

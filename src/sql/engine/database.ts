@@ -38,7 +38,7 @@ import { loadText } from './load-text.ts'
 import { OpenDatabase } from './open-database.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
 
-/** The error of a statement, whose changes are rolled back. */
+/** The error message for a statement that runs out of memory. The statement's changes are rolled back. */
 const OUT_OF_MEMORY = 'out of memory: SQLite can have 2 GiB'
 
 /** Whether these are the results of a command that exceeds its `databaseBytesMax`. */
@@ -46,7 +46,10 @@ export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
   return result?.kind === 'error' && detailsOf(result).reason === 'database-full'
 }
 
-/** A sentinel result for a trial that exceeds its budget. Compared by identity. */
+/**
+ * The sentinel result of a trial run (a first attempt with a tiny budget) that exceeds its budget. Compared by
+ * identity.
+ */
 export const TRIAL_STOPPED: SqlResult[] = []
 
 /** The state of a running command. */
@@ -63,11 +66,11 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #traits: CommandTraits | undefined
 
   /**
-   * The results contain the rows that `keeper` collected, and changes of watched tables go to the recorder.
-   * Throws errors that are not a statement's fault; the database is then in an unknown state.
+   * Applies a command. The results contain the rows that `keeper` collected, and changes of watched tables go to
+   * `recorder`. Throws errors that are not a statement's fault; the database is then in an unknown state.
    *
-   * The result of a command must not depend on what this replica's instance of SQLite has done before. When
-   * memory or instructions run out, it could. So the command is then undone, and run again in a new instance.
+   * The result must not depend on what this replica's SQLite instance has done before. Running out of memory or
+   * instructions can depend on that history, so such a command is rolled back and rerun in a new instance.
    */
   apply(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     if (command.device !== undefined) {
@@ -77,7 +80,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const { refusal, writesRules, reshapes, usesSession, inspectsConnection } = this.#traitsOf(command)
     if (refusal !== undefined) return [errorResult(refusal, 'refused')]
-    // Commands that reopen the connection reread the whole schema, which no budget covers.
+    // Reopening the connection rereads the whole schema, which is not metered. So a command that reopens it cannot run
+    // as a low-budget trial.
     const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
     const reopens = writesRules || reshapes || usesSession || (inspectsConnection && !isLegacy)
     if (command.isTrial === true && reopens) return TRIAL_STOPPED
@@ -105,7 +109,10 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return this.open().connection
   }
 
-  /** `rules`: the current row-level rules, if the command may change them. An invalid new rule undoes the command. */
+  /**
+   * `rules` holds the current row-level security rules, if the command may change them. The command is rolled back if
+   * it adds an invalid rule.
+   */
   #apply(
     command: SqlCommand,
     keeper: RowKeeper,
@@ -135,14 +142,15 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
         ]
     }
     this.file.settle()
-    this.#traits = undefined // it may be large
+    this.#traits = undefined // free the analysis, which may be large
     this.trim()
     return results
   }
 
   /**
-   * Tries the cheapest strategy first. Each strategy runs the same code, and yields either the same result as the
-   * last-resort strategy or no result. So this replica's caches only affect how many attempts are discarded.
+   * Runs the command with increasingly expensive strategies. Each runs the same code, and either gives up or yields the
+   * same result as the last resort, a fresh SQLite instance. So this replica's caches only affect how many attempts are
+   * discarded.
    */
   #attempt(command: SqlCommand, keeper: RowKeeper, recorder: ChangeRecorder | undefined): SqlResult[] {
     const before = this.sticky
@@ -158,7 +166,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       const results = this.#applyOnce(command, keeper, recorder)
       const session = results === undefined && command.countsWork ? this.#soundSession : undefined
       if (session?.guard.isEstimate !== true) return results
-      // A new connection is enough for the meter, and takes much less time than a new instance.
+      // Retry with exact metering. That only needs a new connection, which is much cheaper than a new SQLite instance.
       throwAway(session)
       return this.#applyOnce(command, keeper, recorder, true)
     }
@@ -174,13 +182,13 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return this.#applyInFreshInstance(command, keeper, recorder)
   }
 
-  /** The current session, unless its memory could affect a result. */
+  /** The current session, unless it has grown large or run out of memory, which could affect a result. */
   get #soundSession(): SqliteSession | undefined {
     const { session } = this
     return session?.isLarge === false && !session.connection.ranOutOfMemory ? session : undefined
   }
 
-  /** Inspects the texts once per command. */
+  /** The command's traits, cached so that its SQL is analyzed only once. */
   #traitsOf(command: SqlCommand): CommandTraits {
     if (this.#traits?.command !== command) this.#traits = traitsOf(command, this.components.analyses)
     return this.#traits
@@ -207,7 +215,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (guard?.isEstimate === true && guard.isSpent) return undefined
       if (session.isLarge) return undefined
       if (session.misreports && !mayReplace(command) && hasError(results)) return undefined
-      // The schema in memory must be the same as on a replica that starts from this state.
+      // Reopen the connection if needed, so that its in-memory schema matches that of a replica that starts from this
+      // state.
       if (
         usesSession ||
         reshapes ||
@@ -248,7 +257,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (!session.connection.ranOutOfMemory) return results
       recorder?.undo(mark)
       const undone = this.#outOfMemory(session, before, results)
-      // Everything that a session did is undone, including what it had committed.
+      // A command with session state was undone as a whole, including what it had committed, so only the error is
+      // returned.
       return isWhole && !command.transaction ? undone.slice(-1) : undone
     }
     const numbered = [...statements.entries()]
@@ -265,7 +275,10 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return [...results.slice(0, -1), errorResult(OUT_OF_MEMORY, 'out-of-memory')]
   }
 
-  /** In a new instance, running out of memory is the statements' own fault. */
+  /**
+   * Opens a new SQLite instance. Nothing else has used its memory, so running out of memory counts as a statement
+   * error.
+   */
   #openFreshInstance(timeMs: number, access?: SessionAccess): SqliteSession {
     const session = this.open({ isNew: true, access })
     session.vfs.begin(timeMs, 'write')
@@ -394,14 +407,15 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * How many instructions a statement takes must not depend on what the connection did before. Some
-   * statements compile others, which also counts, and takes fewer instructions once SQLite knows the schema.
-   * Virtual tables keep compiled statements of their own.
+   * Starts the guard that enforces the command's instruction budget. An exact count needs a reopened connection, or it
+   * would depend on the connection's history: some statements compile others, which costs fewer instructions once the
+   * schema is cached, and virtual tables cache their own compiled statements.
    */
   #guardFor(session: SqliteSession, command: SqlCommand, isExact: boolean): ExecutionGuard | undefined {
     const { stepsMax = 0, countsWork, valueBytesMax } = command
     if (stepsMax === 0) return undefined
-    // The meter misses little besides what virtual tables cache, so it can estimate any budget.
+    // With `countsWork`, an estimate misses little except work that virtual tables have cached. So without virtual
+    // tables, it is good enough for a budget of any size.
     const canEstimate = isEstimated(command) || (countsWork && !session.connection.hasVirtualTables())
     const kind = canEstimate && !isExact ? 'steps-estimate' : 'steps'
     if (kind === 'steps') session.reopen(session.connection.sticky)

@@ -22,7 +22,7 @@ export interface DatabasesDisk {
 export interface DatabasesInit {
   /** Other threads read the databases, too. */
   readonly isShared: boolean
-  /** For checkpoints, and for pages that do not fit in memory. @default everything is in memory */
+  /** The disk storage for checkpoints, and for pages that do not fit in memory. @default everything is in memory */
   readonly disk?: DatabasesDisk | undefined
   /** The components of a namespace's database. */
   readonly componentsOf: (namespace: string) => DatabaseComponents
@@ -147,8 +147,8 @@ export class Databases {
   }
 
   /**
-   * `storeId` identifies the page file. The file is initialized now if necessary, so its id becomes durable with the
-   * pages.
+   * Starts a checkpoint. The returned `storeId` identifies the page file, which is initialized now if necessary, so
+   * that its id becomes durable together with the pages.
    */
   checkpoint(): { readonly checkpoint: Checkpoint; readonly storeId: Uint8Array } {
     const disk = this.#init.disk?.file
@@ -162,7 +162,7 @@ export class Databases {
     return disk && ((storeId) => disk.adopt(storeId))
   }
 
-  /** Call this when the files of a checkpoint are complete. */
+  /** Call this once all files of a checkpoint have been restored. */
   adopted(): void {
     this.#store.adopted()
   }
@@ -173,7 +173,7 @@ export class Databases {
     this.#store.warmCache()
   }
 
-  /** Returns unused disk space, one step per call. Returns whether another step is due immediately. */
+  /** Frees unused disk space, one step per call. Returns whether another step is due immediately. */
   reclaimSpace(): boolean {
     const isReleasing = this.#store.reclaimSpace()
     const { changed, isBusy } = this.#space.step()
@@ -192,7 +192,7 @@ export class Databases {
     return [...this.#databases].flatMap(([name, { file }]) => (file.isIn(slot) ? name : []))
   }
 
-  /** In the order of their names. Later calls do not change the snapshot. */
+  /** Returns an immutable snapshot of all databases, sorted by name. */
   snapshot(): EngineState['databases'] {
     return [...this.#databases]
       .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -42,8 +42,8 @@ import { CHUNK_BYTES } from './snapshot-format.ts'
 
 export interface SqlEngineComponents {
   /**
-   * See `compileSqlite`. Several engines can share one. If this is a function, it must return the same object for
-   * levels with the same build.
+   * The compiled SQLite build (see `compileSqlite`), which engines can share. If this is a function, it must return the
+   * same object for feature levels with the same build.
    */
   readonly binary: SqliteBinary | ((featureLevel: number) => SqliteBinary)
   /** Milliseconds since the epoch, as seen by reads. @default Date.now */
@@ -51,8 +51,8 @@ export interface SqlEngineComponents {
   /** Milliseconds on a monotonic clock, for the time a statement took. @default performance.now */
   readonly elapsedMs?: () => number
   /**
-   * Other threads read the databases, too. So each state is published, and kept while it is in use. @default
-   * false
+   * Whether other threads read the databases. If so, each version is published, and retained while in use.
+   * @default false
    */
   readonly isShared?: boolean
   /** See `DatabasesInit`. */
@@ -174,7 +174,7 @@ export class SqlEngine implements SqlOperations {
     this.#sessions = sessionsOf(binary, foreignKeys)
     this.dropSessions()
     this.#emptyDatabase.dropSession()
-    describeBuild(this.#emptyDatabase) // its first statements are slow
+    describeBuild(this.#emptyDatabase) // warm-up: a build's first statements are slow
   }
 
   configureChanges(settings: ChangeSettings | undefined, index: number): void {
@@ -239,7 +239,7 @@ export class SqlEngine implements SqlOperations {
     this.#background('cannot read the databases', (databases) => databases.warmCache())
   }
 
-  /** Returns unused disk space, one step per call. Returns whether another step is due immediately. */
+  /** Frees unused disk space, one step per call. Returns whether another step is due immediately. */
   reclaimSpace(): boolean {
     return (
       this.#background('cannot move pages of the databases', (databases) => databases.reclaimSpace()) ?? false
@@ -280,8 +280,8 @@ export class SqlEngine implements SqlOperations {
   }
 
   /**
-   * Frees all memory except the databases', after the next turn of the event loop. Later calls behave as if
-   * this had not been called.
+   * Drops all SQLite sessions, which frees all memory except the databases' after the next turn of the event loop.
+   * Sessions reopen on demand, so later calls are unaffected.
    */
   dropSessions(): void {
     this.#state.databases.dropSessions()
@@ -292,12 +292,15 @@ export class SqlEngine implements SqlOperations {
     return this.#state.failure
   }
 
-  /** For reading: does not create the namespace. */
+  /** Returns a namespace's database for reading, without creating the namespace. */
   #database(namespace: string): Database {
     return this.#state.check().databases.get(namespace) ?? this.#emptyDatabase
   }
 
-  /** Runs work that has no caller to report to. An error fails the engine, and then nothing is run or returned. */
+  /**
+   * Runs background work, which has no caller to throw to. An error marks the engine as failed. On a failed engine,
+   * this runs nothing and returns undefined.
+   */
   #background<T>(what: string, work: (databases: Databases) => T): T | undefined {
     if (this.#state.failure !== undefined) return undefined
     try {

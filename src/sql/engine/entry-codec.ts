@@ -23,11 +23,11 @@ export interface SqlEntryHead {
   readonly timeMs: number
   readonly mode: SqlMode
   readonly requestId: string
-  /** Whether it is for the database `_system`. */
+  /** Whether the entry targets the `_system` database. */
   readonly isSystem: boolean
 }
 
-/** A field's number and its wire type: 0 varint, 1 eight bytes, 2 length and bytes, 5 four bytes. */
+/** Protobuf tags, each a field number plus a wire type: 0 varint, 1 fixed64, 2 length-delimited, 5 fixed32. */
 const COMMAND = {
   requestId: 0x0a,
   timeMs: 0x10,
@@ -57,7 +57,7 @@ const CALLER = { id: 0x0a, claims: 0x12 } as const
 const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
 const NAMED = { name: 0x0a, value: 0x12 } as const
 
-/** The beginning of a request for `_system`. */
+/** The encoded namespace field with which a request for `_system` begins. */
 const SYSTEM_FIELD = Uint8Array.of(
   REQUEST.namespace,
   SYSTEM_NAMESPACE.length,
@@ -148,7 +148,7 @@ function putText(field: number, text: string): void {
   writer.text(text)
 }
 
-/** A field with the value 0 is left out. */
+/** Writes a varint field, unless its value is 0, the protobuf default. */
 function putCount(field: number, count: number): void {
   if (count !== 0) putOptional(field, count)
 }
@@ -159,7 +159,7 @@ function putOptional(field: number, count: number | undefined): void {
   writer.count(count)
 }
 
-/** Undefined for entries of other kinds. */
+/** Decodes only the head of a SQL entry. Returns undefined for other kinds of entry. */
 export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
   const reader = new ByteReader(bytes)
   let timeMs = 0
@@ -190,7 +190,10 @@ export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
   return undefined
 }
 
-/** Undefined for entries of other kinds. Not part of the head, because applying an entry does not need it. */
+/**
+ * Decodes only a SQL entry's namespace. Returns undefined for other kinds of entry. The namespace is not part of the
+ * head, because the apply path does not need it there.
+ */
 export function readSqlEntryNamespace(bytes: Uint8Array): string | undefined {
   const reader = new ByteReader(bytes)
   while (!reader.isAtEnd) {
@@ -204,7 +207,10 @@ export function readSqlEntryNamespace(bytes: Uint8Array): string | undefined {
   return undefined
 }
 
-/** Fields are written in the order of their numbers, and left out if they are 0. */
+/**
+ * Finds the request's mode. Fields are in numeric order, so the scan can stop early. An absent field means 0, which is
+ * `execute`.
+ */
 function readMode(reader: ByteReader, end: number): SqlMode {
   while (reader.at < end) {
     const field = reader.byte()
@@ -215,24 +221,27 @@ function readMode(reader: ByteReader, end: number): SqlMode {
   return 'execute'
 }
 
-/** Filled in place, because copying an object with a spread costs more than decoding it. */
+/**
+ * A mutable command that the decoder fills in place, because copying an object with a spread costs more than decoding
+ * it.
+ */
 type Decoding = { -readonly [Field in keyof SqlCommand]: SqlCommand[Field] }
 
-/** Decodes entries. Most have the same text as the one before. */
+/** Decodes SQL entries. Caches the last SQL text, because most entries repeat it. */
 export class SqlEntryDecoder {
   readonly #isLazy: boolean
   #sql = ''
   /** The last SQL text, length-prefixed. Initially the empty string. */
   #sqlBytes: Uint8Array = Uint8Array.of(0)
 
-  /** `isLazy`: decode parameters on demand. The entry must not change until then. @default false */
+  /** With `isLazy`, parameters are decoded on demand, so the entry's bytes must not change until then. @default false */
   constructor({ isLazy = false }: { readonly isLazy?: boolean } = {}) {
     this.#isLazy = isLazy
   }
 
   /**
-   * Throws if no released version can have written these bytes. The replica cannot continue then.
-   * `isAgeless`: see {@link SqlEntryItem}.
+   * Decodes an entry. Throws if no released version could have written these bytes, which is fatal for the replica. For
+   * `isAgeless`, see {@link SqlEntryItem}.
    */
   decode(bytes: Uint8Array, isAgeless = false): SqlEntry {
     const reader = new ByteReader(bytes)
@@ -402,7 +411,10 @@ export class SqlEntryDecoder {
     return { sql, positional, named: named === undefined ? NO_NAMES : Object.fromEntries(named) }
   }
 
-  /** Reuses the last string: SQL texts are map keys, and an identical string is found without comparing characters. */
+  /**
+   * Reads a SQL text, reusing the previous string if it is equal. SQL texts are map keys, and the same string instance
+   * is found without comparing characters.
+   */
   #text(reader: ByteReader): string {
     if (reader.skipIf(this.#sqlBytes)) return this.#sql
     const from = reader.at

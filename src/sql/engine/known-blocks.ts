@@ -11,7 +11,7 @@ import { FILE_BLOCK_BYTES, NO_SLOT, SLOT_BYTES } from '../pages/pages.ts'
 import { type StateFile, StateReader } from './state-reader.ts'
 
 export interface WantedBlock {
-  /** Up to {@link FILE_BLOCK_BYTES}. */
+  /** The block's length in bytes, at most {@link FILE_BLOCK_BYTES}. */
   readonly length: number
   /** The SHA-256 of the zero-padded block. */
   readonly digest: Uint8Array
@@ -61,7 +61,7 @@ export class CheckpointBlocks {
     return Buffer.compare(sha256(bytes), digest) === 0 ? bytes.subarray(0, length) : undefined
   }
 
-  /** Where a block with this key is in the table, or where it would be. */
+  /** The hash table bucket that holds this key, or the empty bucket where it would go. */
   #placeOf(key: number): number {
     const last = this.#index.length - 1
     let place = key & last
@@ -105,7 +105,7 @@ export class CheckpointBlocks {
     }
   }
 
-  /** `pages`: the total page count. The last block may be partial. */
+  /** Adds blocks from their checkpoint records. `pages` is the total page count, because the last block may be partial. */
   #add(places: Uint8Array, pages: number): void {
     this.#reserve(this.#count + places.length / PLACE_BYTES)
     let at = this.#count * BLOCK_PAGES

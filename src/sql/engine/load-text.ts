@@ -1,7 +1,7 @@
 /**
- * Runs SQL text atomically. A dump starts and commits a transaction of its own, which is
- * accepted and has no effect inside the one around the whole text. Foreign keys can be switched on or off
- * where SQLite would allow it, before anything else; that setting ends with the text.
+ * Runs a SQL script atomically, in one outer transaction. A dump's own BEGIN and COMMIT are accepted, and have no
+ * effect. The script may switch foreign keys on or off before anything else, where SQLite would allow it; that setting
+ * lasts until the script ends.
  */
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { CorruptionReport, resultOfError, StatementError } from '../errors.ts'
@@ -15,11 +15,11 @@ import { type Dialect, loadedSegments, type SqlSegment } from '../text/sql-filte
 import type { SqlResult } from '../types.ts'
 
 const PERIOD = 46
-/** A longer statement is scanned again with each further part. */
+/** The chunk size for reading a script. A statement longer than this is rescanned with each further chunk. */
 const PART_BYTES = 8 * 1024 * 1024
 
 interface LoadTextInit {
-  /** Returns the random numbers for a statement at this position in the text. */
+  /** Returns the random seed for the statement at this position in the script. */
   readonly seed: (segment: number) => Uint32Array
   /** The clock for timing statements. */
   readonly elapsedMs: () => number
@@ -80,7 +80,7 @@ class TextLoad {
   #segments = 0
   /** Whether the outer transaction is open. */
   isBegun = false
-  /** Whether the text is within a transaction of its own. */
+  /** Whether the script is between its own BEGIN and COMMIT. */
   #isInside = false
 
   constructor(connection: Connection, init: LoadTextInit) {
@@ -121,7 +121,7 @@ class TextLoad {
     try {
       this.#connection.control('ROLLBACK')
     } catch (error) {
-      if (!(error instanceof StatementError)) throw error // unless a statement has already rolled back
+      if (!(error instanceof StatementError)) throw error // ROLLBACK fails if already rolled back
     }
   }
 
@@ -169,7 +169,7 @@ function decoded(decode: () => string): string {
   }
 }
 
-/** The only PRAGMA that may be set here. */
+/** Whether the statement sets `PRAGMA foreign_keys`, the only PRAGMA that may be set here. */
 function isSetting({ verb, effect, sql }: SqlSegment): boolean {
   if (verb !== 'pragma' || effect !== 'write') return false
   const tokens = new SqlTokens(sql)

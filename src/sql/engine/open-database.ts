@@ -9,7 +9,7 @@ import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlErrorResult } from '../types.ts'
 
-/** An instance with more memory is replaced, because it cannot give memory back. */
+/** A SQLite instance that grows beyond this size is replaced, because WebAssembly memory cannot shrink. */
 const SESSION_BYTES_MAX = 256 * 1024 * 1024
 
 export interface DatabaseComponents {
@@ -57,13 +57,13 @@ interface SessionUse {
   readonly isNew?: boolean
   /** What the session's next statements may do. @default 'all' */
   readonly access?: SessionAccess | undefined
-  /** @default as configured */
+  /** Whether to enforce foreign keys. @default as configured */
   readonly foreignKeys?: boolean | undefined
 }
 
 export class OpenDatabase<File extends DatabaseFile> {
   readonly components: DatabaseComponents
-  /** Only use it for reading. */
+  /** The database file. Outside code must only read it. */
   readonly file: File
   #sticky: Sticky
   #session: SqliteSession | undefined
@@ -112,7 +112,7 @@ export class OpenDatabase<File extends DatabaseFile> {
       session.vfs.begin(timeMs, 'read')
       const wasInTransaction = session.connection.isInTransaction
       const result = explained(session, () => run(session))
-      session.connection.sticky = sticky // EXPLAIN of a write sets it
+      session.connection.sticky = sticky // EXPLAIN of a write changes the counters
       // An interrupted `optimize()` leaves its savepoint open. Later writes would join it and never commit.
       const isLeftOpen = !wasInTransaction && session.connection.isInTransaction
       if (session.vfs.refusedWrite || isLeftOpen) this.discardSession(sticky)
@@ -141,7 +141,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     if (this.#session !== undefined && this.#session.memoryBytes > SESSION_BYTES_MAX) this.dropSession()
   }
 
-  /** The next call opens a new session. Also call this before the database is dropped. */
+  /** Drops the session; a new one is opened on next use. Must also be called before the database is dropped. */
   dropSession(): void {
     this.discardSession(this.sticky)
   }
@@ -164,9 +164,9 @@ export class OpenDatabase<File extends DatabaseFile> {
 type SessionHolder = Pick<OpenDatabase<DatabaseFile>, 'releaseSession'>
 
 /**
- * Tracks which databases have a session, in the order of their last use. There may be many databases, and
- * each session is an instance of SQLite that takes about a megabyte, and some milliseconds to create. So the
- * least recently used database passes on its instance.
+ * An LRU list of the databases that have a session. Each session is a SQLite instance, which takes about a megabyte,
+ * and a few milliseconds to create. There may be many databases, so the least recently used one gives up its instance
+ * for reuse.
  */
 class OpenSessions {
   readonly #max: number
@@ -177,7 +177,7 @@ class OpenSessions {
     this.#max = max
   }
 
-  /** Call this before a session is opened. */
+  /** Evicts the least recently used session if the limit is reached. Call this before opening a session. */
   makeRoom(): void {
     const [oldest] = this.#holders
     if (this.#holders.size >= this.#max) oldest?.releaseSession()

@@ -9,14 +9,14 @@ import type { PublishedSchemas, SqlStats } from '../types.ts'
 export interface PublishedDatabase {
   readonly namespace: string
   readonly sticky: Sticky
-  /** Undefined if the file is unchanged. `whole`: it is a different file. */
+  /** The changes to the database file, or undefined if there are none. If `isWhole` is set, the file was replaced. */
   readonly change: FileChange | undefined
 }
 
 /** The differences from the previous version. */
 export interface Publication extends Pick<PublishedSchemas, 'growth'> {
   readonly version: number
-  /** Index of the last log entry in it. */
+  /** Index of the last log entry in this version. */
   readonly index: number
   /** Whether foreign keys are enforced. Reads report that, and row-level security plans depend on it. */
   readonly foreignKeys: boolean
@@ -35,7 +35,7 @@ export class PublishedState {
   #index = 0
   #foreignKeys = false
 
-  /** `disk`: see {@link Pages}. */
+  /** `disk` holds the evicted pages, see {@link Pages}. */
   constructor(disk?: PageDisk) {
     this.#pages = new Pages(disk)
   }

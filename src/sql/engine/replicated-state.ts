@@ -113,7 +113,7 @@ export class SqlState {
           return (await steps.next()).value ?? undefined
         } catch (error) {
           if (isDiskFull(error)) throw error
-          // After a failed fsync, the kernel may have dropped pages that it reports as written.
+          // Fatal, because after a failed fsync the kernel may have dropped pages that it later reports as written.
           throw this.fail('cannot store the databases', error)
         }
       },

@@ -11,8 +11,9 @@ const PART_BYTES = 512 * 1024
 const OVERHEAD_BYTES = 16
 
 /**
- * A request that is too large for a log entry, as one sequence of bytes. It consists of parts, each an entry with some of the
- * statements, because encoding 20 MB in one go would block the main thread for 0.1 s. Requires at least one statement.
+ * Encodes a request that is too large for one log entry as a byte stream. The stream consists of parts, each encoded as
+ * an entry with some of the statements, because encoding 20 MB in one go would block the event loop for 0.1 s. Requires
+ * at least one statement.
  */
 export function* encodeSqlParts({ request, command }: SqlEntry): Generator<Uint8Array<ArrayBuffer>> {
   const writer = new ByteWriter()
@@ -29,7 +30,10 @@ export function* encodeSqlParts({ request, command }: SqlEntry): Generator<Uint8
   }
 }
 
-/** Throws if no released version can have written these bytes. The replica cannot continue then. */
+/**
+ * Decodes the output of {@link encodeSqlParts}. Throws if no released version could have written these bytes, which is
+ * fatal for the replica.
+ */
 export function decodeSqlParts(bytes: Uint8Array): SqlEntry {
   const reader = new ByteReader(bytes)
   const decoder = new SqlEntryDecoder()
@@ -54,9 +58,9 @@ function lengthOf(value: SqlParameter | undefined): number {
 
 /** The content of a log entry that copies the database of one namespace to another. */
 export interface Branch {
-  /** The namespace of the original. */
+  /** The source namespace. */
   readonly from: string
-  /** Whether it may replace an existing database. */
+  /** Whether the branch may replace an existing database. */
   readonly replace: boolean
 }
 

@@ -23,8 +23,8 @@ export class ResultEncoder {
   readonly #writer = new ByteWriter()
 
   /**
-   * May stop once the result exceeds `bytesMax` bytes. The returned bytes are then incomplete, but still exceed the
-   * limit. They are valid until the next call.
+   * Encodes results into a buffer that is valid until the next call. Encoding may stop early once it exceeds
+   * `bytesMax`, so output longer than that may be incomplete.
    */
   encode(results: readonly SqlResult[], bytesMax: number): Uint8Array {
     this.#writer.begin()
@@ -86,7 +86,7 @@ export function decodeResults(bytes: Uint8Array): SqlResult[] {
   return results
 }
 
-/** The same, from the reader's current position. */
+/** Like {@link decodeResults}, but reads from the reader's current position. */
 export function readResults(reader: ByteReader): SqlResult[] {
   return reader.list(() => readResult(reader) as SqlResult) // see `SqlBatchResult`
 }

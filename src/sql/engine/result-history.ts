@@ -24,7 +24,10 @@ export class ResultHistory {
     this.#tooLarge = new Uint8Array(this.bytesMax + 1)
   }
 
-  /** The earlier outcome of the request. Undefined if it is new. The results are empty unless wanted. */
+  /**
+   * Returns the recorded outcome of a duplicate request, or undefined for a new request. The results are empty unless
+   * `wantResults` is set.
+   */
   recall(tag: RequestTag, wantResults: boolean): RequestOutcome<readonly SqlResult[]> | undefined {
     const recollection = this.outcomes.lookup(tag)
     if (recollection.kind === 'new') return undefined
@@ -34,13 +37,13 @@ export class ResultHistory {
     return { kind: 'done', index, result: wantResults ? decodeResults(outcome) : [] }
   }
 
-  /** `undefined`: the results are known to be too large. */
+  /** Records a request's results for deduplication. Pass undefined if they are known to be too large to store. */
   remember(tag: RequestTag, index: number, results: readonly SqlResult[] | undefined): void {
     const outcome = results === undefined ? this.#tooLarge : this.#encoder.encode(results, this.bytesMax)
     this.outcomes.record(tag, index, outcome)
   }
 
-  /** Rows, outcomes of batches and error messages can contain a caller's data. */
+  /** Erases the stored results that can contain a caller's data: rows, batch outcomes and error messages. */
   redact(): void {
     this.outcomes.redact((outcome) =>
       decodeResults(outcome).some(({ kind }) => kind !== 'write' && kind !== 'empty'),

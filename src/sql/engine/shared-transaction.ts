@@ -1,15 +1,15 @@
 /**
- * One SQLite transaction for the writes of several commands. A commit copies every page that was touched,
- * once into the journal and once into the file, and small writes mostly touch the same few pages. Sharing a
- * transaction halves their cost.
+ * One SQLite transaction for the writes of several commands (group commit). A commit copies every touched page twice,
+ * into the journal and into the file, and small writes mostly touch the same few pages. Sharing a transaction halves
+ * their cost.
  *
- * Replicas cut the log into batches differently, so nothing may reveal which commands shared a transaction.
- * It is used for plain writes only (`SqlText.isPlainWrite`), in databases where a commit does nothing but
- * make them durable (`canShare`), and only while every statement succeeds. If anything goes wrong, the
- * database is restored and the commands run one by one, where errors have their usual meaning.
+ * Replicas batch the log differently, so nothing may reveal which commands shared a transaction. Sharing is therefore
+ * limited to plain writes (`SqlText.isPlainWrite`), to databases where a commit has no side effects (`canShare`), and
+ * to runs in which every statement succeeds. If anything goes wrong, the database is restored and the commands run one
+ * by one, so that errors have their usual meaning.
  *
- * A savepoint per command would undo only the failed one, but cost as much as sharing saves. Fixing the
- * batches in the log would require the leader to know how each one ends.
+ * A savepoint per command would undo only the failed command, but cost as much as sharing saves. Recording the batch
+ * boundaries in the log would require the leader to know how each batch ends.
  */
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
@@ -24,13 +24,16 @@ import { ResultBudget, StatementRunner, type StatementRunnerInit } from '../stat
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 
-/** Position in the header of a database file. Not 0 if pages are moved at a commit (`auto_vacuum`). */
+/** The offset of a database header field that is nonzero under `auto_vacuum`, which moves pages at commit. */
 const LARGEST_ROOT_AT = 52
 const NUMBER_BYTES = 4
 
-/** Whether a commit in this database only makes changes durable. */
+/**
+ * Whether commands can share a transaction in this database: a commit must have no effect besides making changes
+ * durable.
+ */
 export function canShare({ connection }: SqliteSession, file: VfsFile): boolean {
-  // Deferred foreign keys are checked at a commit, and full-text tables write their collected changes.
+  // A commit checks deferred foreign keys, and flushes the buffered changes of full-text tables.
   return !connection.checksAtCommit && !isAutoVacuumed(file) && !connection.hasVirtualTables()
 }
 
@@ -69,7 +72,7 @@ export class SharedTransaction {
     components.session.connection.control('BEGIN')
   }
 
-  /** Returns undefined if something went wrong. Everything has to be undone then. */
+  /** Runs one command. Returns undefined on any failure, after which the whole shared transaction must be undone. */
   run(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] | undefined {
     const { session } = this.#components
     session.vfs.begin(command.timeMs, 'shared write')
@@ -107,13 +110,13 @@ export class SharedTransaction {
     const results: SqlResult[] = []
     for (const [at, statement] of statements.entries()) {
       const result = runner.run(statement, at)
-      if (result?.kind === 'error') return undefined // which is the statement's own fault
+      if (result?.kind === 'error') return undefined // an ordinary statement error
       if (result !== undefined) results.push(result)
     }
     return results
   }
 
-  /** Returns false if something went wrong. Everything has to be undone then. */
+  /** Returns false on failure, after which the whole shared transaction must be undone. */
   commit(): boolean {
     const { fits, session, settle } = this.#components
     const isDone = this.#tryShared(() => {
@@ -136,7 +139,7 @@ export class SharedTransaction {
     revert(this.#isSessionSound)
   }
 
-  /** Returns undefined if the commands might not have had the same results one by one. */
+  /** Returns the result of `run`, or undefined if the commands might have behaved differently in separate transactions. */
   #tryShared<T>(run: () => T): T | undefined {
     try {
       return explained(this.#components.session, run)

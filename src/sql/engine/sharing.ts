@@ -11,8 +11,8 @@ import type { SqlCommand } from '../types.ts'
 import type { EngineItem } from './applier.ts'
 
 /**
- * The maximum number of statements that share a transaction, not counting the rest of the last command. More would hardly
- * save anything.
+ * The maximum number of statements in a shared transaction, though the last command may overshoot it. A higher limit
+ * would save little.
  */
 const SHARING_MAX = 256
 /** If a command fails, those before it run twice. Sharing pays off if this many statements succeed between failures. */
@@ -31,11 +31,11 @@ export class Sharing {
   readonly #isAllowed: boolean
   /** Statements that have shared a transaction since the last failure. */
   #sinceFailure = 0
-  /** If many commands fail, nothing is shared for a while. */
+  /** The backoff after frequent failures: how many more statements must run without sharing a transaction. */
   #aloneLeft = 0
   #penalty = 0
 
-  /** `isAllowed`: see {@link areDrawsAlike}. */
+  /** `isAllowed` says whether this SQLite build supports shared transactions, see {@link areDrawsAlike}. */
   constructor(analyses: AnalysisCache, isAllowed: boolean) {
     this.#analyses = analyses
     this.#isAllowed = isAllowed
@@ -68,7 +68,10 @@ export class Sharing {
     this.#sinceFailure += statementsIn(items)
   }
 
-  /** `before`: the items that succeeded before the failure. */
+  /**
+   * Records a failed shared transaction, and adjusts the backoff. `before` holds the items that succeeded before the
+   * failure.
+   */
   failed(before: readonly SharingItem[]): void {
     const isWorthIt = this.#sinceFailure + statementsIn(before) >= BREAK_EVEN_STATEMENTS
     this.#penalty = isWorthIt ? 0 : Math.min(Math.max(ALONE_MIN, 2 * this.#penalty), ALONE_MAX)
@@ -103,15 +106,21 @@ function statementsIn(items: readonly SharingItem[]): number {
   return items.reduce((sum, { command }) => sum + command.statements.length, 0)
 }
 
-/** How many bytes are generated before the journal starts: within one block of the generator, and around its end. */
+/**
+ * Test cases for the number of random bytes consumed before the journal starts: inside one block of the random
+ * generator, and around the block boundary.
+ */
 const DRAWN_BEFORE = [1, 59, 60, 61, 62, 63, 64, 65] as const
 
 const known = new WeakMap<SqliteBinary, boolean>()
 
 /**
- * SQLite generates four random bytes when a transaction starts its journal, so a statement's random numbers would depend on
- * whether it is the first one to write. That is reverted (`Generator.takeBack`). This relies on how a build of SQLite uses its
- * generator and what it writes into a journal, so it is tested once per build; if the numbers differ, nothing is shared.
+ * Tests, once per SQLite build, that sharing a transaction does not change a statement's random numbers. If it does,
+ * sharing is disabled.
+ *
+ * SQLite consumes four random bytes when a transaction starts its journal, which would affect only the first statement
+ * that writes. `Generator.takeBack` compensates for this, but relies on how the build uses its generator and what it
+ * writes into a journal.
  */
 export function areDrawsAlike(binary: SqliteBinary, sessions: SessionFactory): boolean {
   const before = binary.facts?.areDrawsAlike ?? known.get(binary)

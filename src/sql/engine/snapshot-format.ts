@@ -67,7 +67,7 @@ export const NAME_LENGTH_BYTES = 2
 export const NUMBERS_BYTES = 4 * 8
 export const HISTORY_HEADER_BYTES = 8 + COUNT_BYTES
 export const OUTCOME_LENGTH_BYTES = 4
-/** Outcomes are passed on in parts of about this size, because most take less than a hundred bytes. */
+/** Outcomes are concatenated into chunks of about this size, because most take less than a hundred bytes. */
 const OUTCOMES_PART_BYTES = 8 * 1024
 export const LOAD_HEADER_BYTES = LOAD_ID_BYTES + 8 + 8
 export const CHECKSUM_BYTES = 4
@@ -78,7 +78,7 @@ interface DatabaseState {
   readonly file: StoredSnapshot
 }
 
-/** See `DedupTable`. */
+/** The state of the request deduplication table, see `DedupTable`. */
 export interface HistoryState {
   readonly forgottenThrough: number
   /** Oldest first. */
@@ -86,12 +86,12 @@ export interface HistoryState {
 }
 
 export interface EngineState {
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly databases: readonly DatabaseState[]
   readonly history: HistoryState
   readonly loads: readonly LoadState[]
   readonly changes: ChangeLogState
-  /** In the order of their namespaces. @default none */
+  /** Sorted by namespace. @default none */
   readonly rowHistories?: readonly RowHistoryState[]
 }
 
@@ -141,7 +141,10 @@ export function* writeCheckpoint(
   yield* packer.end()
 }
 
-/** Everything between the magic and the checksum. A file stands for its bytes. */
+/**
+ * Yields everything between the magic and the checksum. Files are yielded as snapshots, whose bytes the caller must
+ * write.
+ */
 function* snapshotParts(state: EngineState): Generator<Uint8Array | FileSnapshot> {
   for (const part of stateParts(state, { withSections: hasSections(state) })) {
     yield part instanceof Uint8Array ? part : withoutFreePages(part)
@@ -194,7 +197,7 @@ function* outcomeParts(outcomes: EncodedOutcomes): Generator<Uint8Array> {
   yield part.subarray(0, filled)
 }
 
-/** Without sections, the format is the previous one, which nodes of older versions also read. */
+/** Whether the snapshot needs format 3's extra sections. Otherwise format 2 is written, which older nodes can also read. */
 function hasSections({ loads, changes, rowHistories = [] }: EngineState): boolean {
   return loads.length > 0 || changes.settings !== undefined || rowHistories.length > 0
 }
@@ -284,7 +287,10 @@ const DIGEST_MAGIC = 'DBSD0001'
 const STEP_BYTES = 256 * 1024
 /** The fixed cost of hashing an in-memory part, in equivalent file bytes. */
 const PART_BYTES = 1024
-/** The cost per byte of an in-memory part, in the same unit. Higher because outcomes are first concatenated. */
+/**
+ * The cost of hashing one in-memory byte, in equivalent file bytes. It exceeds 1 because outcomes are concatenated
+ * first.
+ */
 const GATHERED_BYTES = 4
 
 /**

@@ -1,11 +1,12 @@
 /**
- * Imports in progress. A file that is too large for a log entry comes in pieces, which are kept here until the
- * last one arrives. All of this is replicated state: replicas accept, reject and expire the same pieces at
- * the same log index. If the file bypassed the log, with only its checksum in it, a restart could not replay the
- * entry; as a snapshot, it would undo acknowledged writes of others.
+ * Imports in progress. A file that is too large for a log entry arrives in chunks, which are staged here until the last
+ * one. This is replicated state: replicas accept, reject and expire the same chunks at the same log index.
  *
- * Each piece carries its offset, so duplicates are harmless. An abandoned import expires after a
- * while, according to the leaders' clocks.
+ * The file must go through the log. If only its checksum were logged, a restart could not replay the entry. If it were
+ * installed as a snapshot, it would undo other clients' acknowledged writes.
+ *
+ * Each chunk carries its offset, so duplicates are harmless. An abandoned import expires after a while, according to
+ * the leaders' clocks.
  */
 import { FIRST_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
 import {
@@ -17,10 +18,10 @@ import {
 } from '../limits.ts'
 import { BlockFile, type StoredSnapshot } from '../pages/block-file.ts'
 
-/** A load's id has one character for each byte. */
+/** The length of an import's id. As a string, the id has one character per byte. */
 export const LOAD_ID_BYTES = 16
 
-/** A piece of a load: the bytes after the first `offset` ones. */
+/** A chunk of an import, starting at byte `offset`. */
 interface LoadPiece {
   readonly loadId: string
   readonly offset: number
@@ -30,7 +31,7 @@ interface LoadPiece {
   readonly featureLevel?: number
 }
 
-/** The current state of a load. Release it after use. */
+/** A snapshot of an import in progress. Release it after use. */
 export interface LoadState {
   readonly loadId: string
   /** When the last piece arrived. */
@@ -47,12 +48,12 @@ const GONE = 'the load was given up, or never begun'
 export class StagedLoads {
   readonly #newFile: () => BlockFile
   readonly #bytesMax: number | undefined
-  /** In the order in which they started. */
+  /** The imports in progress, oldest first. */
   readonly #loads = new Map<string, { readonly file: BlockFile; timeMs: number }>()
 
   /**
-   * `newFile`: creates a file that can replace a database. `bytesMax`: for all loads together, instead of the
-   * feature level's limit.
+   * `newFile` creates a file that can replace a database. `bytesMax` overrides the feature level's limit on the total
+   * size of all imports.
    */
   constructor(newFile: () => BlockFile = () => new BlockFile(), bytesMax?: number) {
     this.#newFile = newFile
@@ -82,10 +83,7 @@ export class StagedLoads {
     return undefined
   }
 
-  /**
-   * Returns the complete content, including the last piece, and forgets the load. If it is incomplete,
-   * returns the reason.
-   */
+  /** Ends an import with its last chunk. Returns the complete file, or an error message if it is incomplete. */
   finish({ loadId, offset, data }: LoadPiece): BlockFile | string {
     if (offset === 0) this.abort(loadId)
     const file = offset === 0 ? this.#newFile() : this.#loads.get(loadId)?.file
@@ -101,7 +99,7 @@ export class StagedLoads {
     this.#loads.delete(loadId)
   }
 
-  /** Drops abandoned loads. Call this with the time of every log entry, before anything else. */
+  /** Expires abandoned imports. Call this with each log entry's timestamp, before applying the entry. */
   forget(timeMs: number): void {
     for (const [loadId, load] of this.#loads) {
       if (load.timeMs < timeMs - SQL_LOAD_IDLE_MS) this.abort(loadId)

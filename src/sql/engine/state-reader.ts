@@ -48,7 +48,7 @@ interface StateReaderInit<File extends StateFile> {
 export class StateReader<File extends StateFile> {
   readonly #newFile: () => File
   readonly #adopt: StateReaderInit<File>['adopt']
-  /** A checkpoint's pages are already in the store. */
+  /** Whether the stream is a checkpoint, whose pages are already in the page store. */
   #isCheckpoint = false
   readonly #steps = this.#read()
   readonly #databases = new Map<string, RestoredDatabase<File>>()
@@ -66,7 +66,7 @@ export class StateReader<File extends StateFile> {
   constructor({ newFile, adopt }: StateReaderInit<File>) {
     this.#newFile = newFile
     this.#adopt = adopt
-    this.#steps.next() // to the point where it waits for the first bytes
+    this.#steps.next() // run the parser until it waits for the first bytes
   }
 
   /** Whether the stream is a checkpoint of this node. */
@@ -122,7 +122,7 @@ export class StateReader<File extends StateFile> {
     const checksum = this.#checksum
     const expected = viewOf(yield* this.#take(CHECKSUM_BYTES)).getUint32(0)
     if (checksum !== expected) throw snapshotInvalid('its checksum is wrong')
-    if (this.#isCheckpoint) return // written by this node, and read when needed
+    if (this.#isCheckpoint) return // this node wrote the files, and reads them lazily
     for (const [name, { file }] of this.#databases) checkFile(name, file)
   }
 
@@ -176,7 +176,10 @@ export class StateReader<File extends StateFile> {
     }
   }
 
-  /** Returns the bytes consumed. There may be 100,000 outcomes, so one generator step each would slow startup. */
+  /**
+   * Parses the outcomes that lie entirely within `bytes`, and returns the bytes consumed. There may be 100,000
+   * outcomes, so one generator step per outcome would slow startup.
+   */
   #addCompleteOutcomes(bytes: Uint8Array, count: number): Uint8Array {
     const view = viewOf(bytes)
     let at = 0
@@ -243,7 +246,8 @@ export class StateReader<File extends StateFile> {
 }
 
 /**
- * The checksum has matched, so a failure here means that the snapshot was written with something other than a database.
+ * Checks that a file is a SQLite database. The checksum has already matched, so a failure means that the snapshot was
+ * written with bad content.
  */
 function checkFile(name: string, file: StateFile): void {
   if (file.size === 0) return

@@ -38,7 +38,10 @@ export function encodeLegacyOutcome({ state, results, openAt }: AppliedBatch): U
   return writer.take()
 }
 
-/** `last`: the final error result, to which the SQL service may have appended the name of the exceeded limit. */
+/**
+ * Decodes a batch outcome of feature level 5. `last` is the final error result, to which the SQL service may have
+ * appended the name of the exceeded limit.
+ */
 export function decodeLegacyOutcome(bytes: Uint8Array, last: SqlResult | undefined): AppliedBatch {
   const reader = new ByteReader(bytes)
   const isOpen = reader.byte() === 1

@@ -14,10 +14,10 @@ import { hasFallibleCondition, PATTERN_LENGTH_MAX } from './leakproof.ts'
 interface CallerStatement {
   readonly sql: string
   readonly words: readonly SqlWord[]
-  /** All names in it, in lower case. Every table that it uses is among them. */
+  /** All identifiers in the statement, in lower case. They include every table that it uses. */
   readonly names: ReadonlySet<string>
   readonly write: Write | undefined
-  /** A condition can raise an error, so the rules must be evaluated first, see `leakproof.ts`. */
+  /** Whether a condition can raise an error, in which case the rules must be evaluated first. See `leakproof.ts`. */
   readonly isFallible: boolean
 }
 
@@ -29,7 +29,7 @@ export interface Write {
   readonly at: number
   /** Whether an insert may update or replace existing rows. */
   readonly mayOverwrite: boolean
-  /** It has a RETURNING clause. */
+  /** Whether the statement has a RETURNING clause. */
   readonly returns: boolean
 }
 
@@ -155,7 +155,10 @@ function ownTables(words: readonly SqlWord[]): Set<string> {
   return names
 }
 
-/** Adds tables to the statement's WITH clause. `words`: the tokens of `sql`, of which only the first few must match. */
+/**
+ * Adds CTEs to the statement's WITH clause. `words` are the tokens of `sql`; only the leading `WITH [RECURSIVE]` tokens
+ * need to be up to date.
+ */
 export function withTables(sql: string, words: readonly SqlWord[], tables: readonly string[]): string {
   if (tables.length === 0) return sql
   const list = tables.join(', ')
@@ -188,7 +191,7 @@ function changing({ sql, words, isFallible }: CallerStatement, write: Write, bar
   return `${before} WHERE ${given} AND ${condition} ${after}`
 }
 
-/** The position of the first matching word from `from` on that is not in parentheses. The length if there is none. */
+/** The position of the first matching token outside parentheses, starting at `from`, or `words.length` if there is none. */
 function outermost(
   words: readonly SqlWord[],
   from: number,

@@ -35,19 +35,22 @@ import {
 const TRIGGER_PREFIX = 'sys_row_change_'
 const TRIGGER_KINDS = ['insert', 'update', 'delete', 'before_insert', 'before_update'] as const
 
-/** SQLite allows at least this many arguments for a function. Four of them are not values. */
+/** The maximum number of column values per function call. SQLite allows at least 100 arguments, and four carry metadata. */
 const VALUES_MAX = 96
 
-/** Bounds the candidates of rows that a statement skips (IGNORE), which are kept until the statement ends. */
+/**
+ * Limits the memory for rows that REPLACE might remove. If IGNORE skips a new row, its conflicting rows stay tracked
+ * until the statement ends.
+ */
 const REPLACED_SIZE_MAX = 4 * CHANGE_MESSAGE_BYTES_MAX
 
 /**
- * The maximum number of values that are passed on to find replaced rows. With more, the triggers of a table would take
- * more memory and time than everything else. A table with 100 unique columns is within the limit.
+ * The maximum number of values that a table's triggers may pass in order to find replaced rows. With more, the triggers
+ * would dominate memory and time. A table with 100 unique columns is within the limit.
  */
 const SEARCH_VALUES_MAX = 10_000
 
-/** Matches the conflict clause, and also the function of that name, so that nothing is missed. */
+/** Matches the REPLACE conflict clause. To be safe, it also matches false positives such as the `replace()` function. */
 export const REPLACE = /replace/i
 const SCHEMA_REPLACES = "SELECT 1 FROM main.sqlite_schema WHERE sql LIKE '%replace%' LIMIT 1"
 const SCHEMA_IS_STRICT = "SELECT 1 FROM main.sqlite_schema WHERE sql LIKE '%strict%' LIMIT 1"
@@ -61,7 +64,7 @@ const POINTER_BYTES = 4
 /** The position of the first value among the arguments. Before it: table, kind, old and new rowid. */
 const FIRST_VALUE = 4
 
-/** A call of the function: `count` pointers at `values`. */
+/** A trigger's call of the change function. `values` is the address of `count` argument pointers. */
 interface Call {
   readonly number: number
   readonly kind: number
@@ -69,11 +72,11 @@ interface Call {
   readonly values: number
 }
 
-/** Codes that are used in place of an operation. */
+/** Codes that a trigger can pass to the change function instead of an operation. */
 const KINDS = {
   /** Carries values for the next call. */
   more: -1,
-  /** A row that a table contained from the start. */
+  /** An initial row of a newly created table. */
   copied: 3,
   /** Asks whether rows may be replaced. */
   ask: 10,
@@ -85,10 +88,10 @@ const KINDS = {
   inTheWayByRowId: 14,
 } as const
 
-/** For one instance of SQLite and its connection. */
+/** Trigger-based change capture for one SQLite instance and its connection. */
 export class ChangeTriggers implements ChangeSource {
   readonly #instance: SqliteInstance
-  /** The function, callable from WebAssembly. */
+  /** The WebAssembly function pointer of the change function that the triggers call. */
   readonly #callback: number
   /** The tables, by the number that their triggers pass. */
   readonly #tables = new Map<number, TriggerTable>()
@@ -127,14 +130,15 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /**
-   * Whether the error reported for a row with several errors may depend on earlier statements, which may have installed
-   * triggers in order to replace rows. Any trigger that runs before an insert makes SQLite check strict types first.
+   * Whether earlier statements may affect which error is reported for a row with several violations. They may have
+   * installed the triggers that detect replaced rows, and any BEFORE INSERT trigger makes SQLite check STRICT types
+   * first.
    */
   get misreports(): boolean {
     return this.#isStrict && this.#looksForReplaced && !this.#schemaReplaces
   }
 
-  /** An error while a change was being recorded. SQLite has continued. */
+  /** An error thrown while a change was being recorded. It did not stop SQLite's statement. */
   get failure(): Error | undefined {
     return this.#failure
   }
@@ -154,7 +158,8 @@ export class ChangeTriggers implements ChangeSource {
     connection.define(CHANGE_FUNCTION, this.#callback)
     this.#tables.clear()
     this.#lastNumber = 0
-    // Older versions may apply the same entry, and must count the same number of instructions.
+    // Without schema capture, install the REPLACE triggers eagerly: older versions may apply the same entry, and the
+    // instruction counts must match.
     this.#looksForReplaced = watch.withSchema !== true
     this.refresh(connection, watch)
   }
@@ -168,7 +173,7 @@ export class ChangeTriggers implements ChangeSource {
     const known = new Set<string>()
     for (const [number, { name }] of this.#tables) {
       if (!names.includes(name))
-        this.#tables.delete(number) // its triggers were dropped with it
+        this.#tables.delete(number) // the triggers were dropped with the table
       else if (indexes.get(name) === this.#indexes.get(name)) known.add(name)
       else this.#unwatch(connection, number)
     }
@@ -182,8 +187,8 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /**
-   * Call this before statements that may replace rows, outside of a transaction: a rollback would remove the triggers.
-   * Those slow down all writes, so they are only created when they are needed.
+   * Installs the triggers that detect replaced rows. They slow down all writes, so they are created on demand. Call
+   * this before statements that may replace rows, and outside a transaction, or a rollback would remove the triggers.
    */
   expectReplace(connection: Connection): void {
     if (this.#looksForReplaced) return
@@ -240,7 +245,8 @@ export class ChangeTriggers implements ChangeSource {
 
   #triggersOf(number: number, table: TriggerTable): string[] {
     const after = OPERATIONS.map((operation) => this.#afterTrigger(number, table, operation))
-    // If only rowids are reported, rows without one cannot be distinguished.
+    // When only rowids are reported, a table without rowids gets no REPLACE detection, because its rows cannot be told
+    // apart.
     if (!this.#looksForReplaced) return after
     const canBeReplaced = table.rowId !== undefined || (!this.#rowIdsOnly && table.uniques.length > 0)
     return canBeReplaced ? [...after, ...this.#beforeTriggers(number, table)] : after
@@ -290,7 +296,10 @@ export class ChangeTriggers implements ChangeSource {
       : columns.map((column) => `${row}.${quoteIdentifier(column)}`)
   }
 
-  /** An exception must not pass through SQLite, which would leave its state half changed. */
+  /**
+   * Runs the trigger callback and catches exceptions, because unwinding through SQLite would leave SQLite's state
+   * inconsistent.
+   */
   #guard(context: number, count: number, values: number): void {
     if (this.recorder === undefined) return
     try {
@@ -372,7 +381,8 @@ export class ChangeTriggers implements ChangeSource {
     const { memory } = this.#instance
     for (let i = from; i < to; i++) {
       this.#rowBytes += copyValue(recorder, this.#instance, memory.getUint32(values + i * POINTER_BYTES))
-      // The row's JSON would be at least as long, and could exceed the maximum string length.
+      // Give up on an oversized row now: its JSON would be at least as long, and could exceed the maximum string
+      // length.
       if (this.#rowBytes <= CHANGE_MESSAGE_BYTES_MAX) continue
       recorder.overflow()
       return false
@@ -396,7 +406,7 @@ export class ChangeTriggers implements ChangeSource {
   }
 }
 
-/** The calls of the function, as columns of a SELECT. */
+/** SQL for the calls of the change function that report one row, as the columns of a SELECT. */
 function callOf(number: number, kind: number, old: string, fresh: string, values: readonly string[]): string {
   const calls: string[] = []
   let rest = values

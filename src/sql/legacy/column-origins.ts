@@ -28,7 +28,10 @@ export class ColumnOrigins {
     this.#binary = binary
   }
 
-  /** One entry per column. Empty if the statement does not compile without data. */
+  /**
+   * Returns the origin table of each result column. Empty if the statement does not compile against the schema-only
+   * database.
+   */
   find(connection: Connection, sql: string): readonly (string | undefined)[] {
     this.#instance ??= this.#instantiate()
     const shadow = new RawConnection(this.#instance, ':memory:')
@@ -36,7 +39,7 @@ export class ColumnOrigins {
       for (const table of shadowSchema(connection)) attempt(() => shadow.run(table))
       return attempt(() => this.#declared(shadow, sql)) ?? []
     } catch (error) {
-      this.#instance = undefined // it may be broken
+      this.#instance = undefined // the instance may be broken
       throw error
     } finally {
       shadow.close()
@@ -45,7 +48,7 @@ export class ColumnOrigins {
 
   #instantiate(): SqliteInstance {
     const instance = this.#binary.instantiate()
-    new MemoryVfs(instance, new BlockFile()) // SQLite asks it for entropy
+    new MemoryVfs(instance, new BlockFile()) // SQLite needs a VFS for entropy
     return instance
   }
 
@@ -57,7 +60,7 @@ export class ColumnOrigins {
   }
 }
 
-/** Quoted names. */
+/** A table in the schema-only database. Column names are quoted. */
 interface ShadowTable {
   readonly columns: string[]
   readonly key: string[]
@@ -66,8 +69,9 @@ interface ShadowTable {
 }
 
 /**
- * Uses PRAGMAs, and not their table-valued functions (`pragma_table_xinfo`), because a client can create a table with that
- * name. A failure would affect only replicas where a caller is waiting, and make them diverge.
+ * Describes a table for the schema-only database. Uses PRAGMAs rather than their table-valued functions
+ * (`pragma_table_xinfo`), which a client's table could shadow. This runs only on replicas where a caller is waiting, so
+ * a failure would make the replicas diverge.
  */
 function shadowOf(connection: Connection, table: string): ShadowTable {
   const shadow: ShadowTable = { columns: [], key: [], unique: new Map() }
@@ -77,7 +81,7 @@ function shadowOf(connection: Connection, table: string): ShadowTable {
     shadow.columns.push(`${quoteIdentifier(column)} ${typeOf(table)}`)
     if (key !== '0') shadow.key[Number(key) - 1] = quoteIdentifier(column)
   }
-  // ON CONFLICT clauses need unique columns.
+  // Copy the unique indexes, without which ON CONFLICT clauses would not compile.
   for (const [, index = '', unique, origin, partial] of connection.texts(
     `PRAGMA main.index_list(${quoteString(table)})`,
   )) {

@@ -49,17 +49,20 @@ const KEYWORDS = new Set([
 ])
 const FALLIBLE = new Set(['match', 'regexp', 'escape', 'over', 'raise'])
 const PATTERNS = new Set(['like', 'glob'])
-/** A character takes at most four bytes. */
+/** The LIKE and GLOB pattern limit in characters, assuming the worst case of four bytes each. */
 export const PATTERN_LENGTH_MAX = SQL_PATTERN_BYTES_MAX / 4
-/** Longer statements count as fallible, because their strings could reach SQLite's limits. */
+/**
+ * Statements with more tokens than this are assumed not to be leakproof, because their strings could reach SQLite's
+ * limits.
+ */
 const WORDS_MAX = 5_000
 const QUERIES = new Set(['select', 'values', 'with'])
 /** Clauses of the outermost query that only see rows that passed the filters. */
 const LATE = new Set(['select', 'group', 'order', 'limit', 'returning'])
 
 /**
- * Whether a condition can fail. `isView`: a query can add conditions to any part of a view. SET expressions do not
- * count, because they are only evaluated for matching rows.
+ * Whether any condition can raise an error. With `isView`, every expression counts, because an outer query can filter
+ * on any part of a view. SET expressions do not count, because they are only evaluated for matching rows.
  */
 export function hasFallibleCondition(words: readonly SqlWord[], { isView = false } = {}): boolean {
   if (words.length > WORDS_MAX) return true
@@ -109,7 +112,7 @@ function canFail(words: readonly SqlWord[], i: number, isOutermost: boolean): bo
   }
   if (FALLIBLE.has(word.word)) return true
   if (PATTERNS.has(word.word)) {
-    // A pattern can be too long. `inspectCallerRequest` looks at the parameters.
+    // An oversized pattern raises an error. Patterns passed as parameters are checked by `inspectCallerRequest`.
     return (next.kind !== 'value' && next.kind !== 'string') || next.end - next.start > PATTERN_LENGTH_MAX
   }
   if (!isOutermost && (word.word === 'limit' || word.word === 'offset')) {

@@ -45,9 +45,12 @@ interface RowAccessInit {
 /** A table or view that a temporary view shadows. */
 interface Covered {
   readonly name: string
-  /** Undefined for the database's own views, and for tables that are closed. */
+  /**
+   * The table with its rules. Undefined for the database's own views, and for tables that restricted callers cannot
+   * access.
+   */
   readonly table: RuledTable | undefined
-  /** See `Barriers`. */
+  /** The CTE with the readable rows, which is evaluated first. See `Barriers`. */
   readonly first: string | undefined
 }
 
@@ -238,7 +241,7 @@ function withoutSchema(sql: string): string {
 
 interface SchemaObject {
   readonly name: string
-  /** Its CREATE statement. */
+  /** The object's CREATE statement. */
   readonly sql: string
   readonly isView: boolean
 }
@@ -251,9 +254,9 @@ export class RowPlan extends RuleSet {
    */
   readonly #objects = new Map<string, SchemaObject[]>()
   readonly #tables = new Map<SchemaObject, RuledTable | undefined>()
-  /** Names in lower case. */
+  /** The names of the database's triggers, in lower case. */
   readonly triggers = new Set<string>()
-  /** See `RowPolicy`. */
+  /** Tables that SQLite accesses implicitly, see `RowPolicy`. */
   readonly inner = new Set<string>()
 
   constructor(connection: Connection, { foreignKeys }: { readonly foreignKeys: boolean }) {
@@ -272,7 +275,7 @@ export class RowPlan extends RuleSet {
     }
   }
 
-  /** `name`: in lower case. */
+  /** The tables and views with this lower-case name. */
   objects(name: string): readonly SchemaObject[] {
     return this.#objects.get(name) ?? []
   }

@@ -1,9 +1,9 @@
 /**
  * Authorizes a restricted caller's statements while SQLite compiles them. Unknown actions are denied.
  *
- * SQLite names the innermost view or trigger that reads or writes. A table of a WITH clause counts as a view, so
- * callers could choose any name. Therefore `Level4Access` also ensures that no name in the caller's own text resolves to a
- * table, except the one it writes.
+ * For each access, SQLite reports the name of the innermost view or trigger. A CTE counts as a view, so callers could
+ * spoof that name. `Level4Access` therefore also ensures that no name in the caller's SQL resolves to a real table,
+ * except the target of the write.
  */
 import { AUTH_ACTION, AUTH_DENY, AUTH_OK, type StatementJudge } from '../sqlite/authorizer.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -23,7 +23,7 @@ const NO_MORE = 'callers whom rules limit can only read and write rows'
 const VALUE_TABLES = new Set(['json_each', 'json_tree'])
 const REFUSED_FUNCTIONS = new Set(['fts3_tokenizer', 'load_extension', 'sqlite_offset'])
 
-/** All names are in lower case. */
+/** The information on which the authorizer bases its decisions. All names are in lower case. */
 export interface RowPolicy {
   /** The write of the current statement. */
   readonly write: Write | undefined
@@ -44,7 +44,7 @@ interface Request {
   readonly a: string
   readonly b: string
   readonly database: string
-  /** The innermost view or trigger. */
+  /** The innermost view or trigger that makes the access. */
   readonly by: string
 }
 
@@ -132,7 +132,7 @@ export class RowAuthorizer implements StatementJudge {
       return `${table} is closed to callers whom rules limit`
     }
     if (database === 'temp') {
-      // A rule must not depend on what its caller may read.
+      // A rule must not read the shadowing views, or its result would depend on what the caller may read.
       return isOwn(by) && !isOwn(table) ? `a rule cannot read ${table}` : undefined
     }
     const { policy } = this

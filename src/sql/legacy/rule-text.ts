@@ -1,7 +1,7 @@
 /**
- * The text of a rule: one SQL expression about a row. It sees all rows of other tables, not only those that the caller
- * may read. But for such a caller, a temporary view shadows each table. So the names of tables in a rule are prefixed
- * with `main.`, which bypasses the views.
+ * Checks and rewrites a rule's text, a SQL expression about one row. A rule must see all rows of other tables, but for
+ * a restricted caller, a filtering temporary view shadows each table. So table names in a rule are prefixed with
+ * `main.`, which bypasses the views.
  */
 import { primaryKeyOf, rowIdAlias } from '../changes/watched-schema.ts'
 import { StatementError } from '../errors.ts'
@@ -72,7 +72,7 @@ function readRule(text: string): RuleCondition {
       continue
     }
     const { symbol: next } = words[i + 1] ?? NOTHING
-    if (next === '.' || next === '(') continue // it has a schema, or is a function
+    if (next === '.' || next === '(') continue // already qualified, or a function call
     sql += `${text.slice(copied, word.start)}main.`
     copied = word.start
   }
@@ -91,7 +91,7 @@ function problemOf({ kind, start, end, word, symbol }: SqlWord, text: string): s
 /** Whether the token is a table name. Also tracks in `scope` where a FROM list begins and ends. */
 function isTable({ word, symbol, name }: SqlWord, scope: Scope, before: SqlWord = NOTHING): boolean {
   const isExpected = scope.expectsTable || before.word === 'in'
-  if (symbol === '(') return false // tables may follow in it
+  if (symbol === '(') return false // tables may follow inside the parentheses
   scope.expectsTable = false
   if (word === 'from' && before.word !== 'distinct') scope.isList = scope.expectsTable = true
   else if (word === 'join' || (symbol === ',' && scope.isList)) scope.expectsTable = true

@@ -11,7 +11,7 @@ const CONFLICT = /\bon\s+conflict\s+(?:replace|fail|rollback)\b/i
 /** SQL functions that report properties of the current statement, see {@link Write}. */
 export const RETURNS = `${OWN_PREFIX}returns`
 export const OVERWRITES = `${OWN_PREFIX}overwrites`
-/** Whether the statement itself fires the trigger: see packaging/sqlite/helpers.c. */
+/** A SQL function that tells whether the statement fired the trigger directly. See packaging/sqlite/helpers.c. */
 export const IS_DIRECT = `${OWN_PREFIX}is_direct`
 /** An SQL function that the authorizer denies, which makes a view unreadable. */
 export const CLOSED = `${OWN_PREFIX}closed`
@@ -25,7 +25,7 @@ export class RuledTable {
     this.#rules = rules
   }
 
-  /** `sql`: its CREATE statement. Undefined for tables that must stay closed. */
+  /** Returns undefined for tables that restricted callers must not access. `sql` is the table's CREATE statement. */
   static open(
     connection: Connection,
     { name, sql }: { readonly name: string; readonly sql: string },
@@ -53,7 +53,7 @@ export class RuledTable {
     return action === 'update' || action === 'delete' ? this.problemOf('read') : undefined
   }
 
-  /** The condition for an action. False if there is none. */
+  /** The SQL condition that allows an action, or `0` (false) if there is no valid rule. */
   #allows(action: RuleAction): string {
     const rule = this.#rules.get(action)
     return rule !== undefined && 'sql' in rule ? rule.sql : '0'
@@ -67,7 +67,7 @@ export class RuledTable {
     return quoteIdentifier(this.#table.name)
   }
 
-  /** The quoted name of one of its views. */
+  /** The quoted name of one of the table's internal views. */
   #view(kind: 'rows' | 'update' | 'delete'): string {
     return quoteIdentifier(`${OWN_PREFIX}${kind}_${this.#table.name}`)
   }
@@ -105,10 +105,10 @@ export class RuledTable {
   }
 
   /**
-   * The views and triggers that this kind of write needs besides {@link views}. Triggers check the rows that the
-   * statement itself writes. Rules are about stored rows, with all defaults and computed columns, so new rows are
-   * checked afterwards. Statements do not find rows that the caller may not change; if one did, the row would be
-   * skipped.
+   * The views and triggers that this kind of write needs besides {@link views}. The triggers check rows that the
+   * statement writes directly. New rows are checked after the write, because rules apply to stored rows, including
+   * defaults and generated columns. A statement should never reach a row that the caller may not change; if it did, the
+   * row would be skipped.
    */
   guards(verb: Write['verb']): readonly string[] {
     const read = this.#allows('read')

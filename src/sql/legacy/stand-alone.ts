@@ -1,7 +1,7 @@
 /**
  * Before feature level 6, SQLite could be interrupted after it had committed. So a statement whose budget was counted
- * exactly ran in a transaction of its own. That differs from autocommit: a failed statement that has no
- * statement journal keeps its earlier rows, and deferred foreign keys give other counters and errors. Later entries build on
+ * exactly ran in an explicit transaction. That differs from autocommit: a failed statement without a statement journal
+ * keeps its partial changes, and deferred foreign keys yield different counters and errors. Later log entries depend on
  * those results, so this behaviour must stay.
  */
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
@@ -10,9 +10,12 @@ import { type ExecutionGuard, isEstimated } from '../sqlite/execution-guard.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 
 /**
- * Whether this replica's caches may have decided if {@link standAlone} is used: they affect whether an estimate of the
- * budget is enough. The command must then start again on a new connection, which is alike on all replicas. Commands
- * without errors have the same result either way, and no estimate is enough for one that exceeds its budget.
+ * Whether the result may depend on how warm this replica's caches are. Caches affect whether an estimated instruction
+ * count suffices, and thus whether {@link standAlone} is used. If true, the command must be rerun on a new connection,
+ * which behaves the same on all replicas.
+ *
+ * Two cases are safe: a command without errors has the same result either way, and a command that exceeds its budget is
+ * always counted exactly.
  */
 export function mayDependOnWarmth(
   { countsWork, stepsMax = 0, transaction }: SqlCommand,
@@ -44,8 +47,8 @@ export function standAlone<T>(connection: Connection, meter: ExecutionGuard | un
 }
 
 /**
- * Has no effect if the statement has rolled back everything. Full-text indexes are written now, which must not count as
- * the statement's changes: without a transaction, they are written before these are counted.
+ * Commits, unless the statement has already rolled back. The commit flushes full-text indexes, which must not affect
+ * `changes()`: in autocommit mode, they are flushed before that counter is set.
  */
 function commit(connection: Connection, meter: ExecutionGuard | undefined): StatementError | undefined {
   const { changes } = connection.sticky

@@ -14,7 +14,7 @@ export interface TriggerTable {
   readonly name: string
   /** Names of the columns, without generated ones. */
   readonly columns: readonly string[]
-  /** Name of its rowid column. Undefined if it has no accessible rowid. */
+  /** The name of the table's rowid column. Undefined if it has no accessible rowid. */
   readonly rowId: string | undefined
   /**
    * For each unique index, its columns and how they are compared. Partial indexes and those on expressions
@@ -49,7 +49,7 @@ export function describeTables(connection: Connection, names: readonly string[])
   })
 }
 
-/** Uses the rows of `PRAGMA index_list`. */
+/** Describes a table's unique indexes, given the rows of `PRAGMA index_list`. */
 function uniquesOf(connection: Connection, indexes: readonly unknown[][]): TriggerTable['uniques'] {
   const names = indexes
     .filter(([, , unique, , partial]) => unique === 1 && partial === 0)
@@ -111,7 +111,7 @@ interface Candidate {
   readonly values: readonly string[]
   /** The candidate is replaced only if the new row gets the same rowid, which is not known in advance. */
   readonly byRowId: boolean
-  /** Its rowid and values as they are recorded, see `captured-changes.ts`. */
+  /** The row's rowid and values in the encoding of `captured-changes.ts`. */
   readonly raw: Uint8Array
 }
 
@@ -121,7 +121,7 @@ interface IncomingRow {
   /** Values of the new row. One of them may become its rowid, which is not known yet. */
   readonly values: readonly string[]
   readonly candidates: Map<string, Candidate>
-  /** The memory it takes, with its candidates. */
+  /** The memory used by this row and its replacement candidates. */
   size: number
 }
 
@@ -129,12 +129,12 @@ interface IncomingRow {
 const ROW_SIZE = 100
 
 /**
- * Finds the rows that REPLACE removes to make room for another one, which SQLite does not report. Before a
- * row is inserted or updated, the conflicting rows are candidates. Afterwards, none of them can be left. A
- * candidate was replaced unless a trigger reported in between that it was changed or deleted.
+ * Finds the rows that REPLACE deletes, which SQLite does not report. Before a row is inserted or updated, the rows that
+ * conflict with it are noted as candidates. No conflict can remain after the write, so each candidate was replaced,
+ * unless a trigger reported in between that it was changed or deleted.
  *
- * Triggers can change rows while another row is being inserted, so candidates are kept on a stack. If a row
- * was skipped (IGNORE), its candidates stay on it, and are removed with those below.
+ * Triggers can write rows while another row is being inserted, so candidates are kept on a stack. The candidates of a
+ * skipped row (IGNORE) stay on the stack until an entry below them is popped.
  */
 export class ReplacedRows {
   #stack: IncomingRow[] = []
@@ -187,7 +187,7 @@ export class ReplacedRows {
         coming.values.every((value, i) => value === values[i] || values[i] === rowId),
     )
     if (at < 0) return []
-    const { candidates } = this.#stack[at] as IncomingRow // it was found
+    const { candidates } = this.#stack[at] as IncomingRow // in bounds
     for (const { size } of this.#stack.splice(at)) this.#size -= size
     return [...candidates.values()].filter((candidate) => !candidate.byRowId || candidate.rowId === rowId)
   }

@@ -21,7 +21,7 @@ import {
 import { grown, noteUnusedTable } from './shared-memory.ts'
 import type { Versions } from './versions.ts'
 
-/** The offset in a database's header (sqlite.org/fileformat2.html, section 1.3). */
+/** The offset of the schema cookie in a database's header (sqlite.org/fileformat2.html, section 1.3). */
 const SCHEMA_COOKIE_AT = 40
 const cookie = new Uint8Array(4)
 
@@ -31,7 +31,7 @@ const TEMPORARY_CACHE_BYTES = 32 * 1024 * 1024
 /** The cost of scanning one slot table entry, relative to moving a page. */
 const SCAN_COST = 1 / 2048
 
-/** Initial length of a file's table. */
+/** The initial length of a file's slot table. */
 const PARTS_MIN = 4
 
 /** The operations that SQLite needs. */
@@ -72,7 +72,7 @@ export interface StoredSnapshot extends FileSnapshot {
   slotAt(at: number): number
   /** The checksum of a slot. Call this when the pages are durable, see `PageStore.checkpoint`. */
   sumOf(slot: number): number
-  /** Like `blockHash`. Undefined if it has not been computed yet. */
+  /** The block's cached hash, or undefined if `blockHash` has not computed it yet. */
   knownHash(position: number): Uint8Array | undefined
 }
 
@@ -83,13 +83,13 @@ export interface FileChange {
   /** With `isWhole`: the slot table to which `moved` applies. */
   readonly base?: WholeTable['base'] | undefined
   readonly size: number
-  /** The schema's cookie, which SQLite changes with the schema. */
+  /** SQLite's schema cookie, which changes whenever the schema does. */
   readonly schema: number
   /** Pairs of a slot table index and its new slot. */
   readonly moved: Int32Array<ArrayBuffer>
 }
 
-/** The page moves left in this compaction step, and those made so far. */
+/** The budget of a compaction step: how many more pages it may move, and how many it has moved. */
 export interface Budget {
   left: number
   moved: number
@@ -113,13 +113,13 @@ export class BlockFile implements UndoableFile {
   #count = 0
   #size = 0
   #hashes = new BlockHashes()
-  /** Changes since the last {@link takeChange}. Undefined: everything. */
+  /** Slot table changes since the last {@link takeChange}. Undefined if the whole table must be sent. */
   #moved: number[] | undefined
   #isChanged = true
   #isDiscarded = false
   #before: Before | undefined
 
-  /** `store`: shared by all files that have to be seen in the same state. @default a new one, in memory */
+  /** Files that readers must see at one consistent version have to share a `store`. @default a new in-memory store */
   constructor(store = new PageStore()) {
     this.#store = store
     this.#pages = store.pages
@@ -144,11 +144,11 @@ export class BlockFile implements UndoableFile {
     }
     const found = hash.digest()
     if (!found.equals(this.#hashes.get(block) ?? found)) throw new EngineFailure(DAMAGED)
-    this.#hashes.set(block, found) // for the next pass; a single node computes no digests
+    this.#hashes.set(block, found) // for the next scrub; a lone node has no digests to fill this in
     return rewritten
   }
 
-  /** Whether one of its pages is in this slot. */
+  /** Whether one of the file's pages is stored in this slot. */
   isIn(slot: number): boolean {
     return this.#table.subarray(0, this.#count).includes(slot)
   }
@@ -193,7 +193,7 @@ export class BlockFile implements UndoableFile {
 
   begin(): void {
     this.settle()
-    this.#versions.close() // later content gets other slots
+    this.#versions.close() // so that later writes copy their pages
     this.#before = { size: this.#size, count: this.#count, changed: [] }
   }
 
@@ -254,7 +254,7 @@ export class BlockFile implements UndoableFile {
   /** Another file with the same content. Both share their pages until they change. */
   copy(): BlockFile {
     this.#versions.touch()
-    this.#versions.close() // later content gets other slots
+    this.#versions.close() // so that later writes copy their pages
     const copy = new BlockFile(this.#store)
     copy.#table = this.#table.slice(0, this.#count)
     copy.#count = this.#count
@@ -264,7 +264,10 @@ export class BlockFile implements UndoableFile {
     return copy
   }
 
-  /** Replaces a page with zeros, which take no space, if it is still in this slot. Not within an undo scope. */
+  /**
+   * Replaces page `at` with zeros, which take no space, provided that it is still in `slot`. Must not be called within
+   * an undo scope.
+   */
   clear(at: number, slot: number): void {
     if (this.#isDiscarded || slot === NO_SLOT || at >= this.#count || this.#table[at] !== slot) return
     this.#versions.touch()
@@ -314,8 +317,8 @@ export class BlockFile implements UndoableFile {
   }
 
   /**
-   * Call this when the file is no longer used, except by snapshots that are still to be released. Otherwise its pages
-   * stay in the store.
+   * Releases the file's pages, which would otherwise stay in the store. Existing snapshots remain valid until they are
+   * released.
    */
   discard(): void {
     this.settle()
@@ -367,7 +370,10 @@ export class BlockFile implements UndoableFile {
     return hash
   }
 
-  /** Whether the block is unchanged since the snapshot. Its slots are never overwritten, so comparing them is enough. */
+  /**
+   * Whether the block is unchanged since the snapshot with this slot table. A snapshot's slots are never overwritten,
+   * so comparing slot numbers is enough.
+   */
   #isCurrent(table: Int32Array, block: number): boolean {
     const from = block * BLOCK_PAGES
     const to = Math.min(from + BLOCK_PAGES, table.length)
@@ -408,12 +414,12 @@ export class BlockFile implements UndoableFile {
   }
 
   /**
-   * Returns writable memory for a page, copying it first if a closed version has it. `whole`: the caller overwrites all
-   * of it.
+   * Returns writable memory for a page, copying the page first if it belongs to a closed (immutable) version. `whole`
+   * means that the caller will overwrite the entire page.
    */
   #writable(at: number, whole: boolean): Uint8Array {
     this.#hashes.set(Math.floor(at / BLOCK_PAGES), undefined)
-    const slot = this.#table[at] as number // callers stay within the existing parts
+    const slot = this.#table[at] as number // callers only pass existing pages
     if (this.#store.reuse(slot)) return this.#pages.slot(slot)
     const moved = this.#store.allocate()
     const bytes = this.#pages.slot(moved)
@@ -426,7 +432,10 @@ export class BlockFile implements UndoableFile {
   }
 }
 
-/** A file of any size that takes little memory. Without a disk, all of it is in memory. */
+/**
+ * Creates a temporary file that spills to disk, so it takes little memory at any size. Without a disk, it stays in
+ * memory.
+ */
 export function temporaryIn(file: PageDisk | undefined): BlockFile {
   return new BlockFile(new PageStore({ disk: file && { file, cacheBytes: TEMPORARY_CACHE_BYTES } }))
 }

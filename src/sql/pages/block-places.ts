@@ -7,7 +7,7 @@ import { FILE_BLOCK_BYTES, SLOT_BYTES } from './pages.ts'
 import { grown } from './shared-memory.ts'
 
 const HASH_BYTES = 32
-/** A byte says whether the hash after it is known. */
+/** The size of an entry: a flag byte that says whether the hash is known, followed by the hash. */
 const ENTRY_BYTES = 1 + HASH_BYTES
 const NONE = new Uint8Array(0)
 
@@ -15,7 +15,7 @@ const NONE = new Uint8Array(0)
 export class BlockHashes {
   #entries = NONE
 
-  /** Valid until the block gets another hash. */
+  /** The block's hash, if known, as a view that is valid until that hash changes. */
   get(block: number): Uint8Array | undefined {
     const at = block * ENTRY_BYTES
     return this.#entries[at] === 1 ? this.#entries.subarray(at + 1, at + ENTRY_BYTES) : undefined

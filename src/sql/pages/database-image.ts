@@ -6,7 +6,7 @@ import { imageInvalid } from '../errors.ts'
 import type { FileSnapshot, VfsFile } from './block-file.ts'
 import { pageSizeIn, withoutFreePages } from './free-pages.ts'
 
-/** `wal`: programs that open it use a write-ahead log; `delete`: a rollback journal. */
+/** The journal mode in a database file's header: `wal` for a write-ahead log, `delete` for a rollback journal. */
 export type JournalMode = 'wal' | 'delete'
 
 /** The two mode bytes after the magic and the page size: for writing and for reading. */
@@ -65,7 +65,7 @@ export function imageOf(file: FileSnapshot): FileSnapshot {
   return file.size === 0 ? emptyImage() : withoutFreePages(file)
 }
 
-/** SQLite treats an empty file as an empty database, but other programs do not. */
+/** A one-page empty database. SQLite would accept a zero-length file, but other programs do not. */
 function emptyImage(): FileSnapshot {
   const page = emptyDatabase()
   return {
@@ -91,8 +91,8 @@ export function emptyDatabase(): Uint8Array<ArrayBuffer> {
   page.set([FORMAT_VERSION.delete, FORMAT_VERSION.delete, 0, 64, 32, 32], FORMAT_VERSIONS_AT)
   view.setUint32(24, 1) // change counter
   view.setUint32(28, 1) // number of pages
-  view.setUint32(92, 1) // the change since which the number of pages is valid
-  page[HEADER_BYTES] = 0x0d // a leaf of a table
-  view.setUint16(HEADER_BYTES + 5, PAGE_BYTES) // where its cells start
+  view.setUint32(92, 1) // the change counter for which the page count is valid
+  page[HEADER_BYTES] = 0x0d // page type: table leaf
+  view.setUint16(HEADER_BYTES + 5, PAGE_BYTES) // start of the cell content area
   return page
 }

@@ -70,7 +70,7 @@ export class FileView implements UndoableFile {
   /** Moves to the next version in which the file was changed. */
   apply({ base, size, schema, moved }: FileChange): void {
     if (base !== undefined) this.#table.reset(base)
-    // Entries beyond a truncation can stay: a file that grows again lists all its new pages.
+    // Stale slot table entries past a truncation are harmless, because a file that regrows lists all its new pages.
     for (let i = 0; i < moved.length; i += 2) this.#table.set(moved[i] as number, moved[i + 1] as number)
     this.#size = size
     this.#schema = schema
@@ -91,16 +91,16 @@ const CHANGED_PART_MAX = 1 / 8
 const NONE = new Int32Array(0)
 
 /**
- * The slots of a file, as a reading thread knows them. A table takes a megabyte for each gigabyte of the file, so all
- * threads share one that never changes, and each only copies the sections in which something has moved since.
+ * A reader thread's map from a file's pages to their slots. It takes a megabyte per gigabyte of file, so all threads
+ * share an immutable base table, and each copies only the sections that have changed since.
  */
 export class SlotTable {
   #base: Int32Array = NONE
   #sections: Int32Array[] = []
-  /** Which sections are copies. The others are parts of the base. */
+  /** For each section, whether it is a private copy rather than a view of the shared base table. */
   #isOwn: boolean[] = []
 
-  /** Replaces everything. */
+  /** Replaces the whole table with `base`. */
   reset(base: Int32Array): void {
     this.#base = base
     this.#sections = []
@@ -136,7 +136,7 @@ export class SlotTable {
     for (let done = 0; done < count; ) {
       const number = Math.floor((offset + done) / SECTION_BYTES)
       const start = number * SECTION_BYTES
-      const section = this.#sections[number] as Int32Array // the part is in the table
+      const section = this.#sections[number] as Int32Array // in bounds
       const rest = done === 0 ? target : target.subarray(done)
       done += pages.read(section, Math.min(size - start, SECTION_BYTES), rest, offset + done - start)
     }

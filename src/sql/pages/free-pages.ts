@@ -1,7 +1,7 @@
 /**
- * Finds the unused pages of a database file (sqlite.org/fileformat2.html, section 1.5). Their content depends
- * on when SQLite's cache was full, and therefore on earlier reads. So it is not part of the state, and
- * snapshots contain zeros instead, and `SpaceReturn` releases their slots.
+ * Finds the free pages of a database file (sqlite.org/fileformat2.html, section 1.5). Their content depends on when
+ * SQLite's cache spilled, and thus on earlier reads, so it is not part of the replicated state. Snapshots contain zeros
+ * instead, and `SpaceReturn` releases the pages' slots.
  */
 import { type BlockFile, type Budget, type FileSnapshot, type StoredSnapshot, sha256 } from './block-file.ts'
 import type { PageStore } from './page-store.ts'
@@ -47,7 +47,7 @@ export function withoutFreePages(file: FileSnapshot): FileSnapshot {
       const firstPage = Math.floor(from / pageSize)
       const areFree = isFree.subarray(firstPage, Math.ceil((from + FILE_BLOCK_BYTES) / pageSize))
       if (!areFree.includes(1)) return file.blockHash(position)
-      // Otherwise, every consistency check would hash all free blocks.
+      // An entirely free block has a precomputed hash. Otherwise, every consistency check would hash all free blocks.
       if (!areFree.includes(0)) return HASH_OF_ZEROS
       const block = new Uint8Array(FILE_BLOCK_BYTES)
       read(block, from)
@@ -88,7 +88,7 @@ class FreePagesSweep {
     const header = viewOf(this.#snapshot, 0, HEADER_BYTES)
     this.#pageSize = pageSizeIn(header)
     this.#trunk = header.getUint32(FIRST_TRUNK_AT)
-    this.#trunksLeft = header.getUint32(FREE_COUNT_AT) // a corrupt list may have a cycle
+    this.#trunksLeft = header.getUint32(FREE_COUNT_AT) // bounds the walk if a corrupt list has a cycle
   }
 
   /** The number of free pages. 0 if pages are smaller than a slot. */
@@ -149,7 +149,7 @@ function viewOf(file: Readable, offset: number, length: number): DataView {
 
 /** How many pages are moved in a step, which takes about a millisecond. */
 const MOVES_MAX = 64
-/** Fewer newly freed pages are not worth a sweep of the whole freelist. */
+/** The minimum number of newly freed pages that justifies a sweep of the whole freelist. */
 const FREE_PAGES_MIN = 256
 /** A sweep also needs the newly freed pages to be at least this fraction of those already swept. */
 const FREE_PART = 1 / 8
@@ -172,7 +172,7 @@ export class SpaceReturn {
   /** For each database, the free pages at its last sweep, less those reused since. */
   readonly #known = new Map<string, number>()
   #sweep: { readonly name: string; readonly pages: FreePagesSweep } | undefined
-  /** Where the next step looks for pages to move. */
+  /** The compaction pass in progress, which the next step resumes. */
   #moving: Iterator<undefined, undefined, Budget> | undefined
   /** Databases whose pages were moved in this step. */
   #changed = new Set<string>()

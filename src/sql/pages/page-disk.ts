@@ -21,7 +21,7 @@ import { dirname, join } from 'node:path'
 import { errorMessage, hasErrorCode, syncDirectorySync } from '../../base/index.ts'
 import { databaseDamaged, EngineFailure } from '../errors.ts'
 
-/** One byte for each slab of a mebibyte: enough for 4 TiB. */
+/** The maximum number of 1 MiB slabs, each with a one-byte read counter: enough for 4 TiB. */
 const SLABS_MAX = 4 * 1024 * 1024
 
 const MAGIC = 'DBPAGES1'
@@ -66,7 +66,7 @@ export interface PageDisk {
   /** Whether the file system has so little room that even a small compaction is worthwhile. */
   isScarce?(): boolean
   sync?(): Promise<void>
-  /** For temporary files of SQLite. @default they are in memory */
+  /** Creates backing storage for one of SQLite's temporary files. @default temporary files stay in memory */
   temporary?(): PageDisk
 }
 
@@ -145,7 +145,7 @@ export class PageFile implements DurableDisk {
       const { bavail, bsize } = statfsSync(this.#path)
       return bavail * bsize < SCARCE_BYTES
     } catch {
-      return false // the open file works without its path
+      return false // the path may be gone, but the open file still works
     }
   }
 
@@ -170,7 +170,10 @@ export class PageFile implements DurableDisk {
     })
   }
 
-  /** Works in steps: a disk that trims freed blocks takes seconds for a few gigabytes, which delays the log's syncs. */
+  /**
+   * Truncates in steps, because a disk that TRIMs freed blocks takes seconds for a few gigabytes, which would delay the
+   * Raft log's fsyncs.
+   */
   truncate(size: number): boolean {
     if (this.#id === undefined) return false
     const end = HEADER_BYTES + size
@@ -238,7 +241,7 @@ export class PageFile implements DurableDisk {
   }
 }
 
-/** Created on first use and unlinked immediately, so it never outlives the process. */
+/** A temporary file that is created on first use and unlinked immediately, so it never outlives the process. */
 export class TemporaryFile implements PageDisk {
   readonly #directory: string
   readonly #failsWhenFull: boolean
@@ -246,8 +249,8 @@ export class TemporaryFile implements PageDisk {
   #fd: number | undefined
 
   /**
-   * `failsWhenFull`: fail on a full disk. By default pages stay in memory, because a log entry must not fail on one
-   * node only.
+   * With `failsWhenFull`, a full disk is an error. By default, pages then stay in memory instead, because a log entry
+   * must not fail on just one node.
    */
   constructor(directory: string, { failsWhenFull = false } = {}) {
     this.#directory = directory

@@ -37,24 +37,27 @@ const READS_TO_REPLACE = 64
 const LOADS_MAX = 4
 /** The file may be longer than its data by this many slabs. */
 const SLACK_SLABS = 64
-/** The bookkeeping for this many slabs takes as much memory as one slab: 32 bytes per page, here and in the files. */
+/**
+ * The number of slabs whose bookkeeping takes as much memory as one slab, at 32 bytes per page in the store and its
+ * files.
+ */
 const SLABS_PER_TABLE_SLAB = 128
 
 /** A version that is being made durable. */
 export interface Checkpoint {
-  /** Writes its pages, in steps between which other work can run. Yields the number of bytes of each. */
+  /** Writes the checkpoint's pages in steps, between which other work can run. Yields the bytes written in each step. */
   persist(): AsyncGenerator<number>
-  /** Call this when the next process could start from it. */
+  /** Call this once the checkpoint is durable, so that a restart could recover from it. */
   saved(): void
   release(): void
 }
 
 interface PageStoreInit {
-  /** Shared by all files that have to be seen in the same state. @default a new one */
+  /** The version tracker, shared by all files that readers must see at one consistent version. @default a new tracker */
   readonly versions?: Versions | undefined
   /** Use memory that can be shared with other threads. @default false */
   readonly shared?: boolean | undefined
-  /** For pages that do not fit in memory. @default everything is in memory */
+  /** The disk to which pages are evicted, and the size of the cache. @default everything is in memory */
   readonly disk?: { readonly file: PageDisk; readonly cacheBytes: number } | undefined
 }
 
@@ -87,12 +90,13 @@ export class PageStore {
   readonly #sharers = new SlotSharers()
   /** Slabs on disk that were read often at the last {@link warmCache}. */
   #hot = new Set<number>()
-  /** Versions that the next process may start from, the newest last. */
+  /** The checkpointed versions from which a restart may recover, newest last. */
   #durable: number[] = []
-  /** The target size of compaction, in slabs. Infinite while there is none. */
+  /** The target size of compaction, in slabs. Infinity while no compaction is running. */
   #end = Number.POSITIVE_INFINITY
   /**
-   * The new slots of shared pages that compaction has moved, by old slot, until all files that share them are updated.
+   * Maps old slots to new slots for shared pages that compaction has moved. An entry stays until every file that shares
+   * the page is updated.
    */
   readonly #moves = new Map<number, number>()
   /** How many slots were allocated since the last checkpoint. */
@@ -163,7 +167,7 @@ export class PageStore {
     for (const slot of slots) if (slot !== NO_SLOT) this.#sharers.add(slot)
   }
 
-  /** Frees slots that are no longer read, or some of them if there are many. */
+  /** Frees retired slots that no reader needs. The work per call is bounded, so some may remain. */
   reclaim(): void {
     this.#retired.review()
     if (this.#free.length > SLAB_SLOTS + 2 * this.#slotsInMemory) this.#dropSlabs()
@@ -184,7 +188,8 @@ export class PageStore {
 
   /** Makes the newest closed version durable. `disk` must be the store's own. */
   checkpoint(disk: DurableDisk): Checkpoint {
-    // The log is compacted up to the newest checkpoint by now, so no process can start from earlier ones.
+    // The Raft log has by now been compacted up to the newest checkpoint, so a restart cannot use older checkpoints.
+    // Unpin them.
     for (const version of this.#durable.splice(0, this.#durable.length - 1)) this.versions.unpin(version)
     this.#retired.checkpointBegins()
     this.#written = 0
@@ -244,7 +249,7 @@ export class PageStore {
       try {
         disk.write(page, slot * SLOT_BYTES)
       } catch (error) {
-        if (!(error instanceof EngineFailure)) throw error // the page is intact, and the next pass tries again
+        if (!(error instanceof EngineFailure)) throw error // intact in memory; the next scrub retries
       }
     }
     return page
@@ -275,12 +280,12 @@ export class PageStore {
     return true
   }
 
-  /** Compaction {@link move}s the pages from this slot on. */
+  /** The first slot beyond the target size of compaction. Pages from here on must be relocated with {@link move}. */
   get endSlot(): number {
     return this.#end * SLAB_SLOTS
   }
 
-  /** Sets the target size of compaction. Infinity ends it. */
+  /** Sets the target size of compaction. Infinity stops compaction. */
   shrinkTo(slabs: number): void {
     for (const slot of this.#moves.values()) this.retire(slot)
     this.#moves.clear()
@@ -289,7 +294,10 @@ export class PageStore {
     for (const slab of this.pages.memory.keys()) this.#offer(slab)
   }
 
-  /** Returns a slot within the target size with the same content. The calling file must then retire the old slot. */
+  /**
+   * Copies a page to a slot within the target size of compaction, and returns that slot. The calling file must then
+   * retire the old slot.
+   */
   move(slot: number): number {
     const isShared = this.#sharers.has(slot)
     let moved = this.#moves.get(slot)
@@ -316,7 +324,10 @@ export class PageStore {
     return this.#mayTruncate || this.#retired.hasBacklog
   }
 
-  /** The slots beyond the target size, while pages that only recent checkpoints need prevent truncation. */
+  /**
+   * The number of slots beyond the compaction target, if truncation is waiting for recent checkpoints to release their
+   * pages. Otherwise 0.
+   */
   get #excessSlots(): number {
     const isWaiting = this.#end !== Number.POSITIVE_INFINITY && this.#retired.obsolete > 0
     return isWaiting ? Math.max(0, this.#used.length - this.#end) * SLAB_SLOTS : 0
@@ -326,7 +337,7 @@ export class PageStore {
   #planCompaction(): void {
     const needed = Math.ceil(this.#slots / SLAB_SLOTS)
     const slabs = this.#used.length
-    // Retired slots do not count: until the next checkpoints, each moved page exists twice.
+    // Exclude retired slots, because each moved page occupies two slots until later checkpoints release the old one.
     const isOutgrown = this.#slots - this.#retired.count > 0.9 * this.endSlot
     if (this.#end !== Number.POSITIVE_INFINITY && (slabs <= this.#end || isOutgrown)) {
       this.shrinkTo(Number.POSITIVE_INFINITY)
@@ -411,7 +422,7 @@ export class PageStore {
     return slab
   }
 
-  /** A slab on disk that is worth filling again. -1: there is none. */
+  /** Finds a slab on disk with enough free slots to be worth refilling. Returns -1 if there is none. */
   #sparseSlab(isShrinking: boolean): number {
     const { memory } = this.pages
     const usedMax = isShrinking ? (7 * SLAB_SLOTS) / 8 : SLAB_SLOTS / 2
@@ -466,7 +477,8 @@ export class PageStore {
       try {
         this.#evict(disk, slab)
       } catch (error) {
-        // Exceeding the cache is bounded: the log needs the disk too, so writes soon stop.
+        // On a full disk, let the cache exceed its limit. The excess is bounded, because the Raft log needs the disk
+        // too, so writes soon stop.
         if (isDiskFull(error)) return
         throw error
       }

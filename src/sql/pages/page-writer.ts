@@ -9,12 +9,12 @@ import { grown } from './shared-memory.ts'
 /** How much a step of a checkpoint writes before it syncs, so that the Raft log's fsyncs are not delayed for long. */
 const STEP_SLOTS = 256
 
-/** The slot is free, or the file has its content. */
+/** The mark of a slot that is free, or whose content is already on disk. */
 const CLEAN = 0
 const DIRTY = 1
 /**
- * A checkpoint is writing the slot. It may be freed and reused before the write completes, which replaces this mark. So
- * a completed write only cleans slots that still have the content that it was started for.
+ * The mark of a slot with a checkpoint write in flight. If the slot is freed and reused meanwhile, the mark is
+ * overwritten, so the completing write does not wrongly mark the new content as clean.
  */
 const WRITING = 2
 
@@ -74,7 +74,7 @@ export class PageWriter {
     for (let slab = 0; slab < this.#pages.memory.length; slab++) {
       while (this.#busy !== undefined) await this.#busy.settled // writes of an abandoned checkpoint
       const memory = this.#pages.memory[slab]
-      if (memory === undefined) continue // it was written on eviction
+      if (memory === undefined) continue // the slab was written on eviction
       const runs = this.#runs(slab, isIncluded)
       if (runs.length === 0) continue
       const writes = runs.map((run) => this.#writeLater(disk, run, memory))

@@ -1,6 +1,6 @@
 /**
- * One thread's view of the page store: slots of 4 KiB, in slabs of up to a mebibyte. A slab is in memory, which threads
- * can share, or on disk. A slot in use never changes, so threads need not agree on where a slab is.
+ * One thread's view of the page store: 4 KiB slots, grouped into slabs of up to 1 MiB. A slab is either in (shareable)
+ * memory or on disk. A slot in use never changes, so threads need not agree on where a slab is.
  */
 import { crc32 } from 'node:zlib'
 import { EngineFailure } from '../errors.ts'
@@ -9,12 +9,12 @@ import { noteUnused } from './shared-memory.ts'
 
 /** The size of our database pages, which are always written as a whole. */
 export const SLOT_BYTES = 4096
-/** The size of a hashed part of a file. */
+/** The size of a block, the unit in which files are hashed. */
 export const FILE_BLOCK_BYTES = 32 * 1024
-/** A slot's number is the number of its slab times this, plus its place in the slab. */
+/** Slots per slab. A slot's number is its slab's number times this, plus its index in the slab. */
 export const SLAB_SLOTS = 256
 export const SLAB_BYTES = SLAB_SLOTS * SLOT_BYTES
-/** Table entry for parts of a file without a slot, which are zeros. */
+/** The slot table entry of a page that has no storage, and reads as zeros. */
 export const NO_SLOT = -1
 /** The read-ahead for sequential reads. */
 const AHEAD_SLOTS = 32
@@ -80,7 +80,7 @@ export class Pages {
     while (position < end) {
       const within = position % SLOT_BYTES
       const count = Math.min(SLOT_BYTES - within, end - position)
-      const slot = table[Math.floor(position / SLOT_BYTES)] as number // the file has `size` bytes
+      const slot = table[Math.floor(position / SLOT_BYTES)] as number // the table covers all `size` bytes
       this.#copy(slot, within, target, position - offset, count)
       position += count
     }
@@ -127,7 +127,7 @@ export class Pages {
     return pageChecksum(target, slot) === this.sumOf(slot)
   }
 
-  /** Throws if these are not the bytes that were written to the slot. */
+  /** Verifies a page against its slot's checksum, and throws on a mismatch. */
   check(page: Uint8Array, slot: number): void {
     if (pageChecksum(page, slot) === this.sumOf(slot)) return
     this.disk?.noteDamage?.(slot)
@@ -139,7 +139,7 @@ export class Pages {
     return this.#sums[Math.floor(slot / SUMS_SLOTS)]?.[slot % SUMS_SLOTS]
   }
 
-  /** Checksums are in shared memory, so other threads see this too. */
+  /** Stores a slot's checksum in shared memory, where other threads see it too. */
   setSum(slot: number, sum: number): void {
     const block = Math.floor(slot / SUMS_SLOTS)
     while (this.#sums.length <= block) {
@@ -170,7 +170,7 @@ export class Pages {
     return { ...this.describe([...this.memory.keys()]), isWhole: true }
   }
 
-  /** Only for shared memory. */
+  /** Describes these slabs for another thread. Requires shared memory. */
   describe(numbers: Iterable<number>): PagesChange {
     const slabs = [...numbers].map((number) => ({
       number,
@@ -179,14 +179,14 @@ export class Pages {
     return { isWhole: false, slabs, sums: this.#sums.map(({ buffer }) => buffer) }
   }
 
-  /** Call this when nothing is read anymore. */
+  /** Releases all slabs. Call this after the last read. */
   discard(): void {
     noteUnused(this.memory)
     this.memory.length = 0
   }
 }
 
-/** Seeded with the slot number, which also detects misdirected writes. */
+/** A page's CRC-32, seeded with the slot number so that it also detects misdirected writes. */
 export function pageChecksum(page: Uint8Array, slot: number): number {
   return crc32(page, slot)
 }
@@ -194,7 +194,7 @@ export function pageChecksum(page: Uint8Array, slot: number): number {
 /** Readers copy a shared slot table in sections of this many entries, see `SlotTable`. */
 export const SECTION_SLOTS = 1024
 
-/** A complete table: `base`, with these changes. */
+/** A complete slot table: `base` with the changes in `moved` applied. */
 export interface WholeTable {
   /** Immutable, because threads share it. */
   readonly base: Int32Array
@@ -202,7 +202,10 @@ export interface WholeTable {
   readonly moved: Int32Array<ArrayBuffer>
 }
 
-/** Memory for a `base`. Sharing a small one would cost more than copying it. */
+/**
+ * Allocates a base slot table. Only large tables use shared memory, because sharing a small one costs more than copying
+ * it.
+ */
 export function newBase(count: number): Int32Array {
   if (count <= SECTION_SLOTS) return new Int32Array(count)
   return new Int32Array(new SharedArrayBuffer(count * Int32Array.BYTES_PER_ELEMENT))

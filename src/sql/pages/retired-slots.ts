@@ -28,7 +28,7 @@ interface RetiredSlotsInit {
  */
 export class RetiredSlots {
   readonly #init: RetiredSlotsInit
-  /** Slots of versions that readers may still start with, by the first version without them. */
+  /** Retired slots that new reads may still reach, keyed by the first version that no longer contains them. */
   readonly #reachable = new Map<number, Pairs>()
   /** Slots that pinned versions contain, keyed by one of those versions. */
   readonly #held = new Map<number, Pairs>()
@@ -38,7 +38,7 @@ export class RetiredSlots {
   readonly #unchecked: Pairs[] = []
   readonly #free: { readonly slots: Int32Array; next: number }[] = []
   #seenReleases = 0
-  /** The pinned version that was found last. */
+  /** Caches the pinned version most recently found to contain a retired slot. */
   #lastHolder = 0
   #count = 0
   /** The number of slots ever retired: now, and at the last two checkpoints. */

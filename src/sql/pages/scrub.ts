@@ -1,24 +1,25 @@
 /**
- * Reads the databases back from disk, and checks them against their checksums and block hashes. Digests rely on those
- * hashes, and a page is only checked when a query needs it, so nothing else notices a cold page that has gone bad.
+ * Scrubbing: reads the databases back from disk, and verifies their checksums and block hashes. Nothing else would
+ * notice a corrupt cold page, because digests use cached hashes, and a page is otherwise only verified when a query
+ * reads it.
  *
- * It pins no version: each step checks blocks as they are at that time.
+ * The scrub pins no version: each step checks the blocks' current content.
  */
 import { EngineFailure } from '../errors.ts'
 import type { BlockFile } from './block-file.ts'
 import { FILE_BLOCK_BYTES } from './pages.ts'
 
-/** Writes wait for a step, which takes about a millisecond. */
+/** Blocks checked per step. A step holds up writes, and takes about a millisecond. */
 const STEP_BLOCKS = 8
 
 export interface ScrubStep {
-  /** This step has completed a pass. The next one begins another. */
+  /** Whether this step completed a pass. The next step then starts a new pass. */
   readonly isLast: boolean
   /** Pages that were corrupt on disk, but intact in memory. They are rewritten, unless that write fails. */
   readonly rewritten: number
   /**
-   * Namespaces in which any pass has found corruption. They stay here until their databases are replaced: a write to the
-   * block removes the evidence, but may have been computed from the wrong content.
+   * Namespaces in which any pass has found corruption. They stay listed until their databases are replaced, because a
+   * later write hides the checksum mismatch, but may have been computed from the corrupt data.
    */
   readonly corrupt: readonly string[]
 }

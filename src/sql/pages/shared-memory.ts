@@ -1,16 +1,16 @@
 /**
- * Manages the memory of slabs, which threads share.
+ * Manages the memory of slabs, which threads share, and forces a garbage collection once enough memory is unused.
  *
- * Shared memory is freed when every thread has collected its references, but V8 does not count it: a thread that
- * allocates little else would keep replaced databases forever. V8 does count the tables of large files, but lets a
- * thread's memory triple before it collects them. So a collection is forced once enough has become unused.
+ * Shared memory is freed only when every thread has collected its references, but it does not count towards V8's GC
+ * pressure. A thread that allocates little else would thus retain replaced databases forever. The slot tables of large
+ * files do count, but V8 lets a thread's memory triple before it collects them.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Slab } from './pages.ts'
 import type { Versions } from './versions.ts'
 
-/** A collection blocks the thread for about 10 ms, so it has to free enough memory. */
+/** The amount of unused memory that justifies a forced garbage collection, which blocks the thread for about 10 ms. */
 const COLLECT_BYTES = 32 * 1024 * 1024
 const TABLE_BYTES_MIN = 1024 * 1024
 
@@ -46,7 +46,7 @@ function collect(): void {
 /** The number of evicted slabs whose memory is kept for reuse. */
 const SPARE_MAX = 16
 
-/** Memory of a slab that is on disk now. Readers of these versions may still use it. */
+/** The memory of an evicted slab. Readers of versions in `[born, died)` may still use it. */
 interface Spare {
   readonly memory: Slab
   readonly born: number
@@ -59,7 +59,7 @@ export class SlabMemory {
   readonly #isShared: boolean
   readonly #spare: Spare[] = []
 
-  /** `isShared`: other threads can read it. */
+  /** With `isShared`, slabs are allocated in memory that other threads can read. */
   constructor(versions: Versions, isShared: boolean) {
     this.#versions = versions
     this.#isShared = isShared

@@ -1,9 +1,9 @@
 /**
- * Tracks which states of the databases are still being read. States are numbered. The data of a closed version never
- * changes, and its slots are reused once no version in use contains them.
+ * Tracks which numbered versions of the databases are still being read. A closed version is immutable, and its slots
+ * are reused once no version in use contains them.
  *
- * A version is in use if it was pinned here (snapshots), if readers in other threads are reading it, or if it is the
- * newest one, with which they may start. The pool that gives the readers their work reports which versions they use.
+ * A version is in use if this thread has pinned it (for a snapshot), if other threads are reading it, or if it is the
+ * newest version, on which new reads start. The reader pool reports which versions its threads use.
  */
 
 /** The versions that readers in other threads may be reading. */

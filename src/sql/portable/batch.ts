@@ -5,7 +5,10 @@
 import type { SqlErrorDetails } from '../../base/index.ts'
 import type { SqlParameter, SqlStatement } from './sql-parameters.ts'
 
-/** As in Hrana. `step` is the position of an earlier step. If that was skipped, both `ok` and `error` are false. */
+/**
+ * A condition for running a step, as in libSQL's Hrana protocol. `step` is the position of an earlier step. If that
+ * step was skipped, both `ok` and `error` are false.
+ */
 export type StepCondition =
   | { readonly type: 'ok' | 'error'; readonly step: number }
   | { readonly type: 'not'; readonly cond: StepCondition }
@@ -36,7 +39,10 @@ export const NEW_SESSION: SessionState = { lastInsertId: 0n, changes: 0n, totalC
 
 /** Begins a transaction that cannot commit. So it needs no write lease, and neither delays writers nor conflicts with them. */
 export const BEGIN_REHEARSAL = 'SAVEPOINT debros_rehearsal'
-/** In a rehearsal, as a batch of its own: lists the `table`, `action` and `problem` of each rule that does not compile. */
+/**
+ * Lists the `table`, `action` and `problem` of each rule that does not compile. Must be the only step of its batch, in
+ * a transaction begun with {@link BEGIN_REHEARSAL}.
+ */
 export const RULE_CHECK = 'PRAGMA debros_rule_check'
 
 export interface SqlBatch {
@@ -104,7 +110,7 @@ export function parseDescription(json: string): StatementDescription | StepError
   return { ...found, columns, parameters: found.parameters.map((name) => name ?? undefined) }
 }
 
-/** `results`: the results of the preceding steps. */
+/** Evaluates a step's condition against the `results` of the preceding steps. */
 export function isMet(
   condition: StepCondition | undefined,
   results: readonly Pick<StepResult, 'kind'>[],

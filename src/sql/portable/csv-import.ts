@@ -22,7 +22,7 @@ export const CSV_OPTIONS = {
   cast: (text: string, { quoting }: { readonly quoting: boolean }): CsvCell => (quoting ? { text } : text),
 } as const
 
-/** An object if it was quoted: `""` and `"NULL"` are always strings. */
+/** A CSV field. Quoted fields are objects, so that `""` and `"NULL"` always remain strings. */
 export type CsvCell = string | { readonly text: string }
 
 export function csvRow(line: number, cells: readonly CsvCell[]): CsvRow {
@@ -30,7 +30,7 @@ export function csvRow(line: number, cells: readonly CsvCell[]): CsvRow {
   return { line, fields, quoted: cells.map((cell) => typeof cell !== 'string') }
 }
 
-/** Excel writes the separator into a line of its own. */
+/** Matches the `sep=` line with which Excel declares the separator. */
 const SEPARATOR_LINE = /^sep=(.)[\r\n]/i
 
 export interface CsvSeparator {
@@ -39,7 +39,10 @@ export interface CsvSeparator {
   readonly isNamed: boolean
 }
 
-/** `sample`: the beginning of the file. `columns`: those of the table, if it exists. */
+/**
+ * Detects the separator from `sample`, the beginning of the file. `columns` are the target table's columns, if it
+ * exists.
+ */
 export function separatorOf(sample: string, columns?: readonly string[]): CsvSeparator {
   const [, named] = SEPARATOR_LINE.exec(sample) ?? []
   if (named !== undefined) return { separator: named, isNamed: true }
@@ -72,7 +75,7 @@ function guessed(lines: readonly string[]): string {
   return best.separator
 }
 
-/** Corrects a guess by the names of the table's columns, or else by their number. */
+/** Corrects a guessed separator by matching the table's column names or, failing that, its column count. */
 function fitted(guess: string, lines: readonly string[], columns: readonly string[]): string {
   const [top = ''] = lines
   if (indexIn(columns, top) !== -1) return ','
@@ -84,7 +87,7 @@ function fitted(guess: string, lines: readonly string[], columns: readonly strin
     lines.every((line) => withoutTrailingEmpty(line.split(one)).length <= columns.length)
   const fills = (one: string): boolean => lines.every((line) => line.split(one).length >= columns.length)
   if (fits(guess)) return guess
-  // Any separator that does not occur would fit a single column.
+  // For a single-column table, try only the comma, because any separator that never occurs would appear to fit.
   return (columns.length === 1 ? [','] : SEPARATORS).find((one) => fits(one) && fills(one)) ?? guess
 }
 
@@ -113,9 +116,9 @@ export interface CsvRow {
 export interface ImportTarget {
   /** The writable columns. Undefined if the table does not exist. */
   readonly columns: readonly string[] | undefined
-  /** Their declared types, in the same order. @default none */
+  /** The declared type of each of `columns`. @default none */
   readonly types?: readonly string[] | undefined
-  /** Whether they are NOT NULL, in the same order. @default none is */
+  /** Whether each of `columns` is NOT NULL. @default all are nullable */
   readonly required?: readonly boolean[] | undefined
   /** The unquoted cell that means NULL in every column. @default none */
   readonly nullText?: string | undefined
@@ -129,7 +132,7 @@ export interface CsvImport {
   /** Whether the table has to be created. */
   readonly isNew: boolean
   readonly columns: readonly string[]
-  /** One value for each column. */
+  /** The data rows, each with one value per column. */
   readonly rows: AsyncIterable<ImportedRow>
   /** Warnings for the user. Complete once the rows were read. */
   readonly notes: readonly string[]
@@ -150,7 +153,7 @@ const NUMERIC_TYPE = /INT(?!ERVAL)(?<!POINT)|REAL|FLOA|DOUB|NUM(?:ERIC|BER)|DEC|
 /** Strings that SQLite converts to numbers. */
 const NUMBER = /^[ \t-\r]*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?[ \t-\r]*$/i
 
-/** `before`: how many rows precede it, which is what `--skip` counts. */
+/** A row with the number of rows `before` it, as `--skip` counts them. */
 type NumberedRow = CsvRow & { readonly before: number }
 
 /** Rejects with `CSV_INVALID`, as may iterating over the rows. */
@@ -304,8 +307,8 @@ function filled({ fields }: CsvRow): number {
 }
 
 /**
- * A title starts in the first column and leaves most others empty. A header may have gaps too, but usually in the first
- * column.
+ * Whether `top` looks like a title rather than a header. A title starts in the first column and leaves most others
+ * empty, whereas a header's gap is usually in the first column.
  */
 function mayBeTitle(top: CsvRow, next: CsvRow): boolean {
   return top.fields[0] !== '' && filled(top) * 2 <= filled(next)

@@ -13,7 +13,7 @@ export interface Denial {
   readonly actions: readonly string[]
 }
 
-/** Only for errors with the reason `denied`, because a trigger can raise any message. */
+/** Parses a denial message. Call this only for errors with the reason `denied`, because a trigger can raise any message. */
 export function denialOf(message: string): Denial | undefined {
   const [, action, table = ''] = /^no rule allows callers to (\w+) rows of (.*)$/s.exec(message) ?? []
   if (action !== undefined) return { table, actions: [action] }

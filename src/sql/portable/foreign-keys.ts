@@ -32,7 +32,7 @@ export type KeyViolation = { readonly table: string } & (
   | { readonly error: string }
 )
 
-/** Reads all rows that have a foreign key, one table at a time. */
+/** Finds foreign key violations by scanning every table that has a foreign key, one at a time. */
 export async function keyViolations(query: Query): Promise<KeyViolation[]> {
   const violations: KeyViolation[] = []
   const rowsOf = async (table: string, sql: string) => {
