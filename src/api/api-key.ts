@@ -7,7 +7,7 @@
  */
 
 const ID_LENGTH = 12
-/** 160 bits. */
+/** 32 base32 characters, or 160 bits. */
 const SECRET_LENGTH = 32
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const ID = new RegExp(`^ak_[a-z2-7]{${ID_LENGTH}}$`)
@@ -38,7 +38,10 @@ export async function makeApiKey(namespace: string): Promise<NewKey> {
   return { id, text: `${id}_${secret}:${namespace}`, hash }
 }
 
-/** Undefined if the key is malformed. Nodes hash the secret themselves, to avoid Web Crypto's thread pool round trip. */
+/**
+ * Splits an API key into its parts, or returns undefined if it is malformed. The secret is left unhashed: nodes hash it
+ * themselves, to avoid a round trip to Web Crypto's thread pool.
+ */
 export function parseApiKey(text: string): PresentedKey | undefined {
   const [, id, secret, namespace] = TEXT.exec(text) ?? []
   return id === undefined || secret === undefined ? undefined : { id, secret, namespace }
@@ -63,7 +66,7 @@ export interface WalletKeyParts {
   readonly namespace: string
 }
 
-/** Undefined if the text has another form. */
+/** Splits a wallet's API key into its parts. Undefined if the text is not such a key. */
 export function splitWalletKey(text: string): WalletKeyParts | undefined {
   const [, kind, number, address = '', code = '', namespace = ''] = WALLET_KEY.exec(text) ?? []
   return kind === undefined ? undefined : { kind, number: Number(number), address, code, namespace }

@@ -2,8 +2,8 @@
 import type { CallOptions } from './options.ts'
 
 /**
- * A full backup: databases, keys, durable topics, API keys and rights. The namespace is in {@link CallOptions}.
- * @default all of them, with the secrets of the cluster
+ * A full backup: databases, keys, durable topics, API keys and rights. Select a namespace in {@link CallOptions}.
+ * @default all namespaces, plus the cluster's secrets
  */
 export interface ClusterBackup {
   readonly servedBy: string
@@ -46,8 +46,8 @@ export interface ArchiveMoment {
 
 export interface FoundMoment extends ArchiveMoment {
   /**
-   * An earlier entry with a later timestamp. Set if clocks went backwards, so that the requested time matches several
-   * log positions. The last match is returned.
+   * An earlier log entry that has a later timestamp. Set if clocks went backwards, so that the requested time matches
+   * several log positions. The restore point is then the last of those positions.
    */
   readonly laterBefore?: ArchiveMoment
 }
@@ -67,7 +67,10 @@ export interface ArchiveStatus {
 /** The off-site archive, which the leader writes to the destination of automatic backups. */
 export interface ArchiveCopyStatus {
   readonly destination: string
-  /** Upper bound on the off-site archive's lag. Undefined: not yet caught up under this leader (under a minute). */
+  /**
+   * Upper bound on the off-site archive's lag. Undefined until it has caught up under the current leader, which takes
+   * less than a minute.
+   */
   readonly behindMs: number | undefined
   /** Why the last attempt failed. Undefined if it did not. */
   readonly problem: string | undefined
@@ -79,7 +82,7 @@ export interface ArchiveCopyStatus {
 export interface ArchiveExcerpt {
   readonly servedBy: string
   readonly bytes: number
-  /** For `restore --at`. It contains secrets. */
+  /** The excerpt's bytes, as used by `restore --at`. They contain secrets. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -93,7 +96,7 @@ export interface ArchiveService {
    * linearizable reads do.
    */
   momentAt(atMs: number, options?: CallOptions): Promise<FoundMoment>
-  /** Rejects with `ARCHIVE_MOMENT_MISSING`, or as linearizable reads do. */
+  /** Returns the data needed to restore to `index`. Rejects with `ARCHIVE_MOMENT_MISSING`, or as linearizable reads do. */
   excerpt(index: number, options?: CallOptions): Promise<ArchiveExcerpt>
   /**
    * Returns a namespace to its state after a log entry, and drops its later writes. Rejects like `excerpt` and

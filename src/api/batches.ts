@@ -10,14 +10,17 @@ import type { Guarded, SqlAccessOptions } from './access/index.ts'
 import type { CallOptions, RequestOptions } from './options.ts'
 
 /**
- * Names an open transaction and its position in it. It is opaque, cannot be guessed, and works at every node, but only
- * for the principal that began the transaction. Each response has the handle for the next request.
+ * Identifies an open transaction and how far it has progressed. The handle is opaque and unguessable. It works on every
+ * node, but only for the principal that began the transaction. Each response has the handle for the next request.
  */
 export type TransactionHandle = string
 
 // The handles of ended transactions contain their whole state, so they never expire.
 
-/** The handle after a failed COMMIT. Drivers send ROLLBACK then, which succeeds: its error would hide the real one. */
+/**
+ * The handle after a failed COMMIT. Drivers then send ROLLBACK, which must succeed, or its error would hide the
+ * COMMIT's error.
+ */
 export const COMMIT_FAILED: TransactionHandle = 'commit-failed'
 
 /** The handle after an automatic rollback. It keeps the transaction's remaining steps from autocommitting. */
@@ -25,7 +28,7 @@ export function abortedHandle({ code, message }: Pick<StepError, 'code' | 'messa
   return `aborted ${code} ${message.slice(0, 1000)}`
 }
 
-/** The error of an {@link abortedHandle}. Its length is limited, because every step repeats it. */
+/** Extracts the error from an {@link abortedHandle}. The message length is capped, because every later step returns it. */
 export function abortOf(handle: TransactionHandle = ''): StepError | undefined {
   const [, code, message = ''] = /^aborted (\w{1,64}) (.{0,1000})$/s.exec(handle) ?? []
   return code === undefined ? undefined : { kind: 'error', code, message }
@@ -46,21 +49,28 @@ export const ROLLED_BACK: StepResult = {
 }
 
 export interface InTransaction {
-  /** @default none is open */
+  /** The open transaction's handle. @default no transaction is open */
   readonly transaction?: TransactionHandle | undefined
 }
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
-  /** Set if the steps disabled foreign keys, although on libSQL streams DROP TABLE keeps child rows even without that. */
+  /**
+   * Set if the steps disabled foreign keys although DROP TABLE does not need that: on libSQL streams, it keeps child
+   * rows anyway.
+   */
   readonly safeDrops?: boolean | undefined
 }
 
-/** Errors of statements are results. Rejections are as in `DatabaseService`, and say whether anything was applied. */
+/**
+ * Runs SQL batches. A statement's error is returned as a result. Calls reject as in `DatabaseService`, and the error
+ * says whether anything was applied.
+ */
 export interface BatchService {
   /**
-   * Runs the steps, linearizably. If they leave a transaction open, the response has its handle. A transaction that
-   * has expired, or whose node is gone, rejects with `TRANSACTION_EXPIRED`. A retry with the same handle gets the first
-   * response. Once an error has rolled the transaction back, steps fail up to ROLLBACK or COMMIT, which fails too.
+   * Runs the steps linearizably. If they leave a transaction open, the response has its handle. Rejects with
+   * `TRANSACTION_EXPIRED` if the transaction has expired or its node is gone. A retry with the same handle gets the
+   * original response. After an error has rolled the transaction back, every step fails until a ROLLBACK or COMMIT ends
+   * it; the COMMIT fails too.
    */
   run(batch: SqlBatch & InTransaction, options?: CallOptions & RequestOptions): Promise<BatchResponse>
   /** Compiles one statement without running it. The handle stays valid. */

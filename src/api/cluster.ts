@@ -39,9 +39,12 @@ export interface NodeDescription {
   readonly time: number
   /** Why the member did not respond; "" if it responded. */
   readonly error: string
-  /** For an unresponsive member: the last contact, since the epoch. Undefined if none since this node started. */
+  /**
+   * When an unresponsive member was last heard from, in milliseconds since the epoch. Undefined if there has been no
+   * contact since this node started.
+   */
   readonly lastSeenMs?: number
-  /** Undefined if it does not respond, or has an older version. */
+  /** The member's self-reported state. Undefined if the member does not respond, or runs an older version. */
   readonly registration?: NodeRegistration
 }
 
@@ -53,7 +56,7 @@ export interface TransferOptions extends CallOptions {
 export interface Transferred {
   /** Node id of the new leader. */
   readonly leader: string
-  /** The previous leader: this node's HTTP address, or another node's node-to-node address. */
+  /** The previous leader's address: its HTTP address if it is this node, otherwise its node-to-node address. */
   readonly servedBy: string
 }
 
@@ -158,7 +161,7 @@ export interface ClusterService {
    * `from` has no database, or `to` has one and `replace` is not set.
    */
   branch(from: string, to: string, options?: BranchOptions): Promise<void>
-  /** Undefined if this node keeps no archive. */
+  /** This node's archive for point-in-time recovery, if it has one. */
   readonly archive: ArchiveService | undefined
   /** Examines every member, to find out why the cluster is slow or does not work. */
   checkups(options?: CallOptions): Promise<readonly Checkup[]>

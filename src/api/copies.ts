@@ -49,7 +49,7 @@ export interface CopyService {
 /** A sync event in transit. Nodes do not decode its rows. */
 export type CopyMessage =
   | Exclude<CopyEvent, { readonly type: 'rows' | 'progress' }>
-  /** `bytes`: see `decodeRows`. */
+  /** A batch of a table's rows. Decode `bytes` with `decodeRows`. */
   | {
       readonly type: 'rows'
       readonly table: string
@@ -59,7 +59,10 @@ export type CopyMessage =
 
 type Alternatives = Extract<RowCondition, { readonly or: unknown }>
 
-/** Programs from before `or` read these fields of every condition, without narrowing it. */
+/**
+ * For backward compatibility: applications written before `or` conditions existed read these fields from any condition,
+ * without narrowing its type.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: with any other type, they would not compile
 type ColumnFields = { readonly [Field in 'column' | 'is' | 'value']?: any }
 
@@ -93,13 +96,16 @@ export interface CopyRequest {
   /** Whether large events may be compressed in transit. @default false */
   readonly acceptsGzip?: boolean
   /**
-   * One cursor per table, which overrides `from`. The replica is then inconsistent until `live`. Also set `from`, with
-   * its scope stripped, so that older nodes respond with a `reset`.
+   * One cursor per table, overriding `from`. The replica is then inconsistent until the `live` event. Older nodes
+   * ignore this field, so also send `from` without its scope suffix, which makes them respond with a `reset`.
    */
   readonly cursors?: readonly Cursor[]
 }
 
-/** Larger events are not compressed, and clients reject any that inflates to more. */
+/**
+ * The maximum uncompressed size of a compressed event. Larger events are sent uncompressed, and clients reject any that
+ * decompresses to more.
+ */
 export const COPY_INFLATED_BYTES_MAX = 4 * 1024 * 1024
 
 /** Separates the parts of a sync cursor: log position, hash of everything that selects its rows, hash of the caller. */
@@ -131,8 +137,9 @@ export interface CopiedSchema {
 }
 
 /**
- * The local replica is consistent at each `live` and `changes` event, and must not expose `parts` and `rows` in
- * between. These two events also occur mid-stream, when row-level security changes which rows the caller can see.
+ * An event of the sync feed. The local replica is consistent only at `live` and `changes` events, so it must not expose
+ * the effects of `parts` and `rows` before then. `parts` and `rows` also occur mid-stream, when row-level security
+ * changes which rows the caller can see.
  */
 export type CopyEvent =
   /** The tables whose definitions differ from the replica's, if any. Precedes all rows. */
@@ -163,7 +170,7 @@ export type CopyEvent =
     }
   /** About this many rows follow before the next `live`. */
   | { readonly type: 'size'; readonly rows: number }
-  /** The changes of one transaction, one for each table. `device`: only if it has changed. */
+  /** One transaction's changes, grouped by table. `device` is set only if the sync client's state has changed. */
   | {
       readonly type: 'changes'
       readonly cursor: Cursor
@@ -173,7 +180,7 @@ export type CopyEvent =
     }
   /** Part of a large event has arrived. */
   | { readonly type: 'progress' }
-  /** Subscribe again, with digests of the replica's rows. */
+  /** The client must resubscribe, sending digests of its rows. */
   | { readonly type: 'reset'; readonly reason: string }
 
 /**
@@ -183,9 +190,9 @@ export type CopyEvent =
  */
 export interface CopyChange {
   readonly table: string
-  /** Keys in the order of `CopiedSchema.key`. */
+  /** The primary keys of the removed rows, with columns in the order of `CopiedSchema.key`. */
   readonly removed: readonly (readonly RowValue[])[]
-  /** As in `rows`, with the same columns. */
+  /** The rows to upsert, with the same columns as in a `rows` event. */
   readonly rows: readonly (readonly RowValue[])[]
 }
 
@@ -199,7 +206,10 @@ export interface ClosedTable {
 export interface DeviceState {
   /** Number of the last write that was applied or rejected. 0: none. */
   readonly last: number
-  /** The first 8 bytes of that write's seed, in hex. "" if there is none. A cloned client can have a different mark. */
+  /**
+   * The first 8 bytes of the seed of write `last`, in hex; "" if there is none. It can differ between clones of a
+   * client.
+   */
   readonly mark: string
   /** The last writes that were rejected. */
   readonly refused: readonly RefusalRecord[]
@@ -293,7 +303,7 @@ export function copyMessageToWire(message: CopyMessage): Uint8Array {
   }
 }
 
-/** Undefined for an event that only later versions know. */
+/** Decodes a sync event. Returns undefined for an event type from a newer version. */
 export function copyEventFromWire(bytes: Uint8Array): CopyEvent | undefined {
   const { schema, parts, rows, live, changes, reset, size } = ClientCopyEvent.decode(bytes)
   if (rows !== undefined) {

@@ -50,13 +50,16 @@ export interface ReadOptions extends CallOptions, RequestOptions, ExecutionOptio
   /** @default 'weak' */
   readonly level?: ReadLevel
   readonly transaction?: boolean
-  /** Level none on a follower: reject the read if the last contact with the leader is older than this. 0: never. */
+  /**
+   * The staleness bound for reads at level `none` on a follower: reject the read if the last contact with the leader is
+   * older than this. 0 disables the check.
+   */
   readonly freshnessMs?: number
-  /** With `freshnessMs`: also reject if the newest data applied here is older than that. */
+  /** Also reject the read if the newest data applied on this node is older than `freshnessMs`. */
   readonly freshnessStrict?: boolean
   /** Name columns `table.column` if their table is known. @default false */
   readonly qualifyColumns?: boolean
-  /** Level linearizable: how long to wait for the state machine. @default 10_000 */
+  /** How long a linearizable read waits for the state machine to catch up. @default 10_000 */
   readonly linearizableTimeoutMs?: number
 }
 
@@ -70,7 +73,7 @@ type ParameterAliases = Readonly<Partial<Record<'params' | 'args', StatementPara
 export type StatementParameters = readonly SqlParameter[] | Readonly<Record<string, SqlParameter>>
 
 export interface BackupOptions extends CallOptions {
-  /** Rejects with `NAMESPACE_NOT_FOUND` if nothing is in the namespace, instead of an empty database. @default false */
+  /** If the namespace is empty, reject with `NAMESPACE_NOT_FOUND` instead of returning an empty database. @default false */
   readonly mustExist?: boolean
   /**
    * - `binary`: a SQLite file in write-ahead-log mode that needs no other file, as in rqlite;
@@ -79,9 +82,12 @@ export interface BackupOptions extends CallOptions {
    * @default 'binary'
    */
   readonly format?: 'binary' | 'delete' | 'sql'
-  /** `binary` only: as small as possible, and in rollback-journal mode. @default false */
+  /** Compact the file, which leaves it in rollback-journal mode. Only for the format `binary`. @default false */
   readonly vacuum?: boolean
-  /** `sql` only: just these tables (in any case), with their indexes and triggers. @default all tables */
+  /**
+   * Dump only these tables (case-insensitive), with their indexes and triggers. Only for the format `sql`. @default all
+   * tables
+   */
   readonly tables?: readonly string[]
   /** Use this node's data without checking that it is up to date. @default false */
   readonly local?: boolean
@@ -106,14 +112,14 @@ export interface Backup {
 export interface LoadOptions extends CallOptions {
   /** Replication timeout of each chunk. Does not limit the duration of the whole import. @default 10_000 */
   readonly timeoutMs?: number
-  /** Size after decompression. @default 2 GiB */
+  /** The maximum size of the source after decompression. @default 2 GiB */
   readonly bytesMax?: number
 }
 
 export interface FileContents {
   /** A SQLite file, or SQL text. */
   readonly kind: 'file' | 'text'
-  /** Empty for SQL text, whose tables are known only after it has run. */
+  /** The file's tables and their row counts. Empty for SQL text, whose tables are known only after it has run. */
   readonly tables: readonly { readonly name: string; readonly rows: number }[]
 }
 
@@ -121,15 +127,18 @@ export interface DatabaseResponse {
   readonly results: readonly SqlResult[]
   /** Index of the log entry, if the request went through the log. */
   readonly raftIndex: number | undefined
-  /** The node that did the work: this node's HTTP address, or another node's node-to-node address. */
+  /**
+   * The address of the node that served the request: its HTTP address if it is this node, otherwise its node-to-node
+   * address.
+   */
   readonly servedBy: string
 }
 
 export interface ParsedStatement {
   readonly original: string
   /**
-   * The text as the log would contain it. Statements are never rewritten, because time and randomness come from the
-   * log.
+   * The SQL as the log would store it. Despite the name, it is never rewritten, because time and randomness come from
+   * the log.
    */
   readonly rewritten?: string
   readonly error?: string
@@ -146,7 +155,10 @@ export interface RowFilter {
   readonly where?: readonly ColumnCondition[]
 }
 
-/** Compares as SQLite does, by the column's type and collation. But NULL equals NULL, and nothing else. */
+/**
+ * A comparison that follows SQLite's rules for the column's type and collation, except that NULL equals NULL (and
+ * nothing else).
+ */
 export interface ColumnCondition {
   /** A column name, case-insensitive, or `rowid`. Generated columns are not supported. */
   readonly column: string
@@ -163,7 +175,7 @@ export interface TableRow<Row = RowValues> {
 
 export type RowChange<Row = RowValues> =
   | {
-      /** `enter` and `leave`: after an update, the row meets the conditions, or no longer does. */
+      /** `enter` means that an update made the row match the filter, and `leave` that the row no longer matches. */
       readonly kind: 'insert' | 'update' | 'delete' | 'enter' | 'leave'
       readonly table: string
       /** The row's id after the change. For a deleted row, the id before it. */
@@ -181,7 +193,7 @@ export type RowChange<Row = RowValues> =
       readonly sql: string
       readonly tables: readonly {
         readonly name: string
-        /** The CREATE statement. Missing if it was dropped. */
+        /** The CREATE statement. Absent if the table or view was dropped. */
         readonly sql?: string
       }[]
     }
@@ -227,11 +239,14 @@ export interface DatabaseFeeds {
  *   request is invalid.
  */
 export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions & RowSecurityOptions> {
-  /** @internal @deprecated For servers: throws `RAFT_BUSY` if such requests are being shed, before one is read. */
+  /**
+   * @internal @deprecated Throws `RAFT_BUSY` if requests of this kind are being shed. Servers call it before reading a
+   * request.
+   */
   admit(kind: 'read' | 'write'): void
   /** @internal @deprecated For servers: whether a reader thread is running. The first read starts one, which is costly. */
   readonly hasReaders: boolean
-  /** Resolves even if statements fail: see above. {@link NodeDatabase.transaction} rejects instead. */
+  /** Runs writes. A failed statement yields a result of kind `error`, whereas {@link NodeDatabase.transaction} rejects. */
   execute(
     statements: readonly StatementInput[],
     options?: WriteOptions & MessageOptions & CountOptions & RowSecurityOptions,
@@ -298,7 +313,10 @@ export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions 
   boot(source: AsyncIterable<Uint8Array>, options?: LoadOptions): Promise<DatabaseResponse>
 }
 
-/** The server-facing database. It authorizes the principal, which overrides `caller` if it is a restricted caller. */
+/**
+ * The server-facing database, which authorizes each call's principal. A restricted principal overrides the option
+ * `caller`.
+ */
 export type GuardedDatabase = Guarded<DatabaseService, SqlAccessOptions>
 
 export interface QueueOptions extends Omit<CallOptions, 'timeoutMs'>, RequestOptions {
@@ -307,7 +325,7 @@ export interface QueueOptions extends Omit<CallOptions, 'timeoutMs'>, RequestOpt
 }
 
 export interface QueuedWrite {
-  /** Higher than that of every write this node queued before. Derived from the clock at the start. */
+  /** Increases with every write that this node queues. The initial value is derived from the clock. */
   readonly sequenceNumber: bigint
   /**
    * Settles once this write and all earlier ones are done. As with `execute`, errors in statements do not reject it. If

@@ -24,7 +24,7 @@ export interface AppOverview {
   readonly url: string
   readonly current: number | undefined
   readonly versions: readonly { readonly number: number; readonly timeMs: number }[]
-  /** Only their names. */
+  /** The names of the app's secrets, without their values. */
   readonly secrets: readonly string[]
   readonly schedules: readonly {
     readonly cron: string
@@ -36,7 +36,7 @@ export interface AppOverview {
   readonly isRestored: boolean
 }
 
-/** Read-only. It does not check rights. */
+/** A read-only view of a deployed app. It does not check the caller's rights. */
 export interface AppMonitor {
   overview(): AppOverview
   logs(cursors: AppLogCursors): Promise<AppLogPage>

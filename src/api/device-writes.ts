@@ -30,7 +30,10 @@ export interface DeviceWrite {
   readonly seed: Uint8Array
   /** SELECT, INSERT, UPDATE and DELETE only. */
   readonly statements: readonly SqlStatement[]
-  /** The write's local effects, and the rows and columns in its scope. @default it is applied unchecked */
+  /**
+   * The write's effects on the local replica, and the rows and columns in its scope. @default the write is applied
+   * without checking its effects
+   */
   readonly effects?: WriteEffects | undefined
 }
 
@@ -39,7 +42,10 @@ interface DeviceRequest {
   readonly statements: readonly SqlStatement[]
 }
 
-/** `owner`: the caller that owns the sync client. Clients may omit it. */
+/**
+ * Combines a sync client's writes into one request. `owner` is the caller that owns the sync client; clients may omit
+ * it.
+ */
 export function deviceRequestOf({ device: id, known, writes }: DeviceWrites, owner = ''): DeviceRequest {
   const batch = writes.map(({ number, after = number - 1, timeMs, seed, statements, effects }) => {
     const json = effects === undefined ? undefined : { effects: JSON.stringify(effects) }
@@ -61,11 +67,11 @@ export function deviceWritesOf({ device, statements }: DeviceRequest): DeviceWri
   return { device: device.id, known: device.known, writes }
 }
 
-/** Only parses. The fields are checked when the write is applied. */
+/** Parses a write's effects. Their fields are validated later, when the write is applied. */
 function effectsOf(json: string): WriteEffects {
   try {
     const effects: WriteEffects = JSON.parse(json)
-    JSON.stringify(effects) // fails for deep nesting, which parsing allows
+    JSON.stringify(effects) // throws on very deep nesting, which JSON.parse accepts
     return effects
   } catch {
     throw new DebrosError('REQUEST_INVALID', 'invalid offline writes: their effects must be JSON')

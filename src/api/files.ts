@@ -1,4 +1,4 @@
-/** Files are values of rows, so a row's rules and transactions cover its files. */
+/** Files are stored as column values, so row-level security and transactions apply to them too. */
 import { DebrosError } from '../base/index.ts'
 import type { SqlStatement, SqlValue } from '../sql/index.ts'
 import { quoteIdentifier as quote } from '../sql/portable/index.ts'
@@ -13,7 +13,7 @@ export interface FileRef {
 }
 
 export interface RowFile {
-  /** For `src` and `href`. It never runs as a page of the app's origin. */
+  /** A URL for `src` and `href` attributes. Its content never runs as a web page in the app's origin. */
   readonly url: string
   readonly blob: Blob
   /** Releases the URL, and with it the memory. */
@@ -27,12 +27,15 @@ export interface FileRequest extends FileRef {
 
 export interface FileContent {
   readonly digest: string
-  /** Undefined if the digest is the known one. */
+  /** The file's content. Undefined if its digest equals the request's `known`. */
   readonly bytes: Uint8Array | undefined
 }
 
 export interface FileService<Options> {
-  /** Undefined if the row is missing or hidden, or the value is NULL. Rejects with `SQL_FAILED` for unknown names. */
+  /**
+   * Reads a file. Returns undefined if the row is missing or hidden, or the value is NULL. Rejects with `SQL_FAILED`
+   * for an unknown table or column.
+   */
   readFile(request: FileRequest, options?: Options): Promise<FileContent | undefined>
 }
 
@@ -40,7 +43,7 @@ export function isKeyValue(key: unknown): key is KeyValue {
   return ['string', 'number', 'bigint'].includes(typeof key) || key instanceof Uint8Array
 }
 
-/** Returns only the fields of a reference. Throws `REQUEST_INVALID`. */
+/** Validates a file reference, and returns it without any extra fields. Throws `REQUEST_INVALID`. */
 export function checkFileRef(ref: FileRef): FileRef {
   const { table, column, key } = ref ?? {}
   const values = isKeyValue(key) || Array.isArray(key) ? [key] : Object.values(key ?? {})
@@ -53,7 +56,10 @@ export function selectPrimaryKey({ table }: FileRef): SqlStatement {
   return { sql: 'SELECT name FROM pragma_table_info(?) WHERE pk', positional: [table], named: {} }
 }
 
-/** Selects the file, and then the `other` expressions. Names are qualified, or SQLite would take a typo for a string. */
+/**
+ * Builds a SELECT of the file followed by the `other` expressions. Column names are qualified, because SQLite would
+ * otherwise read a misspelt name as a string literal.
+ */
 export function selectFile(ref: FileRef, primary: readonly SqlValue[], other: string[] = []): SqlStatement {
   if (isKeyValue(ref.key) && primary.length !== 1)
     throw invalid(
@@ -79,7 +85,10 @@ export async function fileDigest(bytes: Uint8Array): Promise<string> {
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }
 
-/** An allowlist: browsers run no script of these types in the origin that shows them, whatever follows the signature. */
+/**
+ * The allowed media types, with their magic bytes. Whatever follows those bytes, browsers never run scripts from these
+ * types in the origin that displays them.
+ */
 const SIGNATURES = Object.entries({
   'image/png': /^\x89PNG/,
   'image/jpeg': /^\xff\xd8\xff/,
@@ -96,13 +105,16 @@ const SIGNATURES = Object.entries({
   'application/pdf': /^%PDF-/,
 })
 
-/** Never empty, because browsers would then guess, and might guess HTML. */
+/**
+ * Detects a media type that is safe to serve. Never empty, because browsers would then sniff the content and might
+ * treat it as HTML.
+ */
 export function safeMediaType(bytes: Uint8Array): string {
   const head = String.fromCharCode(...bytes.subarray(0, 12))
   return SIGNATURES.find(([, signature]) => signature.test(head))?.[0] ?? 'application/octet-stream'
 }
 
-/** A request travels as the parameters of an empty statement, and so has the options of any other read. */
+/** Encodes a file request as the parameters of an empty statement, so that it takes the same options as any SQL read. */
 export function fileRequestToWire(request: FileRequest): SqlStatement {
   const { table, column, key } = checkFileRef(request)
   const positional = [table, column, request.known ?? '', isKeyValue(key) ? key : null]

@@ -23,14 +23,14 @@ export interface ApiKey {
   /** A readable name; may be empty. */
   readonly name: string
   readonly rights: readonly Right[]
-  /** Undefined: not limited to parts of the namespace. */
+  /** The parts of the namespace that the API key is limited to. Undefined for the whole namespace. */
   readonly patterns?: Patterns
   /** Milliseconds since the epoch, like all times here. */
   readonly createdMs: number
-  /** Undefined: it does not expire. */
+  /** When the key expires. Undefined if it never does. */
   readonly expiresMs?: number
   readonly revokedMs?: number
-  /** Updated with a delay of some minutes. Undefined: never used. */
+  /** When the key was last used, updated with a delay of a few minutes. Undefined if it was never used. */
   readonly lastUsedMs?: number
 }
 
@@ -54,9 +54,9 @@ export interface KeyInit {
 /** An entry of the audit log: one action of an administrator. */
 export interface AuditEntry {
   readonly timeMs: number
-  /** In the same form as owners, such as `user:anna`. */
+  /** Who acted, in the format of owner names, such as `user:anna`. */
   readonly who: string
-  /** Such as `key issued`. */
+  /** The action, such as `key issued`. */
   readonly what: string
   readonly about: string
 }
@@ -67,13 +67,13 @@ export interface RotateOptions extends CallOptions {
 }
 
 /**
- * The call's `principal` or `credentials` identify the caller. Without them, the caller is the node itself, which may
- * do everything.
+ * Authentication, authorization and API keys. Each call's `principal` or `credentials` identify the caller. Without
+ * them, the caller is the node itself, which may do everything.
  */
 export interface IdentityService {
   /**
-   * A counter in shared memory. It changes before `authenticate` or `decide` can return a different result, other than
-   * by expiry. Other threads use it to invalidate cached results.
+   * A shared-memory counter with which other threads invalidate their cached results of `authenticate` and `decide`. It
+   * changes before any such result does, except when a credential expires.
    * @internal @deprecated Only for the node's own servers.
    */
   readonly revision: Int32Array
@@ -93,9 +93,9 @@ export interface IdentityService {
    */
   decide(principal: Principal, right: Right, resource: Resource): Decision
   /**
-   * Calls `ended` once, with an `AUTH_INVALID`, when the principal's key expires or is revoked, so that
-   * connections and subscriptions can be closed. If this node can no longer know that, the error is `RAFT_NO_LEADER`.
-   * Returns a function that stops watching.
+   * Calls `ended` once with `AUTH_INVALID` when the principal's key expires or is revoked, so that connections and
+   * subscriptions can be closed. The error is `RAFT_NO_LEADER` if this node can no longer learn of revocations. Returns
+   * a function that stops watching.
    */
   watch(principal: Principal, ended: (reason: Error) => void): () => void
   /**
@@ -146,7 +146,7 @@ export function keyFromWire({ rights, patterns, ...key }: ClientKey): ApiKey {
   return { ...key, rights: rightsFromWire(rights), patterns: patterns && patternsFromWire(patterns) }
 }
 
-/** Does not check the names, because the node does. */
+/** Casts without validating, because the node validates the names of rights. */
 export function rightsFromWire(rights: readonly string[]): readonly Right[] {
   return rights as readonly Right[]
 }
@@ -177,7 +177,7 @@ export interface AppInit {
   readonly publicKey?: string
 }
 
-/** Uses the namespace of the call. Reading needs the right `read` in it, and changing needs `write`. */
+/** Manages the apps registered in the call's namespace. Reading needs the right `read`, and changing needs `write`. */
 export interface AppService {
   /** Newest first. */
   list(options?: CallOptions): Promise<readonly App[]>

@@ -5,7 +5,7 @@ import type { Authenticated } from './access/index.ts'
 import type { GuardedDatabase, StatementInput } from './database.ts'
 import type { CallOptions } from './options.ts'
 
-/** Identical requests share one record, which has the time and duration of the last. */
+/** A denied, failed or slow request. Identical requests share one record, with the time and duration of the latest. */
 export interface FailedRequest {
   readonly kind: 'denied' | 'failed' | 'slow'
   readonly timeMs: number
@@ -15,7 +15,7 @@ export interface FailedRequest {
   readonly caller: string
   /** Such as `database.query`. */
   readonly operation: string
-  /** Without literals and comments. Empty if the operation has no SQL. */
+  /** The request's SQL, stripped of literals and comments. Empty if the operation has no SQL. */
   readonly sql: string
   readonly reason: string
 }
@@ -43,6 +43,6 @@ export interface InspectionService {
     transactions: readonly DryRunTransaction[],
     options: CallOptions & Authenticated,
   ): Promise<readonly SqlResult[]>
-  /** For reads that are expected to fail, and would clutter `requests`. */
+  /** Runs reads without recording them in `requests`, which expected failures would otherwise clutter. */
   readonly unlogged: Pick<GuardedDatabase, 'query'>
 }

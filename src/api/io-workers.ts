@@ -6,33 +6,51 @@ import type { SqlMode } from '../sql/index.ts'
 import type { Principal } from './access/index.ts'
 import type { ReadLevel } from './database.ts'
 
-/** How long a batch of reads waits for its grant. After that, each read waits separately, up to its own timeout. */
+/**
+ * How long a batch of reads waits for the main thread's grant. After that, each read waits separately, up to its own
+ * timeout.
+ */
 export const LOOKUP_WAIT_MS = 500
 
-/** A permit ends this long after it was requested. For `weak` reads, the leader's lease must outlast it. */
+/**
+ * How long a permit lets an I/O worker read without asking the main thread again, counted from its request. For `weak`
+ * reads, the leader's lease must outlast the permit.
+ */
 export const LOOKUP_PERMIT_MS = 100
 
 export type LookupLevel = Exclude<ReadLevel, 'strong'>
 
-/** A restricted caller, or the principal of an unrestricted end user. Undefined for all others. */
+/**
+ * The caller of a point read: a restricted caller's id, or an unrestricted end user's principal. Undefined for all
+ * other callers.
+ */
 export type LookupCaller = { readonly id: string | undefined } | Principal | undefined
 
 export interface LookupRequest {
   readonly level: LookupLevel
   /** @default all */
   readonly namespace?: string
-  /** One for each authorized read. */
+  /** The caller of each authorized read in the batch. */
   readonly callers: readonly LookupCaller[]
-  /** How many such reads the thread has had since it was last idle. */
+  /** How many reads of this kind the I/O worker has received since it was last idle. */
   readonly reads?: number
 }
 
 export interface LookupGrant {
-  /** For the thread's `BudgetedReader`. It is a delta on the previous update, so send it immediately. */
+  /**
+   * The database version update for the worker's `BudgetedReader`. It is a delta on the previous update, so send it
+   * immediately.
+   */
   readonly update: unknown
-  /** One entry per caller. Undefined: the read was not counted, and the main thread has to serve it. */
+  /**
+   * The admission result for each of the request's `callers`. Undefined means that the read was not counted against
+   * rate limits, and the main thread must serve it.
+   */
   readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
-  /** If set, reads without a {@link LookupCaller} need no request while the version and this revision are current. */
+  /**
+   * If set, the worker may serve reads that have no {@link LookupCaller} without asking for another grant, while the
+   * database version and this revision of the identity service remain current.
+   */
   readonly permitRevision?: number | undefined
   readonly servedBy: string
 }
@@ -40,16 +58,16 @@ export interface LookupGrant {
 export interface LookupService {
   /** Creates the handle for one I/O worker. */
   share(): LookupShare
-  /** Whether the credentials file allows such requests. */
+  /** Whether the credentials file allows the principal to make requests in this mode. */
   permits(principal: Principal, mode: SqlMode): boolean
 }
 
 export type LookupShare = {
-  /** `init` is for the thread's `BudgetedReader`. `revision` is that of the identity service. */
+  /** Returns the settings for the worker's `BudgetedReader`, and the identity service's revision counter. */
   describe(): { readonly init: unknown; readonly revision: Int32Array }
   /**
-   * Resolves when the newest version is fresh enough for reads that were requested before this call. Undefined: the
-   * main thread has to serve them, or report the error.
+   * Resolves once the newest database version is fresh enough for the reads received before this call. Resolves with
+   * undefined if the main thread must serve those reads, or report their error.
    */
   grant(request: LookupRequest): Promise<LookupGrant | undefined>
   /** Adds the thread's work to the usage of a namespace. */

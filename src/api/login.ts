@@ -14,19 +14,22 @@ export interface LoginSite {
 /** The text for a wallet to sign. */
 export interface Challenge {
   readonly namespace: string
-  /** Letters and digits, to be signed unchanged. Valid once. It also contains the site, so that any node can check it. */
+  /**
+   * A single-use alphanumeric string, to be signed unchanged. It encodes the site, so that any node can check the
+   * login.
+   */
   readonly nonce: string
   readonly issuedMs: number
   readonly expiresMs: number
   /**
-   * The challenge in a form that wallets display well (EIP-4361, or "Sign in with Solana"). It can be signed instead.
-   * Undefined unless both wallet and site are known.
+   * The challenge in a form that wallets display well (EIP-4361, or "Sign in with Solana"), which can be signed instead
+   * of the nonce. Undefined unless both wallet and site are known.
    */
   readonly message?: string
 }
 
 export interface ChallengeInit {
-  /** The address. May be left out if connecting the wallet and signing is one step. */
+  /** The wallet's address. May be omitted if the wallet connects and signs in one step. */
   readonly wallet?: string
   /** @default determined by the form of the address */
   readonly chain?: WalletChain
@@ -58,7 +61,7 @@ export interface AccessToken {
 export interface Login {
   /** The stored form of the address: `0x` and lower case, or base58. */
   readonly wallet: string
-  /** In hex, with `0x`. */
+  /** The wallet's public key in hex, prefixed with `0x`. */
   readonly publicKey: string
   readonly accessToken: AccessToken
   readonly refreshToken: string
@@ -74,7 +77,7 @@ export interface LoginOptions extends CallOptions {
   readonly shared?: boolean
   /** Whether the wallet may become the owner of an unused namespace. @default true */
   readonly mayClaim?: boolean
-  /** The IP address from which the wallet logs in, to limit logins from it. @default no limit */
+  /** The caller's IP address, used to rate-limit logins. @default no limit */
   readonly address?: string
 }
 
@@ -89,11 +92,14 @@ export interface TokenKey {
 }
 
 /**
- * Uses the namespace of the call. Nodes and gateways call this for their own callers. A login gives no rights by itself
- * (see `grant`).
+ * Wallet logins for the call's namespace. Nodes and gateways use this service on behalf of their callers. A login gives
+ * no rights by itself (see `grant`).
  */
 export interface LoginService {
-  /** Stores nothing, so there is no limit on calls. Rejects with `WALLET_INVALID`. */
+  /**
+   * Creates a challenge for a wallet to sign. It stores nothing, so calls are not rate-limited. Rejects with
+   * `WALLET_INVALID`.
+   */
   challenge(init?: ChallengeInit, options?: CallOptions): Promise<Challenge>
   /**
    * Logs the wallet in. The nonce is used up only if the signature is valid. Rejects with `NONCE_INVALID`,
@@ -114,7 +120,7 @@ export interface LoginService {
   issueToken(options?: CallOptions): Promise<AccessToken>
   /** Revokes the API key of the calling wallet in the namespace. The next login returns a new one. */
   revokeWalletKey(options?: CallOptions): Promise<void>
-  /** Newest last. Empty before the first login. */
+  /** The public keys that verify access tokens, newest last. Empty before the first login. */
   tokenKeys(): Promise<readonly TokenKey[]>
   /**
    * Sets the rights of a wallet, all wallets (`*`), an end user (`acme:f3a0`, prefixed with the login provider's name),

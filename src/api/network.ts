@@ -22,9 +22,9 @@ export interface PeerInfo {
   /** Base URL of its HTTP API; "" if it does not respond. */
   readonly apiUrl: string
   readonly health: 'healthy' | 'starting' | 'unreachable'
-  /** Undefined if it is unknown. */
+  /** The peer's self-reported load, if known. */
   readonly load: PeerLoad | undefined
-  /** In milliseconds. Undefined if it is unknown. */
+  /** The peer's uptime in milliseconds, if known. */
   readonly uptimeMs: number | undefined
   /** Solana address of its operator. */
   readonly wallet: string | undefined
@@ -101,10 +101,13 @@ export interface PeerService {
   disconnect(peerId: string, options?: CallOptions): Promise<void>
 }
 
-/** The bytes between a client of `/v1/client` and a node. Await each read or write before the next, for backpressure. */
+/**
+ * A byte stream between a client of `/v1/client` and a node. For backpressure, await each read or write before starting
+ * the next.
+ */
 export interface ClientTunnel {
   write(bytes: Uint8Array): Promise<void>
-  /** Undefined at the end. */
+  /** Reads the next chunk. Undefined at the end of the stream. */
   read(): Promise<Uint8Array | undefined>
   close(): void
 }

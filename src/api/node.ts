@@ -63,7 +63,7 @@ export interface NodeServices {
   readonly counters: Counters
 }
 
-/** See `NodeInit`. */
+/** The settings of `NodeInit` that can be changed at run time. */
 export interface NodeAdjustment {
   readonly discoveryIntervalMs?: number
   readonly maxConnections?: number
@@ -101,9 +101,9 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
 }
 
 /**
- * `query` with one statement, and `transaction`, reject with `SQL_FAILED` if a statement fails, and change nothing
- * unless `outcome` is `unknown`. Methods that take a list of statements behave like rqlite instead: they resolve, so
- * check for results of kind `error`.
+ * The database of an embedded node. If a statement fails, `transaction` and single-statement `query` reject with
+ * `SQL_FAILED`, and nothing has changed unless the error's `outcome` is `unknown`. The other methods that take a list
+ * of statements resolve instead, as in rqlite, so check for results of kind `error`.
  */
 export interface NodeDatabase extends DatabaseService {
   /** Runs one read or write. Several statements in one string run atomically and return the last result. */

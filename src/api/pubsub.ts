@@ -40,9 +40,9 @@ export interface TopicMemberInit {
 /** A member of a topic. */
 export interface TopicMember {
   readonly id: string
-  /** Undefined if the member gave none. */
+  /** The member's metadata, if it gave any. */
   readonly meta: unknown
-  /** Milliseconds since the epoch. */
+  /** When the member joined, in milliseconds since the epoch. */
   readonly joinedMs: number
 }
 
@@ -80,7 +80,7 @@ export interface PublishOptions extends CallOptions, RequestOptions {
 }
 
 export interface HistoryOptions extends CallOptions {
-  /** Return messages before this one. @default the newest */
+  /** Return the messages before this cursor. @default the newest messages */
   readonly before?: Cursor
   /** 1 to 1,000. A page may have fewer if messages are large. @default 100 */
   readonly limit?: number
@@ -89,12 +89,12 @@ export interface HistoryOptions extends CallOptions {
 export interface HistoryPage {
   /** Oldest first. Each has a cursor. */
   readonly messages: readonly TopicMessage[]
-  /** Pass it on as `before` to get older messages. Undefined if there are none. */
+  /** The cursor to pass as `before` for the next older page. Undefined if there are no older messages. */
   readonly before: Cursor | undefined
 }
 
 export interface MessageOrigin {
-  /** Identifies the node that accepted the message, until it restarts. */
+  /** The incarnation of the node that accepted the message. It changes when that node restarts. */
   readonly run: number
   /** Increases with every message that this node accepts for the topic. */
   readonly number: number
@@ -107,7 +107,7 @@ export type TopicEvent =
    * their number is unknown; it may be 0.
    */
   | { readonly type: 'lost'; readonly messages: number | undefined }
-  /** Only with the option `presence`. Includes the subscriber itself. */
+  /** A presence event, sent only with the option `presence`. Subscribers also get events about themselves. */
   | { readonly type: 'join' | 'leave' | 'update'; readonly member: TopicMember }
 
 /**
@@ -152,7 +152,10 @@ export interface PubSubService {
    * is applied once.
    */
   publish(topic: string, data: Uint8Array, options?: PublishOptions): Promise<void>
-  /** Makes a topic durable, or changes its retention. Undefined: deletes its messages and ends retention. */
+  /**
+   * Makes a topic durable, or changes its retention. If `memory` is undefined, deletes the topic's messages and makes
+   * it non-durable.
+   */
   keep(topic: string, memory: TopicMemory | undefined, options?: CallOptions & RequestOptions): Promise<void>
   /** Pages through the messages of a durable topic, from the newest to the oldest. */
   history(topic: string, options?: HistoryOptions): Promise<HistoryPage>
@@ -173,7 +176,10 @@ export interface NodePubSub extends PubSubService {
   publishAll(topic: string, messages: readonly Uint8Array[], options?: PublishOptions): Promise<void>
 }
 
-/** The server-facing pub/sub service. `Guarded` would keep only the last overload of `subscribe`. */
+/**
+ * The server-facing pub/sub service. `subscribe` is declared by hand, because `Guarded` would keep only its last
+ * overload.
+ */
 export type GuardedPubSub<Service = PubSubService> = Guarded<Omit<Service, 'subscribe'>> & {
   subscribe(topic: string, options: ReplayOptions & Authenticated): Promise<TopicSubscription<ReplayEvent>>
   subscribe(topic: string, options: SubscribeOptions & Authenticated): Promise<TopicSubscription>
@@ -206,7 +212,7 @@ export function topicEventToWire(event: ReplayEvent): ClientTopicEvent {
   }
 }
 
-/** Undefined for events that only later versions know, and for the first event. */
+/** Decodes a topic event. Returns undefined for the stream's opening event, and for event types from newer versions. */
 export function topicEventFromWire(wire: ClientTopicEvent): ReplayEvent | undefined {
   const { message, lost, joined, left, updated, caughtUp, reset } = wire
   if (message !== undefined) return topicMessageFromWire(message)
@@ -235,7 +241,10 @@ export function topicMessageFromWire(message: ClientTopicMessage): TopicMessage 
   }
 }
 
-/** A decoded Buffer keeps its whole backing buffer in memory, so a message smaller than this fraction of it is copied. */
+/**
+ * A message smaller than this fraction of its backing buffer is copied, so that it does not pin the whole buffer in
+ * memory.
+ */
 const COPY_BELOW_FRACTION = 1 / 8
 
 function ownData(data: Uint8Array): Uint8Array {
@@ -284,7 +293,7 @@ export const PUBSUB_LIMITS = Object.freeze({
   memberIdBytesMax: 256,
   /** Size of a member's `meta`, as JSON. */
   memberMetaBytesMax: 4 * KIB,
-  /** Subscriptions with a member, for one topic on one node. */
+  /** Subscriptions that appear in a topic's presence, per topic and node. */
   membersMax: 1_000,
   /** Topics with subscribers on one node. */
   topicsMax: 10_000,
@@ -301,7 +310,7 @@ export const PUBSUB_LIMITS = Object.freeze({
   keptTopicsMax: 100_000,
   /** Messages that a durable topic retains. */
   keptMessagesMax: 100_000,
-  /** The total size of these messages. */
+  /** The total size of the messages that a durable topic retains. */
   keptBytesMax: 1024 * MIB,
   keptBytesDefault: 64 * MIB,
   /** Messages per page of a topic's history. */

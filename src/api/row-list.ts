@@ -26,7 +26,7 @@ export function areListsEqual(a: RowList, b: RowList): boolean {
   )
 }
 
-/** The keys of a live query's rows, in the order of its columns. */
+/** The property names for a live query's rows, in column order. Duplicate names get the suffixes `:1`, `:2` and so on. */
 export function uniqueNames(columns: readonly string[]): string[] {
   const names = new Set<string>()
   for (const column of columns) {
@@ -37,7 +37,7 @@ export function uniqueNames(columns: readonly string[]): string[] {
   return [...names]
 }
 
-/** Two rows have equal values exactly if their strings are equal. */
+/** Serializes a row for comparison. Two rows have equal values if and only if their strings are equal. */
 export function rowKeyOf(row: readonly SqlValue[]): string {
   return JSON.stringify(
     row.map((value) => {
@@ -53,8 +53,9 @@ export function rowKeyOf(row: readonly SqlValue[]): string {
 const LATIN = new TextDecoder('latin1')
 
 /**
- * Keeps rows that stay in the same order. Between these, it changes rows while both lists have some, and removes or
- * adds the rest. `at` is the position in the list after the previous changes.
+ * Diffs two results. Rows that appear in both, in the same relative order, are kept. In each gap between them, old and
+ * new rows are paired as `change`, and the surplus is removed or added. Each `at` is a position in the list after the
+ * preceding changes.
  */
 export function differenceOf(before: RowList, after: RowList): LiveChange[] {
   const changes: LiveChange[] = []
@@ -77,7 +78,10 @@ export function differenceOf(before: RowList, after: RowList): LiveChange[] {
   return changes
 }
 
-/** Pairs of positions of equal rows, both in ascending order. Finds as many as possible if all rows are different. */
+/**
+ * A common subsequence of the two lists, as ascending pairs of positions. It is the longest one if neither list has
+ * duplicates.
+ */
 function keptRows(before: readonly string[], after: readonly string[]): [number, number][] {
   const same = Math.min(before.length, after.length)
   let start = 0
@@ -105,7 +109,10 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
 
 /** The pairs ascend by their first number. Returns the longest subsequence that also ascends by the second. */
 function longestIncreasing(pairs: readonly [number, number][]): [number, number][] {
-  /** For each length, the pair that ends such a subsequence with the lowest second number. */
+  /**
+   * For each length, the index of the pair with the lowest second number that ends an increasing subsequence of that
+   * length.
+   */
   const ends: number[] = []
   const previous: number[] = []
   for (const [i, [, place]] of pairs.entries()) {

@@ -6,7 +6,10 @@ import type { RowValues, StatementInput, StatementParameters } from './database.
 import { ownValue, rowIdFromWire } from './feed-codec.ts'
 import { statementOf, toStatements } from './statements.ts'
 
-/** `Values` are the types of a row's values, if you read `values`: `query<object, [number, string]>(…)`. */
+/**
+ * The result of one statement. `Values` is the tuple type of each row in `values`: `query<object, [number,
+ * string]>(…)`.
+ */
 export interface QueryResult<Row = RowValues, Values extends readonly unknown[] = readonly SqlValue[]> {
   readonly columns: readonly string[]
   /** Rows keyed by column name. If columns share a name, only the last is included: see `values`. */
@@ -67,7 +70,7 @@ export class SqlCalls<
   }
 }
 
-/** The rows in the parts of a large result, one by one. */
+/** Flattens the batches of a streamed result into single rows. */
 export async function* rowsOfParts<Row>(
   parts: AsyncIterable<Pick<QueryResult, 'columns' | 'values'>>,
 ): AsyncGenerator<Row> {
@@ -77,8 +80,8 @@ export async function* rowsOfParts<Row>(
 }
 
 /**
- * Throws for the first error. `text`: the request, if it was not a transaction. `statements` are needed if they may
- * write.
+ * Converts SQL results to query results, and throws on the first error. Pass the request's SQL as `text` unless it ran
+ * as a transaction, and pass `statements` if they may write.
  */
 export function queryResultsOf(
   results: readonly SqlResult[],
@@ -137,7 +140,7 @@ export function plainValue(value: SqlParameter): SqlValue {
 }
 
 export function rowOf(columns: readonly string[], values: readonly SqlValue[]): RowValues {
-  // Assigning is faster, but would set the prototype.
+  // Plain assignment is faster, but for a column named `__proto__` it would set the row's prototype.
   if (columns.includes('__proto__'))
     return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]))
   const row: Record<string, SqlValue> = {}

@@ -27,20 +27,26 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly mode: SqlMode
   readonly transaction: boolean
   readonly statements: readonly SqlStatement[]
-  /** See `SqlCommand`. */
+  /** The budget of SQLite VM instructions. See `SqlCommand`. */
   readonly stepsMax?: number
   readonly qualifyColumns?: boolean
-  /** See `SqlCommand`. */
+  /** The caller to whom row-level security applies. See `SqlCommand`. */
   readonly caller?: RowCaller | undefined
-  /** See `SqlQueryOptions`. Each node derives it from the principal. */
+  /**
+   * A caller who sees all rows, but has a restricted caller's limits (see `SqlQueryOptions`). Each node derives it from
+   * the principal.
+   */
   readonly publicCaller?: RowCaller | undefined
-  /** Exempt from the namespace's limits. Also derived from the principal, see `MAINTAINER`. */
+  /**
+   * Whether the request is exempt from the namespace's limits. Each node derives this from the principal: see {@link
+   * MAINTAINER}.
+   */
   readonly isMaintenance?: boolean
-  /** See `SqlCommand`. */
+  /** Set if the statements are a sync client's writes. See `SqlCommand`. */
   readonly device?: DeviceBatch | undefined
-  /** See `SqlCommand`. */
+  /** The batch plan, if the statements are the steps of a batch. See `SqlCommand`. */
   readonly batch?: EncodedPlan | undefined
-  /** See `SqlCommand`. Set by the leader. */
+  /** The command's feature level, set by the leader. See `SqlCommand`. */
   readonly featureLevel?: number
 }
 
@@ -118,7 +124,10 @@ export function modeFromWire(mode: WireMode): SqlMode {
   }
 }
 
-/** Omits SQL that equals the previous statement's (`before`), as it does in most bulk requests. */
+/**
+ * Encodes a statement. Its SQL is omitted if it equals `before`, the previous statement's SQL, as in most bulk
+ * requests.
+ */
 export function statementToWire({ sql, positional, named }: SqlStatement, before: string): WireStatement {
   const sameSql = sql !== '' && sql === before
   return {
@@ -131,7 +140,7 @@ export function statementToWire({ sql, positional, named }: SqlStatement, before
 
 export function parameterToWire(value: SqlParameter): WireValue {
   if (typeof value === 'boolean') return { integer: value ? 1n : 0n }
-  // Whole numbers become INTEGER only if they fit in 64 bits; 1e300 is whole, too.
+  // Only safe integers become INTEGER: a whole number such as 1e300 would not fit in 64 bits.
   if (typeof value === 'number')
     return Number.isSafeInteger(value) ? { integer: BigInt(value) } : { real: value }
   if (value !== null && typeof value === 'object' && 'real' in value) return { real: value.real }
@@ -204,7 +213,7 @@ export function sqlResultFromWire(wire: WireResult): SqlResult {
     const values = rows.map((row) => row.values.map((value) => value.real ?? integerOrOther(value)))
     return { kind: 'rows', columns, types, values, time }
   }
-  // See `SqlBatchResult`.
+  // The cast is needed because `SqlBatchResult` is deliberately not in the public `SqlResult` union.
   if (wire.batch !== undefined) return { kind: 'batch', ...wire.batch } as AnySqlResult as SqlResult
   const details = wire.errorDetails && errorDetailsFromWire(wire.errorDetails)
   if (wire.error !== undefined) return { kind: 'error', message: wire.error, ...(details && { details }) }

@@ -1,19 +1,28 @@
-/** How SQLite will read a template of the `sql` tag. Each template in a program is scanned once. */
+/** Scans a template of the `sql` tag to find out how SQLite will tokenize it. Each template is scanned only once. */
 import { DebrosError } from '../base/index.ts'
 import { SqlTokens } from '../sql/portable/index.ts'
 
 export interface SqlTemplate {
-  /** For each value, the token before it in lower case, or "in(". Null if the value is in a comment. */
+  /**
+   * For each interpolated value, the preceding token in lower case; `IN (` counts as one token, "in(". Null if the
+   * value is in a comment.
+   */
   readonly before: readonly (string | null)[]
-  /** Placeholders in the text itself. Those that only repeat an earlier value, like `?1`, shift nothing. */
+  /**
+   * Set if the template's text has explicit placeholders: `repeating` if they only refer to earlier values, like `?1`,
+   * and `shifting` if they may shift the positions of interpolated values.
+   */
   readonly placeholders?: 'repeating' | 'shifting'
-  /** It ends inside a quote or a block comment. */
+  /** Whether the template ends inside a quote or a block comment. */
   readonly isOpen?: boolean
 }
 
 const scanned = new WeakMap<readonly string[], SqlTemplate>()
 
-/** Throws `REQUEST_INVALID` if SQLite would not see a value's placeholder, and so bind the value to the next one. */
+/**
+ * Scans a template. Throws `REQUEST_INVALID` if SQLite would not recognize a value's placeholder, which would bind the
+ * value to the next placeholder.
+ */
 export function templateOf(texts: readonly string[]): SqlTemplate {
   const known = scanned.get(texts)
   if (known !== undefined) return known

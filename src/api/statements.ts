@@ -5,8 +5,8 @@ import type { StatementInput, StatementParameters } from './database.ts'
 import { type SqlTemplate, templateOf } from './sql-template.ts'
 
 /**
- * Only fragments created by the tag are spliced as SQL. JSON has no symbols, so a request's body cannot pose as a
- * fragment.
+ * Brands the fragments created by the `sql` tag, which alone are spliced in as SQL. JSON has no symbols, so a request
+ * body cannot pose as a fragment.
  */
 const FRAGMENT = Symbol.for('debros.sql')
 
@@ -18,7 +18,7 @@ type TagValue = SqlParameter | SqlStatement | readonly TagValue[]
  * WHERE id = ${id}` ``. An array after IN or VALUES becomes a list, and another `sql` fragment is inserted with its values.
  */
 export function sql(text: TemplateStringsArray, ...values: readonly TagValue[]): SqlStatement {
-  // A text with an invalid escape is undefined. Leaving it out could drop a WHERE clause.
+  // A template part with an invalid escape sequence is undefined. Skipping that part could drop a WHERE clause.
   if (!Array.isArray(text) || text.includes(undefined))
     throw invalid('write sql`…` without parentheses, and double its backslashes')
   return fragmentOf(text, values, templateOf(text))
@@ -32,7 +32,7 @@ sql.join = (values: readonly TagValue[], separator: SqlStatement = sql`, `): Sql
   return fragmentOf([], parts)
 }
 
-/** The quoted name of a table or column. In double quotes, SQLite would read an unknown name as a string. */
+/** Quotes a table or column name. Uses backticks, because SQLite reads an unknown name in double quotes as a string. */
 sql.identifier = (name: string): SqlStatement => fragmentOf([`\`${name.replaceAll('`', '``')}\``], [])
 
 function fragmentOf(
@@ -47,11 +47,13 @@ function fragmentOf(
       Array.isArray(item) && item.length >= rowLengthMin ? `(${listOf(item)})` : textOf(item),
     ).join(', ')
   const textOf = (value: TagValue, before?: string | null): string => {
-    // `?2` repeats the second value only if each value is one parameter.
+    // An explicit `?2` refers to the second value only if every value binds exactly one parameter, which this value may
+    // not.
     if (placeholders && (before === null || Array.isArray(value) || isFragment(value)))
       placeholders = 'shifting'
     if (before === null) return '?' // commented out, so nothing is bound
-    // The text decides where a list may be. Otherwise a request's ["admin"] would pass `!== 'admin'`, and run as ('admin').
+    // Expand an array only where the SQL expects a list. Otherwise the input ["admin"] would pass an application's `!==
+    // 'admin'` check, and then run as ('admin').
     if (Array.isArray(value)) {
       if (before === 'in') return `(${listOf(value, 2)})`
       if (before === 'in(') return listOf(value, 2)
@@ -64,7 +66,8 @@ function fragmentOf(
     for (const parameter of value.positional) positional.push(parameter)
     if (value[FRAGMENT].isOpen) throw invalid('an sql fragment must close its quotes and comments')
     if (value[FRAGMENT].placeholders) placeholders = 'shifting'
-    // The fragment's ends must not form `--`, `/*` or `?1` with their neighbours, nor its comment swallow what follows.
+    // Pad the fragment, so that it cannot merge with adjacent text into `--`, `/*` or `?1`, and so that a trailing line
+    // comment cannot swallow the SQL after it.
     const start = /^(?:[-*\d]|$)/.test(value.sql) ? ' ' : ''
     return start + value.sql + (/--|[-/]$/.test(value.sql) ? '\n' : '')
   }
@@ -111,7 +114,10 @@ export function toStatement(input: StatementInput): SqlStatement {
   return withAlias(nativeOf(input), input)
 }
 
-/** `params` and `args` yield to other parameters, because applications have been calling `query(q, q.params)`. */
+/**
+ * Applies the aliases `params` and `args`. Other parameters take precedence, because existing applications call
+ * `query(q, q.params)`.
+ */
 function withAlias(statement: SqlStatement, input: StatementInput): SqlStatement {
   if (typeof input === 'string') return statement
   const alias = input.params ?? input.args ?? undefined
@@ -131,7 +137,8 @@ function nativeOf(input: StatementInput): SqlStatement {
     throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
   }
   const { sql, positional = [], named = {} } = input
-  // The tag itself cannot tell, because a copy may add the missing parameters: `{ ...statement, named }`.
+  // Checked here and not in the `sql` tag, because the caller may still add the missing parameters: `{ ...statement,
+  // named }`.
   if (isFragment(input) && input[FRAGMENT].placeholders === 'shifting' && positional.length > 0)
     throw invalid('the sql tag cannot mix its values with ? or :name: interpolate every value')
   return { sql, positional, named }

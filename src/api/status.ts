@@ -29,9 +29,9 @@ export interface NodeStatus {
   readonly detached: Detached | undefined
   readonly dataDir: string
   readonly dataDirBytes: number
-  /** The earliest expiry of an app's automatic certificate. 0 if one is missing. */
+  /** The earliest expiry among the apps' automatic certificates. 0 if any certificate is missing. */
   readonly appCertificateExpiresMs?: number | undefined
-  /** Undefined for an in-memory node. */
+  /** The data directory's disk space. Undefined for an in-memory node. */
   readonly disk?: DiskSpace | undefined
   readonly leader: LeaderAddress | undefined
   readonly raft: {
@@ -49,7 +49,7 @@ export interface NodeStatus {
     readonly snapshotTerm: number
     readonly logEntries: number
     readonly logBytes: number
-    /** Older entries that the leader keeps on disk for lagging members. */
+    /** The size of the older log entries that the leader keeps on disk for lagging members. */
     readonly catchUpLogBytes: number
     /** Milliseconds since the leader was heard from; 0 on the leader, undefined if never. */
     readonly lastContactMs: number | undefined
@@ -58,7 +58,7 @@ export interface NodeStatus {
     readonly id: string
     readonly address: string
     readonly voter: boolean
-    /** Whether this node has a connection to it; true for the node itself. */
+    /** Whether this node is connected to the member; true for the node itself. */
     readonly connected?: boolean
   }[]
   readonly snapshots: {
@@ -66,7 +66,7 @@ export interface NodeStatus {
     readonly location: string
     /** Size on disk, including a partial transfer. */
     readonly bytes: number
-    /** Complete ones, oldest first. */
+    /** The complete snapshots, oldest first. */
     readonly stored: readonly { readonly index: number; readonly term: number }[]
   }
   /** Index of the last entry that changed a database. */
@@ -74,7 +74,7 @@ export interface NodeStatus {
   /** The feature level in force. */
   readonly featureLevel?: number
   readonly applying?: ApplyingEntry | undefined
-  /** The namespaces that have kept this node busiest, in that order, and then the rest as `_other`. */
+  /** The usage of this node's busiest namespaces, busiest first, followed by the total of the rest as `_other`. */
   readonly usage?: readonly (NamespaceUsage & { readonly namespace: string })[]
   readonly outbound: OutboundStatus
   /** The SOCKS5 proxy for connections to addresses that are not local. Undefined: they are direct. */
@@ -109,24 +109,27 @@ export interface IntegrityReport {
   readonly timeMs: number
   /** Ids of members whose states are equal. */
   readonly agreeing: readonly string[]
-  /** Ids of members whose states are corrupt, or differ from the majority's. Without a majority, all that differ from each other. */
+  /**
+   * Ids of members whose state is corrupt or differs from the majority's. If there is no majority, all disagreeing
+   * members are listed.
+   */
   readonly diverged: readonly string[]
   /** Ids of members that could not be asked, or had no digest for this index. */
   readonly unchecked: readonly string[]
 }
 
-/** As `/status` shows it. */
+/** The state of automatic backups and change data capture, as shown by `/status`. */
 export interface OutboundStatus {
   /** Undefined if there are no automatic backups. */
   readonly autoBackup: AutoBackupStatus | undefined
   readonly changeCapture: ChangeCaptureStatus
 }
 
-/** As `/status` shows it. */
+/** The state of automatic backups, as shown by `/status`. */
 export interface AutoBackupStatus {
-  /** For display: `dir:` and the directory, or the URL of an object. */
+  /** The destination, for display: `dir:` followed by the directory, or an object's URL. */
   readonly destination?: string
-  /** '' if backups go to an object store. */
+  /** The backup directory; '' if backups go to an object store. */
   readonly directory: string
   /** Name of the file, or of the object. */
   readonly name: string
@@ -138,27 +141,27 @@ export interface AutoBackupStatus {
   readonly lastIndex: number
   /** Data that the last backup omits: see {@link Backup.leftOut}. */
   readonly leftOut?: readonly string[]
-  /** Undefined until this process has made a backup. */
+  /** The last backup that this process made, if any. */
   readonly last: { readonly timeMs: number; readonly durationMs: number; readonly bytes: number } | undefined
   /** Name of the full cluster backup stored alongside. Undefined if none is made. */
   readonly full?: string | undefined
   /** Time of the newest good backup by any node, in milliseconds since the epoch. Undefined: unknown, or none. */
   readonly newestMs?: number | undefined
-  /** Why the last attempt failed, until one succeeds or another node leads. */
+  /** Why the last attempt failed. Cleared when an attempt succeeds or another node becomes the leader. */
   readonly failure: string | undefined
   /** The kinds of backups that are made, each with its own state. */
   readonly backups?: readonly BackupState[]
 }
 
-/** A kind of automatic backup, as far as a node knows. */
+/** The state of one kind of automatic backup, as far as this node knows. */
 export interface BackupState {
   /** True for a full cluster backup, false for a SQLite file of the namespace `default`. */
   readonly isFull: boolean
-  /** For display. */
+  /** Where the backups are stored, for display. */
   readonly destination: string
   /** Time of the newest good backup, in milliseconds since the epoch. 0: none is known. */
   readonly newestMs: number
-  /** Whether nothing has been written since that backup. Only the leader knows. */
+  /** Whether nothing has been written since the newest backup. Only the leader knows. */
   readonly isCurrent: boolean
   /** How long the next backup is overdue, according to the leader. 0: not overdue. */
   readonly overdueMs: number
@@ -175,7 +178,7 @@ export interface ChangeCaptureStatus {
   /** The number of messages waiting to be delivered, and the size of their events. */
   readonly waiting: number
   readonly waitingBytes: number
-  /** Why the last delivery failed, while deliveries fail. */
+  /** Why the last delivery failed. Undefined once deliveries succeed. */
   readonly failure: string | undefined
 }
 
@@ -183,11 +186,11 @@ export interface ChangeCaptureStatus {
 
 export interface Checkup {
   readonly id: string
-  /** `host:port` where others should reach it. */
+  /** The member's advertised `host:port`. */
   readonly address: string
   readonly voter: boolean
   readonly leader: boolean
-  /** Undefined if the member does not respond. */
+  /** The member's health report. Undefined if it does not respond. */
   readonly found: CheckupFindings | undefined
   /** Why the member does not respond. */
   readonly error: string
@@ -216,22 +219,25 @@ export interface CheckupFindings {
   readonly backups?: readonly BackupState[]
   /** The member's archive for point-in-time recovery. Missing: it has no archive. */
   readonly archive?: ArchiveState | undefined
-  /** Data that backups of the namespace `default` omit, as phrases. */
+  /** Readable descriptions of the data that backups of the namespace `default` omit. */
   readonly leftOut?: readonly string[]
   /** Current or upcoming certificate problems, each as `file: problem`. */
   readonly certificates?: readonly string[]
-  /** The last consistency check found its data corrupt, or different from the majority's. */
+  /** Whether the last consistency check found this member's data corrupt, or different from the majority's. */
   readonly diverged?: boolean
   /** Login providers whose signing keys could not be fetched at the last attempt. */
   readonly loginProviders?: readonly string[]
-  /** Namespaces with rules or a login provider in which every wallet may read or write all rows. */
+  /**
+   * Namespaces in which every wallet may read or write all rows, although they have row-level security or a login
+   * provider.
+   */
   readonly openToWallets?: readonly string[]
   /**
-   * Namespaces with rules or a login provider that a wallet has claimed by logging in, each followed by a space and the
-   * wallet.
+   * Namespaces that a wallet has claimed by logging in, and that have row-level security or a login provider. Each
+   * entry is `<namespace> <wallet>`.
    */
   readonly claimedByWallets?: readonly string[]
-  /** Namespaces with rules, while the feature level in force lets restricted callers get around them. */
+  /** Namespaces whose row-level security can be bypassed by restricted callers at the current feature level. */
   readonly unsafeRules?: readonly string[]
   /** Namespaces with a rule that no longer compiles. */
   readonly brokenRules?: readonly string[]
@@ -239,13 +245,16 @@ export interface CheckupFindings {
   readonly unenforcedKeys?: readonly string[]
   /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */
   readonly orphanedRows?: readonly string[]
-  /** Undefined for an in-memory node, and on older versions. */
+  /** The data directory's disk space. Undefined for an in-memory node, and on older versions. */
   readonly disk?: DiskSpace | undefined
   /** Problems of deployed apps. Each begins with the namespace. */
   readonly appProblems?: readonly string[]
   /** Why a test write to the data directory failed. */
   readonly diskProblem?: string | undefined
-  /** Namespaces from before feature level 5 whose untrusted callers lack limits, each followed by the flags that set them. */
+  /**
+   * Namespaces created before feature level 5 that lack limits for untrusted callers. Each name is followed by the
+   * command-line flags that would set the limits.
+   */
   readonly missingLimits?: readonly string[]
 }
 
@@ -257,14 +266,14 @@ export interface ArchiveState {
   readonly behindMs: number
   /** Why recent changes are missing from the archive. '' if none are missing. */
   readonly problem: string
-  /** From the {@link ArchiveCopyStatus} of the leader. */
+  /** The lag of the off-site archive. The `copy…` fields come from the leader's {@link ArchiveCopyStatus}. */
   readonly copyBehindMs?: number | undefined
   readonly copyProblem?: string | undefined
   readonly copyCannotDelete?: boolean | undefined
 }
 
 export interface RunningStatement {
-  /** Pass it to `end`. */
+  /** The id to pass to `end` to cancel the statement. */
   readonly id: number
   readonly namespace: string
   readonly sql: string

@@ -81,7 +81,7 @@ export function kvCommandFromWire(wire: WireCommand): KvCommand {
   return { namespace: wire.namespace, operations: wire.operations.map(kvOperationFromWire) }
 }
 
-/** `invalid` results are never sent, because they are turned into errors first. */
+/** Encodes a result. It is never `invalid`, because such results are turned into errors first. */
 export function kvResultToWire(result: KvAnswer): WireResult {
   if (result.kind === 'applied') {
     const { revision, existed, counts = [] } = result

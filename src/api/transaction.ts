@@ -28,13 +28,13 @@ export type TransactionWork<T> = (tx: SqlTransaction) => T | PromiseLike<T>
 export interface TransactionOptions extends Pick<CallOptions, 'signal' | 'timeoutMs' | 'namespace'> {
   /** Read one snapshot and reject writes. Such a transaction does not delay writers. @default false */
   readonly readOnly?: boolean
-  /** How often the callback may run. @default 8 */
+  /** The maximum number of times that the callback runs. @default 8 */
   readonly attemptsMax?: number
 }
 
 const RERUN = new Set(['TRANSACTION_CONFLICT', 'TRANSACTION_EXPIRED', 'TRANSACTION_BUSY'])
 const BACKOFF = { delayMs: 30, delayMaxMs: 1_000 }
-/** The node ends an idle transaction by itself, so a rollback is not worth a long wait. */
+/** The timeout of a rollback. It is short, because the node ends an idle transaction anyway. */
 const ROLLBACK_MS = 1_000
 
 export async function runInteractive<T>(
@@ -42,7 +42,8 @@ export async function runInteractive<T>(
   work: TransactionWork<T>,
   { readOnly = false, attemptsMax = 8, signal, ...options }: TransactionOptions = {},
 ): Promise<T> {
-  // Ignoring one of these would bypass row-level security, lose messages or apply a retry twice.
+  // Reject these unsupported options: ignoring them would bypass row-level security, lose messages or apply a retry
+  // twice.
   const [unsupported] =
     Object.entries(options).find(([name, value]) => /^(caller|messages|requestId)$/.test(name) && value) ?? []
   if (unsupported) throw misuse(`the option ${unsupported} needs a list of statements instead of a callback`)
@@ -61,7 +62,8 @@ export async function runInteractive<T>(
       await attempt.commit()
       return value
     } catch (error) {
-      // The attempt's own failure decides, because the callback may have caught or wrapped it.
+      // Decide whether to retry from the attempt's recorded failure, because the callback may have caught or wrapped
+      // that error.
       const { failure } = attempt
       await attempt.rollBack()
       const isSafe = failure instanceof DebrosError && failure.outcome === 'not-applied'
@@ -142,7 +144,7 @@ class Scope implements SqlTransaction {
   async run<T>(work: TransactionWork<T>): Promise<T> {
     try {
       const value = await work(this)
-      // Committing now could apply a part of what the callback meant to do.
+      // Committing with statements still in flight could apply only part of the callback's work.
       if (this.#pending > 0) throw misuse('the callback returned before its statements finished: await them')
       return value
     } finally {
@@ -187,7 +189,7 @@ class Scope implements SqlTransaction {
   }
 
   #enqueue<T>(call: () => Promise<T>): Promise<T> {
-    // Queued from within the nested callback, the call would deadlock.
+    // A call on the outer `tx` from inside a nested callback would queue behind that callback, and deadlock.
     if (this.#state === 'nested') return Promise.reject(misuse('a nested transaction is running: use its tx'))
     const start = () =>
       this.#state === 'ended' ? Promise.reject(misuse('the transaction has ended')) : call()
@@ -195,15 +197,16 @@ class Scope implements SqlTransaction {
     this.#pending++
     const result = this.#queue.then(start)
     const returned = result.finally(() => this.#pending--)
-    // Once the callback has ended, the transaction's own rejection reports the problem.
+    // After the callback has ended, suppress this call's unhandled rejection: the transaction itself rejects and
+    // reports the problem.
     this.#queue = result.catch(() => (this.#state === 'ended' ? returned.catch(() => {}) : undefined))
     return returned
   }
 }
 
 /**
- * The link reports every lost request's outcome as unknown, even if the retry finds the transaction expired. Only
- * COMMIT can really be in doubt.
+ * Corrects the outcome of a failed request: only COMMIT can be in doubt. The transport reports every lost request's
+ * outcome as unknown, even if the retry finds the transaction expired.
  */
 function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
   const { retryable, details } = cause

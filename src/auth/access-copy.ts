@@ -37,7 +37,7 @@ const ORIGINS_SCHEMA = `CREATE TABLE IF NOT EXISTS origins (
 
 interface Table {
   readonly columns: readonly string[]
-  /** The RETURNING columns, from which nodes update their key ring. */
+  /** The RETURNING columns, from which nodes update their in-memory `KeyRing`. */
   readonly returning?: string
   /** The ON CONFLICT clause. @default an existing row stays */
   readonly conflict?: string
@@ -45,7 +45,7 @@ interface Table {
 
 /** The tables in restore order. Logins are omitted, because some may have been revoked since: wallets log in again. */
 const TABLES: Readonly<Record<string, Table>> = {
-  // The secret of wallets' API keys can only be replaced while no wallet has one.
+  // Wallets' API keys are derived from the root secret, so it may only be replaced while no wallet has a key.
   secrets: {
     columns: ['secret_name', 'value', 'created'],
     returning: 'secret_name',
@@ -89,7 +89,7 @@ export class AccessCopy {
     this.#cluster = cluster
   }
 
-  /** This cluster, whose ancestors include every cluster from which it has imported access data. */
+  /** This cluster's identity. Its ancestors include every cluster from which it has imported access data. */
   async origin(): Promise<Origin> {
     const taken = await this.#rows('SELECT DISTINCT cluster FROM origins')
     const { id, ancestors } = this.#cluster
@@ -112,8 +112,8 @@ export class AccessCopy {
   }
 
   /**
-   * Returns a test of whether a namespace's access data was never shared with that cluster. Its argument is undefined
-   * for data outside namespaces.
+   * Returns a predicate that is true if this cluster and `origin` have never shared a namespace's access data. Pass it
+   * undefined for data outside any namespace.
    */
   async foreignTo(origin: Origin): Promise<(namespace: string | undefined) => boolean> {
     const theirs = [origin.id, ...origin.ancestors]
@@ -169,7 +169,7 @@ export function insertionOf({ table, row }: AccessRow): SystemStatement {
   const { columns, returning, conflict = 'ON CONFLICT DO NOTHING' } = TABLES[table] as Table // it was checked
   const named = Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
   const values = columns.map((column) => `:${column}`)
-  // The audit log has no key by which an entry could be recognised.
+  // Audit log entries have no unique key in a backup, so duplicates are detected by comparing all columns.
   const source =
     table === 'deeds'
       ? `SELECT ${values.join(', ')} WHERE NOT EXISTS (SELECT 1 FROM deeds WHERE ${columns.map((name) => `${name} = :${name}`).join(' AND ')})`

@@ -15,11 +15,11 @@ import { parseWallet } from './wallets/wallet.ts'
 /** A restricted caller's access to the rows of a table. */
 export interface TableAccess {
   readonly table: string
-  /** How many rows the caller sees, of how many. */
+  /** How many of the table's `rows` the caller can see. */
   readonly sees: number
   readonly rows: number
   readonly may: readonly string[]
-  /** Rules that are wrong. */
+  /** The errors found in the table's rules. */
   readonly problems: readonly string[]
   /** Rules that scan a table, with the missing indexes. Absent if there are none. */
   readonly scans?: readonly string[]
@@ -54,7 +54,7 @@ export async function checkRules(
     const seen = some.some((table) => ruled.has(table)) ? await query(counts, restricted) : []
     for (const [i, table] of some.entries()) {
       const { may = [], problems = [], rules = {} } = ruled.get(table) ?? {}
-      // A rule can also fail on a row.
+      // A rule that compiles can still fail when it is evaluated on a row.
       const failed = may.includes('read') ? seen[i] : undefined
       const found = failed?.kind === 'error' ? [...problems, failed.message] : problems
       const rows = tables.includes(table) ? Number(rowsOf(all[i])[0]?.[0]) : countOf(all[i])
@@ -73,7 +73,10 @@ export async function checkRules(
   return checked
 }
 
-/** Asks SQLite's planner (packaging/sqlite/rule-scans.c). Nodes of earlier versions report nothing. */
+/**
+ * Finds the rules that cause table scans, using SQLite's planner (packaging/sqlite/rule-scans.c). Older nodes report
+ * none.
+ */
 async function scansOf(
   query: (statements: readonly string[]) => Promise<readonly SqlResult[]>,
   table: string,

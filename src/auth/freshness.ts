@@ -6,7 +6,7 @@ import { LEADERLESS_MS } from './limits.ts'
 
 const CHECK_INTERVAL_MS = 1_000
 
-/** Authentication waits for the entries of `_system`, and not for any tenant's writes. */
+/** The read scope for authentication, which waits only for log entries of `_system`, and not for tenants' writes. */
 export const CREDENTIALS = sqlScope(SYSTEM_NAMESPACE)
 
 export interface RevocationFreshnessComponents {
@@ -27,7 +27,7 @@ export class RevocationFreshness {
   #heardMs: number | undefined
   #timer: Timer | undefined
 
-  /** `onEnded` is called when the view becomes stale, so that accepted credentials must end. */
+  /** `onEnded` is called when the view of revocations becomes stale, and accepted credentials can no longer be trusted. */
   constructor(components: RevocationFreshnessComponents, onEnded: () => void) {
     this.#components = components
     this.#onEnded = onEnded
@@ -48,9 +48,11 @@ export class RevocationFreshness {
   #check(): void {
     if (this.#heardMs === undefined) return
     const { clock, consensus } = this.#components
-    // Tested first: after a pause, a deposed leader still believes that it leads, and queued messages look recent.
+    // Check freshness before updating the contact time: after a process pause, a deposed leader still believes that it
+    // leads, and queued messages look recent.
     if (this.isFresh) {
-      // A deposed leader reports its last contact with the previous leader, which may be long ago.
+      // Never move the time backwards: a deposed leader reports its last contact with its predecessor, which may be
+      // long ago.
       this.#heardMs = Math.max(this.#heardMs, clock.now() - (consensus.status.lastContactMs ?? Infinity))
       return
     }
@@ -71,7 +73,7 @@ export class RevocationFreshness {
   }
 }
 
-/** Clients take this code as a reason to try another node. */
+/** The error of a node that may have missed revocations. Its code makes clients try another node. */
 export function revocationsUnknown(cause?: unknown): DebrosError {
   const message =
     'this node has lost the leader, so it cannot know whether a key or token was revoked; ' +
@@ -101,7 +103,8 @@ export class CatchUp {
   }
 
   /**
-   * Like {@link applied}, for credentials. All waiting callers, who are unauthenticated, share one request to the leader.
+   * Like {@link applied}, but waits only for credentials. The waiting callers are unauthenticated, so they all share
+   * one request to the leader.
    */
   async appliedForAll(): Promise<void> {
     await this.#asking?.catch(() => {}) // it may have begun before the write

@@ -89,7 +89,7 @@ export interface IdentityComponents {
   readonly logger: Logger
   readonly clock: Pick<Clock, 'now' | 'every'>
   readonly timing: Timing
-  /** The time of the last log entry. It shows that a key has expired even if this node's clock is behind. */
+  /** The timestamp of the last log entry, used to detect expired keys even if this node's clock is behind. */
   readonly logTimeMs: () => number
 }
 
@@ -107,7 +107,10 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #freshness: RevocationFreshness
   #loading: Promise<void> = Promise.resolve()
   #loadsPending = 0
-  /** Counts deletions and reopenings. Rows read or written before one may belong to a deleted namespace. */
+  /**
+   * Counts deletions and reopenings of namespaces. If it changes during a read or write, the resulting rows may belong
+   * to a deleted namespace.
+   */
   #tombstoneChanges = 0
   #hasLimits = false
   #isStopped = false
@@ -121,7 +124,8 @@ export class Identity extends KeyAdministration implements IdentityService {
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
     const hasLimits = (): boolean => {
-      // A snapshot can bring both the feature level and exemptions, so limits wait until the exemptions are loaded.
+      // A snapshot can both raise the feature level and add exemptions from limits, so do not enforce limits until
+      // those exemptions are loaded.
       this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
       return this.#hasLimits
     }
@@ -188,7 +192,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.ring.forget(namespace)
     this.tenants.stored.forget(namespace)
     this.tenants.usage.forget(namespace)
-    this.applied([]) // drops what was derived from them
+    this.applied([]) // invalidates caches derived from the dropped state
     this.#rights.changed(namespace)
   }
 
@@ -211,7 +215,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     return this.#loading
   }
 
-  /** Authentication has no options, so it waits for the default timeout. */
+  /** Waits for the stored keys to load. Uses the default timeout, because `authenticate` takes no options. */
   #untilLoaded(): Promise<void> | undefined {
     return this.#loadsPending === 0 ? undefined : waitWithin(limitsOf({}), this.#loading)
   }
@@ -324,7 +328,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     return { ...principal, expiresMs: Math.min(expiresMs, principal.expiresMs ?? Infinity) }
   }
 
-  /** Also finds a key that was just issued through another node. */
+  /** Looks up an API key, catching up with the log in case it was just issued through another node. */
   async find(id: string): Promise<StoredKey | undefined> {
     await this.#upToDate(() => this.ring.get(id) !== undefined)
     return this.ring.get(id)
@@ -339,8 +343,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /**
-   * Resolves once revocations are fresh. Also catches up if `isKnown` returns false, because the key or grant may be
-   * new. Rejects as `RevocationFreshness.renew` does.
+   * Resolves once this node's view of revocations is fresh. If `isKnown` returns false, it also catches up with the
+   * log, because the key or grant may be new. Rejects as `RevocationFreshness.renew` does.
    */
   async #upToDate(isKnown = (): boolean => true): Promise<void> {
     await this.#resumed()
@@ -352,19 +356,20 @@ export class Identity extends KeyAdministration implements IdentityService {
   decide(principal: Principal, right: Right, resource: Resource): Decision {
     const decision = this.#decide(principal, right, resource)
     const next = decision.allowed ? undefined : this.#rotation.successor(principal)
-    // Anonymous callers share one principal. It never expires, so they cannot inherit another caller's new credential.
+    // A successor credential applies only after the original has ended. The principal that all anonymous callers share
+    // never ends, so they cannot inherit another caller's new credential.
     if (next === undefined || !this.#hasEnded(principal)) return decision
     // A feed of one caller's rows must not continue for another caller.
     const isOther = right === 'rows' && !isDeepStrictEqual(rowCallerOf(principal), rowCallerOf(next))
     return isOther ? decision : this.#decide(next, right, resource)
   }
 
-  /** `Tenants.admit` for keys and topics, which do not need to know whether the caller is restricted. */
+  /** Wraps `Tenants.admit`, so that the key-value and topic services need not work out whether the caller is restricted. */
   admit(principal: Principal, namespace: string): void {
     this.tenants.admit(principal, namespace, this.isRestricted(principal, namespace))
   }
 
-  /** The same for `Tenants.sharerOf`. */
+  /** Wraps `Tenants.sharerOf`, working out whether the caller is restricted. */
   sharerOf({ principal = NODE, namespace: asked = DEFAULT_NAMESPACE }: CallOptions): LogSharer | undefined {
     const namespace = isBound(principal) ? principal.namespace : asked
     return this.tenants.sharerOf(principal, namespace, this.isRestricted(principal, namespace))
@@ -392,7 +397,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   #decide(principal: Principal, right: Right, resource: Resource): Decision {
     const { authorizer } = this.#components
-    // Checked here, because deleting a namespace does not remove the rights from a login provider's settings.
+    // Deletion needs an explicit check, because rights configured in a login provider's settings outlive the namespace.
     if (isBound(principal) && this.#isDeleted(principal))
       return { allowed: false, reason: namespaceDeleted().message }
     const policy = { authorizer, nowMs: this.#nowMs, ...this.logins.policyFor(principal, resource.namespace) }
@@ -477,7 +482,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     }
   }
 
-  /** The number of the wallet's valid API key. */
+  /** The serial number of the wallet's current API key. */
   walletKeyNumber(namespace: string, wallet: string): number {
     return this.ring.walletKey(namespace, wallet)
   }
@@ -495,7 +500,10 @@ export class Identity extends KeyAdministration implements IdentityService {
     return [...this.ring.namespaces, ...this.tenants.stored.namespaces]
   }
 
-  /** If an API key and its access token become invalid together, the key's reason is reported. */
+  /**
+   * Why the principal's API key is no longer valid, if so. This reason takes precedence if the key's access token ends
+   * at the same time.
+   */
   #endOfKey(principal: Principal): Error | undefined {
     if (principal.kind !== 'key') return undefined
     const validity = this.validity(principal.id)
@@ -509,11 +517,14 @@ export class Identity extends KeyAdministration implements IdentityService {
     return authInvalid('the API key was revoked')
   }
 
-  /** When this resolves, this node knows what the write changed, even if the log is applied later. */
+  /**
+   * Writes to `_system`. Once this resolves, the in-memory state reflects the write, even if this node applies its log
+   * entry later.
+   */
   async write(statements: readonly SystemStatement[], limits: CallLimits): Promise<readonly SqlResult[]> {
     const changes = this.#tombstoneChanges
     const results = await this.#components.system.write(statements, limits)
-    if (changes === this.#tombstoneChanges) this.applied(results) // otherwise the log brings them, in order
+    if (changes === this.#tombstoneChanges) this.applied(results) // otherwise rely on the log's order
     await this.ruled.settle()
     return results
   }
@@ -533,7 +544,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     return 'ended' in validity || this.#freshness.isFresh ? validity : { ended: revocationsUnknown() }
   }
 
-  /** Takes the names that {@link watchedBy} returns. */
+  /** The validity of an id from {@link watchedBy}, ignoring whether this node may have missed revocations. */
   #ownValidity(id: string): Validity {
     if (id.startsWith(END)) {
       const leftMs = Number(id.slice(END.length)) - this.#nowMs
@@ -552,7 +563,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
 const END = 'end:'
 
-/** The ids of the keys and expiry times on which the caller's credential depends. */
+/** The ids to watch for the caller's credential: one for each API key or expiry time that it depends on. */
 function watchedBy(principal: BoundPrincipal): readonly string[] {
   const ends = principal.expiresMs === undefined ? [] : [`${END}${principal.expiresMs}`]
   if (principal.kind === 'key') return [principal.id, ...ends]

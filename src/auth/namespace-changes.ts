@@ -13,7 +13,10 @@ import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
 const PURGE_POLL_MS = 20
 const EMPTIED = ['owners', 'grants', 'refresh_tokens', 'apps', 'limits']
 
-/** The triggers reject writes that were authorized before the deletion, and are ordered after it. */
+/**
+ * The tombstone table, and triggers that reject writes which were authorized before a namespace's deletion but follow
+ * it in the log.
+ */
 const SCHEMA = [
   'CREATE TABLE IF NOT EXISTS tombstones (namespace TEXT PRIMARY KEY) STRICT, WITHOUT ROWID',
   ...[...EMPTIED, 'keys'].map(
@@ -22,14 +25,18 @@ const SCHEMA = [
   ),
 ].map((sql) => ({ sql, named: {} }))
 
-/** No login can claim a namespace that has a grant. Unlike the tombstone, this grant is included in backups. */
+/**
+ * Reserves a deleted namespace with an empty grant, because a login cannot claim a namespace that has a grant. Unlike
+ * the tombstone, this grant is included in backups.
+ */
 const RESERVE = `INSERT INTO grants (namespace, grantee, granted) VALUES (:namespace, '${LOGIN_CLAIM}', '')
   ON CONFLICT DO NOTHING RETURNING *`
 
 const DELETE = [
   `UPDATE keys SET revoked = ifnull(revoked, ${NOW}), name = '', version = version + 1
     WHERE namespace = :namespace RETURNING ${KEY_COLUMNS}`,
-  // A wallet's API key is derived, not stored. Without a new number, it would be valid again when the wallet regains rights.
+  // Revoke wallets' API keys by advancing their serial numbers. The keys are derived, not stored, so an old key would
+  // otherwise work again when its wallet regains rights.
   `INSERT INTO wallet_keys SELECT :namespace, wallet, 2 FROM (
       SELECT substr(owner, 8) AS wallet FROM owners WHERE namespace = :namespace AND owner GLOB 'wallet:*'
       UNION SELECT wallet FROM refresh_tokens WHERE namespace = :namespace
@@ -55,12 +62,12 @@ export class NamespaceChanges {
     this.#components = components
   }
 
-  /** Undefined unless the namespace has a tombstone on this node. */
+  /** When the namespace was deleted. Undefined unless it has a tombstone on this node. */
   deletedMs(namespace: string): number | undefined {
     return this.#components.stateMachine.tombstones.records.get(namespace)?.deletedMs
   }
 
-  /** Call this after catching up. */
+  /** Deletes the namespace unless it already has a tombstone. This node must have caught up with the log first. */
   async delete(namespace: string, principal: Principal, limits: CallLimits): Promise<void> {
     if (this.deletedMs(namespace) !== undefined) return
     const entry = addAuditEntry({ principal, namespace, what: 'namespace deleted', about: namespace })
@@ -93,13 +100,15 @@ export class NamespaceChanges {
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
     await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
     const deadlineMs = performance.now() + limits.timeoutMs
-    // The tombstone is visible before the store has the purge marker.
+    // Wait for the namespace's keys to be purged. The tombstone appears before the key-value store has its purge
+    // marker, so check the store's applied index too.
     while (kv.appliedIndex < seen || (await kv.exists(PURGING, Buffer.from(change.namespace)))) {
       if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'not-applied')
       await sleep(PURGE_POLL_MS)
     }
     await system.write(statements, limits, { ...change, seen }).catch((error: unknown) => {
-      // `seen` is outdated: an earlier attempt or another caller has made the same change.
+      // This error only means that `seen` is stale: an earlier attempt or another caller has already made the same
+      // change.
       if (!hasErrorCode(error, 'NAMESPACE_DELETED')) throw error
     })
   }

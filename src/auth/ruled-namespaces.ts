@@ -5,7 +5,7 @@
 import { type PublishedSchemas, RULES_TABLE, type SqlMachine } from '../sql/index.ts'
 
 const HAS_RULES = `SELECT 1 FROM main.sqlite_schema WHERE name = '${RULES_TABLE}' COLLATE NOCASE`
-/** How long the log waits for a response if all readers are busy. */
+/** How long applying the log waits for the query that checks for rules, if all reader threads are busy. */
 const PATIENCE_MS = 1_000
 
 interface Watched {
@@ -29,12 +29,12 @@ export class RuledNamespaces {
     this.#onChange = onChange
   }
 
-  /** True unless the namespace is watched and known to have no rules. */
+  /** Whether the namespace may have rules: true unless it is watched and known to have none. */
   has(namespace: string): boolean {
     return this.#watched.get(namespace)?.hasRules ?? true
   }
 
-  /** Asks the database, whether or not the namespace is watched. */
+  /** Queries whether the namespace has rules, even if it is not watched. */
   async ask(namespace: string): Promise<boolean> {
     const [result] = await this.#sql.query(namespace, [{ sql: HAS_RULES, positional: [], named: {} }], {
       isOwn: true,
@@ -49,7 +49,7 @@ export class RuledNamespaces {
     this.#stale.set(namespace, watched)
   }
 
-  /** Call this with every version of the databases. */
+  /** Call this whenever a new version of the databases is published. */
   published({ isReset, databases }: PublishedSchemas): void {
     if (isReset) for (const [namespace, watched] of this.#watched) this.#stale.set(namespace, watched)
     for (const { namespace, change } of databases) {
@@ -60,7 +60,7 @@ export class RuledNamespaces {
     }
   }
 
-  /** Brings `has` up to date. Undefined if it is already. Never rejects. */
+  /** Brings the results of `has` up to date. Returns undefined if there is nothing to wait for. Never rejects. */
   settle(): Promise<void> | undefined {
     if (this.#stale.size === 0) return this.#settling
     const stale = [...this.#stale]

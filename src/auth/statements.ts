@@ -11,17 +11,17 @@ import type { SystemStatement } from './system-database.ts'
 
 export const NOW = `CAST(round(unixepoch('subsec') * 1000) AS INTEGER)`
 const VALID = `revoked IS NULL AND (expires IS NULL OR expires > ${NOW})`
-/** A key that has been revoked meanwhile can no longer change anything. */
+/** A SQL condition that blocks the write if the caller's API key has been revoked since it was authorized. */
 const CALLER_IS_VALID = `(:caller IS NULL OR EXISTS (SELECT 1 FROM keys WHERE id = :caller AND ${VALID}))`
 const HAS_ROOM = `(SELECT count(*) FROM keys WHERE namespace = :namespace AND ${VALID}) < :max`
 
 /**
- * A suffix that marks stored rights as obtained only by logging in: the grant that opens a namespace to all wallets, and
- * rights that a wallet delegates in a namespace it has claimed. Earlier versions parse it as an empty list item, so they
- * can still share a cluster and backups.
+ * A suffix on a stored list of rights, marking them as obtained only by logging in. It is used for the grant that opens
+ * a namespace to all wallets, and for rights that a wallet delegates in a namespace it has claimed. Earlier versions
+ * parse the suffix as an empty list item, so mixed clusters and backups stay compatible.
  */
 export const BY_LOGIN = ','
-/** The grantee of a row that records that the owner has claimed the namespace by logging in. */
+/** A pseudo-grantee, whose row records that the owner claimed the namespace by logging in. */
 export const LOGIN_CLAIM = 'login'
 
 export const KEY_COLUMNS =
@@ -34,7 +34,7 @@ export const LIMIT_COLUMNS = 'namespace, limit_name, amount, version'
 /** When a key was revoked or expired, whichever came first. NULL if it may still be valid. */
 const ENDED = 'min(ifnull(revoked, expires), ifnull(expires, revoked))'
 
-/** Precedes every write about keys, because any of them may be the first. */
+/** Creates the tables. Prepended to every write of API keys, because any write may be the first. */
 export const SCHEMA: readonly SystemStatement[] = [
   `CREATE TABLE IF NOT EXISTS keys (
     id TEXT PRIMARY KEY, hash BLOB NOT NULL, namespace TEXT NOT NULL, name TEXT NOT NULL, rights TEXT NOT NULL,
@@ -47,7 +47,7 @@ export const SCHEMA: readonly SystemStatement[] = [
   ) STRICT, WITHOUT ROWID`,
 ].map((sql) => ({ sql, named: {} }))
 
-/** Everything that nodes keep in memory. */
+/** The queries that load all the state that nodes cache in memory. */
 export const READ_ALL = [
   `SELECT ${KEY_COLUMNS} FROM keys`,
   `SELECT ${OWNER_COLUMNS} FROM owners`,
@@ -94,7 +94,7 @@ export function revokeKey(values: Caller & { readonly id: string }): readonly Sy
   ]
 }
 
-/** Precedes every new key, so that the table does not grow forever. */
+/** Deletes old revoked and expired keys. Runs before each new key is added, to bound the table's size. */
 function forgetEnded(namespace: string): readonly SystemStatement[] {
   return [
     {
@@ -110,7 +110,7 @@ function forgetEnded(namespace: string): readonly SystemStatement[] {
   ]
 }
 
-/** The new key gets the lifetime that the old one was created with. */
+/** The statements that rotate an API key. The new key gets the old key's original TTL. */
 export function rotateKey(
   values: Caller & {
     /** {@link BY_LOGIN} if the caller's rights come from a login, or else empty. */
@@ -142,7 +142,7 @@ export function rotateKey(
   ]
 }
 
-/** Returns the owner, whoever it is. */
+/** The statements that claim an unowned namespace. They return the owner, who may be somebody else. */
 export function claimNamespace(values: {
   readonly namespace: string
   readonly owner: string
@@ -157,7 +157,7 @@ export function claimNamespace(values: {
   ]
 }
 
-/** `uses`: when each key was last used, by id. */
+/** The statements that record when API keys were last used. `uses` maps key ids to times. */
 export function noteUses(uses: Readonly<Record<string, number>>): readonly SystemStatement[] {
   return [
     ...SCHEMA,
@@ -178,13 +178,16 @@ export function namedRows(result: SqlResult): readonly SystemRow[] {
   return values.map((row) => Object.fromEntries(columns.map((name, i) => [name, row[i] ?? null])))
 }
 
-/** The table keeps the name that released versions gave it. */
+/** The audit log's table. It is named `deeds` for compatibility with released versions. */
 export const AUDIT_SCHEMA = `CREATE TABLE IF NOT EXISTS deeds (
   id INTEGER PRIMARY KEY, time INTEGER NOT NULL, namespace TEXT NOT NULL, who TEXT NOT NULL, what TEXT NOT NULL,
   about TEXT NOT NULL
 ) STRICT`
 
-/** Only for audit entries about an API key, because the `keys` table does not exist before the first key. */
+/**
+ * A condition that holds if this transaction created or revoked `:key`. Use it only for audit entries about API keys:
+ * the `keys` table does not exist until the first key does.
+ */
 const IF_CHANGED = `WHERE EXISTS (SELECT 1 FROM keys WHERE id = :key AND max(created, ifnull(revoked, 0)) = ${NOW})`
 
 interface AuditEntryInit {
@@ -196,7 +199,10 @@ interface AuditEntryInit {
   readonly key?: string
 }
 
-/** Records who changed rights or replaced data, in the transaction of the change, so that neither exists alone. */
+/**
+ * Records who changed rights or replaced data. Run it in the same transaction as the change, so that both commit
+ * atomically.
+ */
 export function addAuditEntry(init: AuditEntryInit): readonly SystemStatement[] {
   const { principal, namespace, what, about, key } = init
   const who =
@@ -215,7 +221,7 @@ export function addAuditEntry(init: AuditEntryInit): readonly SystemStatement[] 
   ]
 }
 
-/** Newest first. The table exists once something has been recorded. */
+/** Reads the audit log, newest first. The table does not exist until the first entry is recorded. */
 export function readAuditEntries(namespace: string, limit: number): readonly SystemStatement[] {
   const sql =
     'SELECT time, who, what, about FROM deeds WHERE namespace = :namespace ORDER BY id DESC LIMIT :limit'

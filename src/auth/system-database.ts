@@ -38,7 +38,7 @@ import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
 import { DatabaseRequest, DatabaseResponse, NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 
-/** The database of deployments is reserved in the same way. */
+/** The settings for `_system`. The deployments database is another reserved database that works the same way. */
 const SYSTEM = {
   namespace: SYSTEM_NAMESPACE,
   method: 'system/write',
@@ -109,8 +109,9 @@ export class SystemDatabase {
   }
 
   /**
-   * Runs all statements once, or none. Resolves once they are applied on this node, too, unless that takes too long.
-   * The results are those of RETURNING. Rejects with `CLUSTER_VERSION_MIXED`, or as every write does.
+   * Runs the statements atomically and exactly once, and returns their RETURNING rows. Also waits until they are
+   * applied on this node, but still resolves if that wait times out. Rejects with `CLUSTER_VERSION_MIXED`, or as every
+   * write does.
    */
   async write(
     statements: readonly SystemStatement[],
@@ -122,7 +123,7 @@ export class SystemDatabase {
       change,
       namespace: this.#init.namespace,
       mode: 'execute',
-      transaction: change?.action !== NamespaceAction.ERASE, // which runs VACUUM
+      transaction: change?.action !== NamespaceAction.ERASE, // VACUUM (erase) forbids a transaction
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
     }
     const left = countdown(limits)
@@ -133,7 +134,8 @@ export class SystemDatabase {
       await consensus.readIndex(left()).catch(() => {})
     }
     const failure = results.find((result) => result.kind === 'error')
-    // The only thing that a trigger can pass on is its message, and callers cannot add triggers here.
+    // Match on the message, which is all that a trigger can report. Callers cannot spoof it, because they cannot add
+    // triggers here.
     if (failure?.message === 'NAMESPACE_DELETED') throw namespaceDeleted()
     if (failure !== undefined)
       throw new Error(`the database of ${this.#init.what} rejected a write: ${failure.message}`)

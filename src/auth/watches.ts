@@ -27,7 +27,7 @@ export class KeyWatch {
     const listener = (reason: Error): void => ended(reason)
     watched.listeners.add(listener)
     this.#watched.set(id, watched)
-    // Deferred, because the caller needs the returned function first.
+    // Defer the first check, so that the caller has the unsubscribe function before `ended` can fire.
     if (watched.listeners.size === 1) queueMicrotask(() => this.look(id))
     return () => {
       watched.listeners.delete(listener)
@@ -76,7 +76,8 @@ export class RightsWatch {
   add(namespace: string, check: () => void): () => void {
     const checks = this.#checks.get(namespace) ?? new Set()
     this.#checks.set(namespace, checks.add(check))
-    // The rights may have changed since admission. Deferred, because the caller needs the returned function first.
+    // Check once, because rights may have changed since admission. Defer the check until the caller has the unsubscribe
+    // function.
     queueMicrotask(() => {
       if (checks.has(check)) check()
     })
@@ -96,7 +97,7 @@ type Watch = (principal: Principal, ended: (reason: Error) => void) => () => voi
 
 interface RotationEvents {
   readonly ended: (reason: Error) => void
-  /** Another credential has taken over, and may have other rights. */
+  /** Called when a new credential takes over. It may have different rights. */
   readonly succeeded?: () => void
 }
 

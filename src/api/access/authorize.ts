@@ -1,6 +1,6 @@
 /**
- * How the SQL and key-value services authorize a call. Servers authenticate and pass the principal, so a route cannot
- * forget a check.
+ * Authorization for the SQL and key-value services. Servers only authenticate the caller and pass on the principal. The
+ * services authorize it, so a route cannot forget the check.
  */
 
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
@@ -31,14 +31,14 @@ export interface SqlAccessOptions extends Authenticated {
   readonly allRows?: boolean
   /** Deny callers who may only read, instead of running their request as a query. */
   readonly mustWrite?: boolean
-  /** For the writes of a sync client: reject them unless the caller has this name. @default any */
+  /** The caller name that a sync client's writes must come from. Other callers are rejected. @default any */
   readonly expectedOwner?: string
   /** An I/O worker has already tried this read, and counted it against the rate limits. */
   readonly isCounted?: boolean
 }
 
 export interface KvAccessOptions extends Authenticated {
-  /** A failed comparison does not return the current entry, so comparing needs no right to read. */
+  /** If true, a failed comparison does not return the key's current entry, so comparing does not need the right `read`. */
   readonly hidesEntries?: boolean
 }
 
@@ -46,22 +46,28 @@ export interface Decider {
   decide(principal: Principal, right: Right, resource: Resource): Decision
 }
 
-/** `read-only`: the request must run as a query, which rejects writes. A `RowCaller`: row-level security applies. */
+/**
+ * A caller's access to SQL. With `read-only`, the request must run as a query, which rejects writes. With a
+ * `RowCaller`, row-level security applies.
+ */
 export type SqlAccess = 'full' | 'read-only' | RowCaller
 
-/** Throws `NOT_AUTHORIZED` if a caller got around the types, as JavaScript and messages between threads can. */
+/**
+ * Returns the call's principal. Throws `NOT_AUTHORIZED` if it is missing, which the types cannot prevent in JavaScript
+ * callers or messages between threads.
+ */
 export function requirePrincipal(options: Authenticated | undefined): Principal {
   if (options?.principal) return options.principal
   throw new DebrosError('NOT_AUTHORIZED', 'the call does not say who makes it')
 }
 
-/** Throws `NOT_AUTHORIZED`. */
+/** Throws `NOT_AUTHORIZED` unless the principal has this right on the resource. */
 export function checkRight(decider: Decider, principal: Principal, right: Right, resource: Resource): void {
   const decision = decider.decide(principal, right, resource)
   if (!decision.allowed) throw new DebrosError('NOT_AUTHORIZED', decision.reason)
 }
 
-/** For permissions of the credentials file. Throws `NOT_AUTHORIZED`. */
+/** Throws `NOT_AUTHORIZED` unless the credentials file permits the call. */
 export function checkPermission(
   authorizer: Authorizer,
   options: Authenticated,
@@ -75,7 +81,7 @@ export function checkPermission(
   throw new DebrosError('NOT_AUTHORIZED', reason)
 }
 
-/** Throws `NOT_AUTHORIZED`. I/O workers call it for the reads that they serve themselves. */
+/** Authorizes a SQL request, or throws `NOT_AUTHORIZED`. I/O workers call this for the reads that they serve. */
 export function authorizeSql(
   decider: Decider,
   mode: SqlMode,
@@ -103,19 +109,19 @@ export function authorizeSql(
 }
 
 /**
- * The caller to apply row-level security for. Undefined if the request needs the rights `read` and `write` instead.
- * `may` tests the caller's rights on the database.
+ * Returns the caller's identity for row-level security, or undefined if the request is authorized by the rights `read`
+ * and `write` instead. `may` tests the caller's rights on the database.
  */
 export function limitedCaller(principal: Principal, may: (right: Right) => boolean): RowCaller | undefined {
   return may('read') || !may('rows') ? undefined : rowCallerOf(principal)
 }
 
-/** The owner of a sync client that writes (`debros_devices`). `caller`: set if it is restricted. */
+/** The owner name that `debros_devices` records for a sync client. Pass `caller` for a restricted caller. */
 export function deviceOwner(principal: Principal, caller = rowCallerOf(principal)): string {
   return caller === undefined ? '' : (caller.id ?? VISITOR)
 }
 
-/** Undefined for callers without a name. */
+/** The principal's identity for row-level security. Undefined for callers without a name. */
 export function rowCallerOf(principal: Principal): RowCaller | undefined {
   switch (principal.kind) {
     case 'wallet':

@@ -1,6 +1,6 @@
 /**
- * The only function that decides what a caller may do in a namespace. Everything that it does not allow is denied, and
- * the reason only repeats what the caller already knows.
+ * The only function that decides what a caller may do in a namespace. It denies by default, and the reason for a denial
+ * reveals nothing that the caller does not already know.
  */
 
 import {
@@ -17,14 +17,18 @@ import type { Authorizer } from './users.ts'
 /** The state that the decision depends on, besides the request. */
 export interface Policy {
   /**
-   * Users have their permissions in every namespace. Without a credentials file, admitted callers may do everything.
+   * The credentials file, whose permissions apply in every namespace. Without a file, every admitted caller may do
+   * everything.
    */
   readonly authorizer: Authorizer
   /** The owner of the namespace, as written by {@link ownerName}. */
   readonly owner: string | undefined
   /** The rights that a wallet or person was given in the namespace. Unused for other callers. */
   readonly granted?: readonly Right[]
-  /** The caller's rights come from a login, and the namespace has rules or a login provider by now. */
+  /**
+   * Whether the caller's database access is suspended: it got its rights just by logging in, and the namespace has
+   * since gained row-level security or a login provider.
+   */
   readonly isSuspended?: boolean
   /** Milliseconds since the epoch. */
   readonly nowMs: number
@@ -61,7 +65,7 @@ export function decide(principal: Principal, right: Right, resource: Resource, p
 export function ownerName(principal: Principal): string | undefined {
   if (principal.kind === 'user') return `user:${principal.username.normalize()}`
   if (principal.kind === 'wallet') return `wallet:${principal.wallet}`
-  if (principal.kind === 'person') return principal.name // providers cannot have the names used here
+  if (principal.kind === 'person') return principal.name // these prefixes are invalid provider names
   return principal.kind === 'key' ? `key:${principal.id}` : undefined
 }
 

@@ -49,9 +49,9 @@ export interface KeyPrincipal {
   readonly id: string
   readonly namespace: string
   readonly rights: readonly Right[]
-  /** Undefined: the whole namespace. */
+  /** The parts of the namespace that the API key is limited to. Undefined for the whole namespace. */
   readonly patterns: Patterns | undefined
-  /** Milliseconds since the epoch. Undefined: never. */
+  /** When the credential expires, in milliseconds since the epoch. Undefined if it never does. */
   readonly expiresMs: number | undefined
 }
 
@@ -62,7 +62,7 @@ export interface WalletPrincipal {
   readonly wallet: string
   /** Each login is for one namespace. */
   readonly namespace: string
-  /** The number of the API key that the wallet presented, counted from 1. Undefined: an access token. */
+  /** The serial number (from 1) of the API key that the wallet presented. Undefined if it presented an access token. */
   readonly keyNumber: number | undefined
   /** When the access token expires, in milliseconds since the epoch. Undefined for an API key. */
   readonly expiresMs: number | undefined
@@ -92,9 +92,9 @@ export const MAINTAINER: NodePrincipal = Object.freeze({ kind: 'node' })
 export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' })
 
 /**
- * The credentials that callers gave to this node. A program's own authorizer may need the password, and so
- * does a leader of version 5bd3c95. They are kept separately, so that they cannot get into a log or a message
- * with a principal.
+ * The plaintext credentials behind each user principal. A custom authorizer may need the password, and so does a leader
+ * running version 5bd3c95. They are stored outside the principal, so that logging or sending a principal cannot leak
+ * them.
  */
 const given = new WeakMap<UserPrincipal, Credentials>()
 
@@ -134,7 +134,10 @@ export function isBound(principal: Principal): principal is BoundPrincipal {
   return principal.kind === 'key' || principal.kind === 'wallet' || principal.kind === 'person'
 }
 
-/** An end user who has not logged in. The name cannot collide, because all other end users' names contain a colon. */
+/**
+ * The principal of an end user who has not logged in. Its name cannot collide with other end users' names, which all
+ * contain a colon.
+ */
 export function visitorOf(namespace: string): PersonPrincipal {
   return { kind: 'person', name: VISITOR, namespace, claims: {}, expiresMs: Number.MAX_SAFE_INTEGER }
 }
@@ -143,12 +146,12 @@ export function isVisitor(principal: Principal): boolean {
   return principal.kind === 'person' && principal.name === VISITOR
 }
 
-/** Empty unless the caller is an end user of a login provider. */
+/** The claims of the caller's token. Empty unless the caller is an end user of a login provider. */
 export function claimsOf(principal: Principal): Claims {
   return principal.kind === 'person' ? principal.claims : {}
 }
 
-/** Whether both stand for the same caller with the same credential, so that their requests can be sent as one. */
+/** Whether `a` and `b` are the same caller with the same credential, so that their requests can be batched. */
 export function isSamePrincipal(a: Principal, b: Principal): boolean {
   if (a.kind === 'key' && b.kind === 'key') return a.id === b.id
   if (a.kind === 'wallet' && b.kind === 'wallet') {
@@ -159,7 +162,10 @@ export function isSamePrincipal(a: Principal, b: Principal): boolean {
   return a.username === b.username && a.salt === b.salt && isSameDigest(a.digest, b.digest)
 }
 
-/** An end user's subscriptions must not continue for another user, nor with the claims of an earlier login. */
+/**
+ * Whether subscriptions opened by `principal` may continue as `next`. If either is an end user, both must be the same
+ * user with the same claims.
+ */
 export function mayContinue(principal: Principal, next: Principal): boolean {
   if (principal.kind !== 'person' && next.kind !== 'person') return true
   if (principal.kind !== 'person' || next.kind !== 'person') return false
@@ -175,6 +181,6 @@ function credentialsOf(authorizer: Authorizer, principal: UserPrincipal): Creden
   if (credentials !== undefined) return credentials
   const { username, salt, digest } = principal
   const user = authorizer.credentialsOf(username)
-  // Also computed for unknown users, so that the time it takes does not reveal which users exist.
+  // The digest is computed even for unknown users, so that timing does not reveal which users exist.
   return isSameDigest(passwordDigest(user?.password ?? '', salt), digest) ? user : undefined
 }

@@ -18,7 +18,7 @@ interface AllowanceInit extends Rate {
 export class Allowance {
   readonly #init: AllowanceInit
   readonly #nowMs: () => number
-  /** Least recently seen first. */
+  /** Each caller's token bucket, in LRU order (least recently seen first). */
   readonly #callers = new Map<string, { readonly left: number; readonly atMs: number }>()
 
   constructor(init: AllowanceInit, nowMs: () => number = () => performance.now()) {
@@ -38,7 +38,7 @@ export class Allowance {
     const left = Math.max(0, this.left(caller, rate) - 1)
     this.#callers.delete(caller)
     this.#callers.set(caller, { left, atMs: this.#nowMs() })
-    // Finding the first key skips all deleted entries, which is too slow for every request.
+    // Look up the oldest key only when evicting: a Map must scan past its deleted entries to find it, which is slow.
     const [oldest] = this.#callers.size > this.#init.callersMax ? this.#callers.keys() : []
     if (oldest !== undefined) this.#callers.delete(oldest)
     return left
@@ -50,7 +50,7 @@ export interface LoginLimits {
   readonly authFailuresMax: number
   /** Tries that an address regains per second. @default 1 */
   readonly authFailuresPerSecond: number
-  /** How many addresses with wrong passwords, and correct logins, to remember. @default 10,000 */
+  /** The maximum number of failing addresses, and of successful logins, to track. @default 10,000 */
   readonly authMemoryMax: number
 }
 
@@ -63,12 +63,12 @@ export const DEFAULT_LOGIN_LIMITS: LoginLimits = Object.freeze({
 const REPORTS_PER_SECOND = 1 / 60
 
 /**
- * Slows down attempts to guess passwords. Each address may send a number of wrong passwords, and regains one try per
- * second. When it has none left, all further credentials from there are rejected without a check. Otherwise, the time or
- * status of the response would still reveal a correct guess. Credentials that have been correct before, from the same
- * address, are still accepted: their user need not guess, and may share the address with somebody who does.
+ * Throttles password guessing. Each address has a budget of failed logins, refilled at one per second. Once it is
+ * exhausted, credentials from that address are rejected unchecked, because the timing or status of a check would reveal
+ * a correct guess. Credentials that have already succeeded from that address are still accepted, because a legitimate
+ * user may share an address with an attacker.
  *
- * The limiter uses a bounded amount of memory, and never makes a caller wait.
+ * The limiter uses bounded memory, and never makes a caller wait.
  */
 export class LoginLimiter {
   readonly #memoryMax: number
@@ -96,7 +96,10 @@ export class LoginLimiter {
     if (this.#proven.size > this.#memoryMax && oldest !== undefined) this.#proven.delete(oldest)
   }
 
-  /** Returns true if this should be logged: the last try is used up, and that was not logged recently. */
+  /**
+   * Records a failed login. Returns true if it should be logged: the address has no attempts left, and has not been
+   * logged recently.
+   */
   failed(address: string): boolean {
     const network = networkOf(address)
     if (this.#tries.use(network) >= 1 || this.#reports.left(network) < 1) return false
@@ -104,7 +107,7 @@ export class LoginLimiter {
     return true
   }
 
-  /** The digest does not reveal the password. */
+  /** A keyed digest of the network and credentials, which does not reveal the password. */
   #digest(address: string, { username, digest }: UserPrincipal): string {
     const text = JSON.stringify([networkOf(address), username, Buffer.from(digest).toString('base64')])
     return hash('sha256', this.#key + text, 'base64')
@@ -112,8 +115,8 @@ export class LoginLimiter {
 }
 
 /**
- * A caller with one IPv6 address usually controls all 2^64 addresses of its network. Programs and web pages at the same
- * address count together.
+ * The key under which an address is rate-limited. IPv6 addresses are grouped by /64, because one caller usually
+ * controls the whole network. Browsers and other clients at the same address share a key.
  */
 export function networkOf(caller: string): string {
   const address = withoutPrefix(caller)

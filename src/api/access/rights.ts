@@ -42,7 +42,7 @@ export type Resource =
 export interface Patterns {
   readonly keys?: readonly string[]
   readonly topics?: readonly string[]
-  /** Only `*`, the whole database. */
+  /** The only valid table pattern is `*`, the whole database. */
   readonly tables?: readonly string[]
 }
 
@@ -113,7 +113,7 @@ function checkList(kind: string, list: unknown): readonly string[] {
     if (pattern.slice(0, -1).includes('*')) {
       throw invalidKey(`in ${JSON.stringify(pattern)}, "*" is not the last character`)
     }
-    // A statement reaches other tables through views, triggers and foreign keys.
+    // Access cannot be limited to one table, because views, triggers and foreign keys reach other tables.
     if (kind === 'tables' && pattern !== '*') {
       throw invalidKey(
         'it cannot be limited to single tables, only to the whole database ("*"); use a namespace of their own',

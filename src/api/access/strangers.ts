@@ -11,8 +11,8 @@ const PAGE = 'page@'
 const PROXIED = 'proxied@'
 
 /**
- * The address of a caller that is a web page, for {@link admitStranger} and for limits. A page is untrusted even if it
- * runs on this machine, because anybody may have written it.
+ * Marks an address as that of a web page, for {@link admitStranger} and rate limits. A page is untrusted even on this
+ * machine, because anybody may have written it.
  */
 export function pageAddress(address: string): string {
   return PAGE + address

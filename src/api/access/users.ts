@@ -42,7 +42,7 @@ export interface Credentials {
 }
 
 export interface Authorizer {
-  /** False: everything is allowed, and nobody needs credentials. */
+  /** Whether authentication is on. If not, everything is allowed without credentials. */
   readonly enabled: boolean
   /** `credentials` is undefined if the caller gave none. */
   allows(credentials: Credentials | undefined, permission: Permission): boolean
@@ -71,7 +71,10 @@ export const CLUSTER_SECRET_FILE_NAME = 'cluster.secret'
 /** Random for each process, so that digests cannot be looked up in a precomputed list. */
 export const SALT = randomBytes(32).toString('hex')
 
-/** Clients encode accented letters as one character or as two; both are the same password (RFC 7617). */
+/**
+ * The salted hash of a password. Unicode is normalized first, because clients may send accented letters composed or
+ * decomposed (RFC 7617).
+ */
 export function passwordDigest(password: string, salt: string = SALT): Uint8Array {
   return hash('sha256', salt + password.normalize(), 'buffer')
 }
@@ -86,8 +89,8 @@ const KNOWN: ReadonlySet<string> = new Set(PERMISSIONS)
 const KEYS = ['username', 'password', 'perms']
 
 /**
- * Keys that people use by mistake, and the correct ones. A misspelt `password` would otherwise leave the user without
- * one.
+ * Maps commonly mistaken field names to the correct ones. An undetected misspelling of `password` would leave the user
+ * without a password.
  */
 const KEY_CORRECTIONS: Readonly<Record<string, string>> = {
   user: 'username',
@@ -165,7 +168,7 @@ class FileAuthorizer implements Authorizer {
     return user !== undefined && same
   }
 
-  /** An accent may be a separate character, or part of its letter (RFC 7617 prescribes the latter). */
+  /** Looks up a user by the composed Unicode form of the name (NFC), as RFC 7617 prescribes. */
   #find(username: string): User | undefined {
     return this.#users.get(username.normalize())
   }

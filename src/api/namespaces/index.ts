@@ -3,8 +3,8 @@ import { DebrosError, formatDuration, parseDuration } from '../../base/index.ts'
 import type { CallOptions } from '../options.ts'
 
 /**
- * Stands for all namespaces that wallets have claimed by logging in. No namespace can have this name. Operators pass it to
- * `show` and `limit` for the `storedBytes` and `requestsPerSecond` of those namespaces together.
+ * A reserved name for the group of all namespaces that wallets have claimed by logging in. Operators pass it to `show`
+ * and `limit` to see or set the group's combined `storedBytes` and `requestsPerSecond`.
  */
 export const WALLETS_SHARE = '_wallets'
 
@@ -24,7 +24,7 @@ export interface NamespaceLimits {
   readonly valueBytes?: number
   /** Size of the database, the keys and the durable topics together. */
   readonly storedBytes?: number
-  /** Counted on each node. */
+  /** The request rate limit, enforced separately on each node. */
   readonly requestsPerSecond?: number
   readonly callerWriteTimeMs?: number
   readonly callerReadTimeMs?: number
@@ -123,15 +123,18 @@ export interface NamespaceUsage {
 
 export interface NamespaceInfo {
   readonly name: string
-  /** Such as `user:anna`. */
+  /** The namespace's owner, such as `user:anna`. */
   readonly owner?: string
-  /** A wallet claimed it by logging in. All such namespaces have one fair share and one storage cap together. */
+  /**
+   * Whether a wallet claimed the namespace by logging in. All such namespaces count against a single fair share and
+   * storage cap.
+   */
   readonly isClaimedByLogin: boolean
   /** The limits in force, including defaults. */
   readonly limits: NamespaceLimits
   readonly storedBytes: StoredBytes
   readonly usage: NamespaceUsage
-  /** Set for a tombstone, in milliseconds since the epoch. */
+  /** When the namespace was deleted, in milliseconds since the epoch. Set only for a tombstone. */
   readonly deletedMs?: number
 }
 
@@ -147,7 +150,7 @@ export interface Erased {
 export interface NamespaceService {
   /** All namespaces that the caller administers, sorted by name. */
   list(options?: CallOptions): Promise<readonly NamespaceInfo[]>
-  /** Rejects with `NAMESPACE_NOT_FOUND`. */
+  /** Describes one namespace. Rejects with `NAMESPACE_NOT_FOUND`. */
   show(name: string, options?: CallOptions): Promise<NamespaceInfo>
   /**
    * Changes limits, and resolves with the effective limits. Operators may change all of them, and namespace

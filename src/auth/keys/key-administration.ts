@@ -78,7 +78,7 @@ export abstract class KeyAdministration {
     const { name, rights, patterns, lifetimeMs } = checkKeySettings(init)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = this.requireAdmin(namespace, options)
-    // Only operators administer a deleted namespace.
+    // Issuing a key reopens a deleted namespace. Only operators pass the admin check for such a namespace.
     await this.#components.namespaceChanges.reopen(namespace, [], limitsOf(options))
     const mark = this.logins.isByLogin(principal, namespace) ? BY_LOGIN : ''
     const values = { id, hash, namespace, name, rights: rights.join(',') + mark, max: KEYS_MAX }
@@ -92,11 +92,11 @@ export abstract class KeyAdministration {
     const entry = addAuditEntry({ principal, namespace, what: 'key issued', about, key: id })
     const stored = await this.#add({ id, hash }, [...insert, ...entry], this.writeLimitsOf(options))
     if (stored !== undefined) return stored
-    this.requireAdmin(namespace, options) // it may have been revoked meanwhile
+    this.requireAdmin(namespace, options) // the caller's right may have been revoked meanwhile
     throw limitReached(namespace)
   }
 
-  /** Undefined if the statements did not add the key. */
+  /** Runs the statements that add an API key. Returns the stored key, or undefined if they did not add it. */
   async #add(
     key: KeyHash,
     statements: readonly SystemStatement[],
@@ -147,7 +147,7 @@ export abstract class KeyAdministration {
     }
     const { principal, namespace } = await this.#authorizeKeyChange(id, options)
     const caller = idOf(principal)
-    // A caller that replaces its own key must still get the response.
+    // A key that rotates itself must stay valid long enough for the caller to get the response.
     const overlap = caller === id ? Math.max(overlapMs, KEY_OVERLAP_MIN_MS) : overlapMs
     const mark = this.logins.isByLogin(principal, namespace) ? BY_LOGIN : ''
     const values = { old: id, ...key, namespace, max: KEYS_MAX, overlap, caller, mark }
@@ -194,7 +194,7 @@ export abstract class KeyAdministration {
     return this.ring.owner(namespace) ?? owner
   }
 
-  /** For a write to `_system` on behalf of a caller. */
+  /** The call limits for a write to `_system` on a caller's behalf. Untrusted callers use the fair share for logins. */
   writeLimitsOf(options: CallOptions): SystemLimits {
     const principal = principalIn(options)
     const isTrusted =

@@ -1,7 +1,7 @@
 /**
- * The content of the database `_system` as this node has applied it, kept in memory because every client request needs
- * it. It is updated from the results of log entries. These may be old, because a retried request returns its first
- * results, so only newer versions of a key count.
+ * An in-memory cache of the database `_system`, which every client request needs. It is updated from the results of
+ * applied log entries. A retried request returns its original results, which may be stale, so a cached key is only
+ * replaced by a newer version.
  */
 
 import type { KeyPrincipal, Patterns, Right } from '../../api/access/index.ts'
@@ -11,7 +11,7 @@ import type { SqlResult, SqlValue } from '../../sql/index.ts'
 import { BY_LOGIN, LOGIN_CLAIM, namedRows, type SystemRow } from '../statements.ts'
 
 export interface StoredKey extends ApiKey {
-  /** See {@link BY_LOGIN}. */
+  /** Whether the key's rights stem only from a login. See {@link BY_LOGIN}. */
   readonly isByLogin: boolean
   readonly hash: Uint8Array
   readonly version: number
@@ -19,12 +19,12 @@ export interface StoredKey extends ApiKey {
 
 export interface Grant {
   readonly rights: readonly Right[]
-  /** See {@link BY_LOGIN}. */
+  /** Whether the granted rights stem only from a login. See {@link BY_LOGIN}. */
   readonly isByLogin: boolean
   readonly version: number
 }
 
-/** Stands for all wallets in the database. */
+/** The wildcard grantee that matches every wallet. */
 export const EVERY_WALLET = '*'
 
 export class KeyRing {
@@ -32,13 +32,19 @@ export class KeyRing {
   readonly #owners = new Map<string, string>()
   /** By namespace and wallet. */
   readonly #grants = new Map<string, Map<string, Grant>>()
-  /** The number of the valid key, by namespace and wallet. Only for wallets that have revoked their first one. */
+  /**
+   * The serial number of each wallet's current API key, by namespace and wallet. Only wallets that have revoked their
+   * first key are listed.
+   */
   readonly #walletKeys = new Map<string, number>()
 
   /** Namespaces whose rights have changed since this was last cleared. */
   readonly regranted = new Set<string>()
 
-  /** Takes rows of any table. Returns the ids of the changed keys, including those of wallets. */
+  /**
+   * Updates the cache from result rows of any `_system` table. Returns the ids of the changed API keys, including
+   * wallets' keys.
+   */
   learn(results: readonly SqlResult[]): readonly string[] {
     return results.flatMap(namedRows).flatMap((row) => {
       const namespace = String(row.namespace)
@@ -113,18 +119,18 @@ export class KeyRing {
     return this.grantTo(namespace, name) ?? this.grantTo(namespace, everybody)
   }
 
-  /** By wallet. */
+  /** The rights granted in the namespace, by grantee. */
   grants(namespace: string): ReadonlyMap<string, readonly Right[]> {
     const grants = [...(this.#grants.get(namespace) ?? [])].filter(([grantee]) => grantee !== LOGIN_CLAIM)
     return new Map(grants.map(([grantee, { rights }]) => [grantee, rights]))
   }
 
-  /** The number of the wallet's valid API key. */
+  /** The serial number of the wallet's current API key. */
   walletKey(namespace: string, wallet: string): number {
     return this.#walletKeys.get(`${wallet}:${namespace}`) ?? 1
   }
 
-  /** Newest first. */
+  /** The namespace's API keys, newest first. */
   in(namespace: string): readonly StoredKey[] {
     return [...this.#keys.values()]
       .filter((key) => key.namespace === namespace)
@@ -132,12 +138,12 @@ export class KeyRing {
   }
 }
 
-/** Identifies a wallet's API key for those who watch it. */
+/** The id under which a wallet's API key is watched for revocation. */
 export function walletKeyId(namespace: string, wallet: string, number: number): string {
   return `${wallet}:${namespace}:${number}`
 }
 
-/** Why the key is no longer valid. Undefined if it is. */
+/** Why the API key is no longer valid, or undefined if it is still valid. */
 export function whyEnded(key: ApiKey, nowMs: number): string | undefined {
   if (key.revokedMs !== undefined) return 'the API key was revoked'
   return key.expiresMs !== undefined && key.expiresMs <= nowMs ? 'the API key has expired' : undefined
@@ -147,7 +153,7 @@ export function principalOfKey({ id, namespace, rights, patterns, expiresMs }: A
   return { kind: 'key', id, namespace, rights, patterns, expiresMs }
 }
 
-/** The part of the key that may leave this node. */
+/** Strips the hash and internal fields, so that the API key's record can be sent to callers. */
 export function withoutHash(stored: StoredKey): ApiKey {
   const { hash: _hash, version: _version, isByLogin: _isByLogin, ...key } = stored
   return key
@@ -159,7 +165,7 @@ function rightsIn(stored: SqlValue | undefined): Pick<Grant, 'rights' | 'isByLog
   return { rights, isByLogin: text.endsWith(BY_LOGIN) }
 }
 
-/** Only `statements.ts` writes these columns. */
+/** Converts a row to an API key. The columns are trusted, because only `statements.ts` writes them. */
 function keyOf(row: SystemRow): StoredKey {
   assert(row.hash instanceof Uint8Array, 'the table is strict, so a hash is a blob')
   const time = (name: string) => (typeof row[name] === 'number' ? row[name] : undefined)

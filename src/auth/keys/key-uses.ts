@@ -1,13 +1,13 @@
 /**
- * Records when keys were last used: every few minutes in one write for all keys of this node, and at most once an hour
- * for each. So a request never causes a write.
+ * Records when API keys were last used. Each node batches its updates into one write every few minutes, and updates
+ * each key at most once an hour, so no request triggers a write.
  */
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import { KEY_USE_PRECISION_MS, KEY_USES_WRITTEN_MS } from '../limits.ts'
 
 export interface KeyUsesComponents {
-  /** The stored time; undefined if there is none. */
+  /** Returns the key's stored last-use time, if any. */
   readonly stored: (id: string) => number | undefined
   readonly write: (uses: Readonly<Record<string, number>>, signal: AbortSignal) => Promise<void>
   readonly logger: Logger
@@ -31,7 +31,7 @@ export class KeyUses extends BackgroundJob {
     return repeat(KEY_USES_WRITTEN_MS, this.signal, () => this.flush())
   }
 
-  /** Never rejects. Uses that could not be written are tried again. */
+  /** Writes the pending last-use times. Never rejects: failed updates are retried later. */
   async flush(): Promise<void> {
     if (this.#used.size === 0) return
     const used = this.#used

@@ -29,7 +29,7 @@ const GOOGLE = 'https://accounts.google.com'
 const BOOLEANS = ['email_verified', 'phone_number_verified']
 /** OpenID Connect Core 1.0, section 2. */
 const SUBJECT_LENGTH_MAX = 255
-/** Claims are in every log entry that the end user causes. */
+/** The size limit for an end user's claims, which are copied into every log entry that the user causes. */
 const CLAIMS_LENGTH_MAX = 2_048
 
 interface Provider extends ResolvedProvider {
@@ -165,10 +165,11 @@ export class EndUsers {
   }
 }
 
-/** The field which shows that the provider has signed the token for something other than a login. */
+/** The name of the field, if any, which shows that the token was issued for a purpose other than login. */
 function otherPurposeIn(type: unknown, claims: JWTPayload): string | undefined {
   if (typeof type !== 'string' || !LOGIN_TYPE.test(type)) return 'typ'
-  // Security event tokens (RFC 8417), which include logout tokens, need no type of their own.
+  // Detect security event tokens (RFC 8417), such as logout tokens, by their `events` claim: they need not have a
+  // distinct `typ`.
   const { events } = claims
   if (typeof events === 'object' && events !== null && !Array.isArray(events)) return 'events'
   return KIND_CLAIMS.find((name) => typeof claims[name] === 'string' && OTHER_KIND.test(claims[name]))
@@ -181,7 +182,7 @@ function isFrom({ iss, tid }: JWTPayload, { issuer, tenants }: ResolvedProvider)
 
 /** Whether the token's audience and authorized party match this app's settings. */
 function isFor(payload: JWTPayload, { audience, azp: parties }: ResolvedProvider): boolean {
-  // Cognito's access tokens have the client where its ID tokens have the audience.
+  // Cognito's access tokens name the app in `client_id`, whereas its ID tokens use `aud`.
   const named = [payload.aud ?? (payload.token_use === 'access' ? payload.client_id : [])].flat()
   const azp = payload.azp ?? payload.client_id ?? payload.appid
   return (

@@ -26,7 +26,10 @@ export interface LoginProvider {
   readonly namespace: string
   /** The token's audience must be one of these values. */
   readonly audience?: string | readonly string[]
-  /** The token must have been issued to one of these (`azp`, `client_id` or `appid`). For providers whose tokens name no audience. */
+  /**
+   * The accepted client ids, matched against the token's `azp`, `client_id` or `appid`. Use this for providers whose
+   * tokens name no audience.
+   */
   readonly azp?: string | readonly string[]
   /** Claims exposed to SQL. Use dots for nested fields: `realm_access.roles`. @default none */
   readonly claims?: readonly string[]
@@ -42,7 +45,7 @@ export interface LoginProvider {
 const TAKEN = ['user', 'wallet', 'key', 'node', 'anonymous', 'everybody', 'person', 'role', 'group']
 const CLAIMS_MAX = 16
 
-/** Stands for the tenant in an issuer. */
+/** The placeholder for the tenant id in a multi-tenant issuer URL. */
 export const TENANT = '{tenantid}'
 export const TENANT_ID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 
@@ -111,7 +114,7 @@ function unknownName(name: string): string {
   return `has an unknown name, ${JSON.stringify(name)}${meant === undefined ? '' : `; did you mean "${meant}"?`}`
 }
 
-/** Throws `SERVICE_CONFIG_INVALID`, even if the file cannot be read. */
+/** Reads the providers' settings from a file. Throws `SERVICE_CONFIG_INVALID` if it is invalid or unreadable. */
 export async function readLoginProviders(path: string, env: Environment): Promise<readonly LoginProvider[]> {
   let text: string
   try {
@@ -122,7 +125,7 @@ export async function readLoginProviders(path: string, env: Environment): Promis
   return resolveProviders(expandEnvironment(text, env))
 }
 
-/** Takes a list, or its JSON. Throws `SERVICE_CONFIG_INVALID`. */
+/** Validates providers' settings, given as a list or as JSON. Throws `SERVICE_CONFIG_INVALID`. */
 export function resolveProviders(given: string | readonly LoginProvider[]): readonly ResolvedProvider[] {
   const parsed = SCHEMA.safeParse(typeof given === 'string' ? readJson(given) : given)
   if (!parsed.success) throw invalid(WHAT, parsed.error.issues.map(describe).join('; '))

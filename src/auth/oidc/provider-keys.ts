@@ -1,10 +1,9 @@
 /**
- * The public keys of one login provider. They are fetched again from time to time, because providers replace and revoke
- * them, and when a token names a key that is not known yet.
+ * Caches the public keys of one login provider. They are refetched periodically, because providers rotate and revoke
+ * them, and when a token names an unknown key.
  *
- * `createRemoteJWKSet` of `jose` does that as well. But it rejects known keys while the provider does not respond, and
- * asks it again with every token then. Here, known keys stay valid, and an attacker who sends tokens with invented keys
- * causes one request in a while.
+ * `createRemoteJWKSet` of `jose` does the same, but while the provider is down it rejects known keys and refetches for
+ * every token. Here, known keys stay valid, and fetches caused by an attacker's made-up key ids are rate-limited.
  */
 
 import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from 'node:http'
@@ -16,7 +15,7 @@ import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
 import type { Clock, Timer } from '../../raft/index.ts'
 import { TENANT } from './login-provider.ts'
 
-/** How long removed keys stay valid at most, if the provider responds. */
+/** The refresh interval. It bounds how long a withdrawn key stays valid, as long as the provider responds. */
 const REFRESH_MS = 10 * 60_000
 /** The rate limit for fetches caused by unknown keys: a short burst, then one every ten seconds. */
 const REQUESTS = { max: 10, perSecond: 0.1, callersMax: 1 }
@@ -43,7 +42,7 @@ export class ProviderKeys {
   #known: KeySet | undefined
   #published: readonly { readonly kid?: unknown; readonly issuer?: unknown }[] = []
   readonly #requests: Allowance
-  /** How many requests have begun, and how many of them have ended. There is one at a time. */
+  /** The numbers of key fetches started and finished. At most one is in flight. */
   #begun = 0
   #ended = 0
   #asking: Promise<void> | undefined
@@ -75,11 +74,14 @@ export class ProviderKeys {
     this.#stopped.abort()
   }
 
-  /** Rejects with `LOGIN_PROVIDER_UNREACHABLE` if an unknown key cannot be fetched, and otherwise as `jose` does. */
+  /**
+   * Finds the key that verifies a token. Rejects with `LOGIN_PROVIDER_UNREACHABLE` if an unknown key cannot be fetched,
+   * and otherwise as `jose` does.
+   */
   readonly find: FindKey = async (header, token) => {
     const { errors } = await import('jose')
-    // The provider may have published the key just before it issued the token, so a response to an earlier request does
-    // not count.
+    // The provider may have published the key just before issuing the token, so only a fetch that starts after this
+    // point proves that the key does not exist.
     const earlier = this.#begun
     for (;;) {
       const hasAnswered = this.#ended > earlier
@@ -98,7 +100,10 @@ export class ProviderKeys {
     }
   }
 
-  /** Entra ID publishes the keys of all tenants together, and marks those that are only for one of them. */
+  /**
+   * Whether this signing key is valid for the tenant. Entra ID publishes all tenants' keys together, and marks the
+   * tenant-specific ones.
+   */
   isForTenant(kid: string | undefined, tenant: string): boolean {
     const issuer = this.#init.issuer.replace(TENANT, tenant)
     return this.#published.every(
@@ -108,7 +113,7 @@ export class ProviderKeys {
     )
   }
 
-  /** Never rejects. */
+  /** Refetches the keys, or joins the fetch in flight. Never rejects. */
   #refresh(): Promise<void> {
     this.#asking ??= this.#loadKeys().finally(() => {
       this.#ended++
@@ -161,7 +166,7 @@ export class ProviderKeys {
   }
 
   #unreachable(): DebrosError {
-    // Callers must not learn where this node connects. The log says why it failed.
+    // The message omits the cause, which is logged instead: callers must not learn where this node connects.
     const message = `the keys of the login provider "${this.#init.name}" cannot be fetched now, so the token cannot be checked; try again soon`
     return new DebrosError('LOGIN_PROVIDER_UNREACHABLE', message, { retryable: true })
   }

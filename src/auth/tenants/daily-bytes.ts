@@ -1,12 +1,12 @@
 /**
- * The bytes that each restricted caller has written today (UTC). The leader counts in memory, and regularly adds that to
- * counters in the key-value store. So they are replicated, and a change of the leader loses only what was not saved yet.
+ * The bytes that each restricted caller has written today (UTC). The leader counts in memory, and periodically flushes
+ * to replicated counters in the key-value store, so a leader change loses only the unflushed counts.
  */
 import { hash } from 'node:crypto'
 import { type CallLimits, type Consensus, commit, freshRequestId, type LogTime } from '../../cluster/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 
-/** Reserved, so callers cannot access it. */
+/** The key-value namespace of the counters. It is reserved, so callers cannot access it. */
 const NAMESPACE = '_written'
 const DAY_MS = 24 * 3_600_000
 
@@ -18,7 +18,10 @@ export interface DailyBytesComponents {
 
 export class DailyBytes {
   readonly #components: DailyBytesComponents
-  /** Holds only callers that have written during the last two save intervals. The total is `stored` plus `added`. */
+  /**
+   * The byte counts of callers that have written during the last two save intervals. A caller's total is `stored` plus
+   * `added`.
+   */
   readonly #counts = new Map<string, { readonly stored: Promise<number>; added: number; saved: number }>()
 
   constructor(components: DailyBytesComponents) {
@@ -33,7 +36,7 @@ export class DailyBytes {
     return count
   }
 
-  /** A store that is being repaired must not stop SQL writes. */
+  /** Reads a stored count. Errors count as 0, so that a key-value store under repair does not block SQL writes. */
   async #read(key: string): Promise<number> {
     const entry = await this.#components.kv.get(NAMESPACE, Buffer.from(key)).catch(() => undefined)
     return Number(Buffer.from(entry?.value ?? []).toString())

@@ -1,9 +1,12 @@
 /**
- * Storage quotas: `storedBytes` of a namespace and of the wallets' share, and `callerWrittenBytesPerDay`. The leader decides
- * just before it proposes an entry. It knows the size of keys and messages, so it rejects them itself, and reserves space
- * for those in flight. The growth of a database is only known afterwards, so a SQL entry carries the largest allowed size,
- * and is rolled back beyond it. That size is absolute, so concurrent writes to a database share the free space.
- * The room on the leader's disk is one more quota.
+ * Storage quotas: `storedBytes` per namespace and for all wallet-claimed namespaces together,
+ * `callerWrittenBytesPerDay`, and the free space on the leader's disk. The leader checks them just before it proposes
+ * an entry.
+ *
+ * The size of keys and messages is known in advance, so the leader rejects those writes itself, and reserves space for
+ * the ones in flight. A database's growth is known only afterwards, so a SQL entry carries the maximum database size,
+ * and is rolled back if it exceeds it. That maximum is absolute, so concurrent writes to a database share the free
+ * space.
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
@@ -23,20 +26,24 @@ import type { Identity } from '../identity.ts'
 import { DailyBytes, type DailyBytesComponents } from './daily-bytes.ts'
 import type { Tenant } from './tenants.ts'
 
-/** How often the daily counts are saved, and all namespaces of wallets are added up. */
+/** How often the daily byte counts are saved, and the total size of wallet-claimed namespaces is recomputed. */
 const INTERVAL_MS = 1_000
 /**
- * Deleting can need space: full-text indexes record deletions, and triggers may write. So a delete-only request may exceed
- * a quota by this fraction of the database's size. The slack does not accumulate, as it is added to the quota.
+ * A delete-only request may exceed a quota by this fraction of the database's size, because deleting can need space:
+ * full-text indexes record deletions, and triggers may write. The slack is measured from the quota, so repeated
+ * requests cannot accumulate it.
  */
 const DELETION_SLACK = 1 / 4
 const DEVICES_SLACK_BYTES = 1024 * 1024
-/** The part of the disk's reserve that only deletions may use. */
+/** The fraction of the disk's reserve that only deletions may use. */
 const DELETIONS_ONLY = 1 / 2
 
 type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
 
-/** The id of a write's restricted caller, or else the empty string. A write without a payer is exempt from quotas. */
+/**
+ * Who is charged for a write: a restricted caller's id, or '' for any other caller. Undefined exempts the write from
+ * quotas.
+ */
 export type Payer = string | undefined
 
 export function payerFor(caller: RowCaller | undefined): string {
@@ -60,7 +67,8 @@ export class Quotas extends BackgroundJob {
   /** The size of each database when its growth was last charged to the disk. */
   readonly #countedBytes = new Map<string, number>()
   /**
-   * Sizes of the wallets' namespaces, cached at this interval's first write. `active` namespaces have been written since.
+   * Sizes of the wallet-claimed namespaces, cached at the first write of each interval. `active` lists those written
+   * since then.
    */
   #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
 
@@ -92,7 +100,7 @@ export class Quotas extends BackgroundJob {
     return this.#watchesDisk ? this.#components.disk.roomBytes : Infinity
   }
 
-  /** For the leader: throws `DISK_FULL` unless its disk has room for these bytes. */
+  /** Charges these bytes to the leader's disk. Throws `DISK_FULL` if they do not fit. */
   takeDisk(bytes: number): void {
     if (this.#diskRoom < Infinity) this.#components.disk.take(bytes)
   }
@@ -106,7 +114,10 @@ export class Quotas extends BackgroundJob {
     return new Map(names.map((name) => [name, of(name)]))
   }
 
-  /** For the node that receives a write. Throws `LIMIT_EXCEEDED` if a value or message is too large. */
+  /**
+   * Checks value sizes on the node that receives a write, and returns whom to charge. Throws `LIMIT_EXCEEDED` if a
+   * value or message is too large.
+   */
   check(principal: Principal, namespace: string, values: readonly Uint8Array[] = []): Payer {
     const { identity } = this.#components
     if (principal === MAINTAINER || !this.#isInForce) return undefined
@@ -129,7 +140,7 @@ export class Quotas extends BackgroundJob {
     const tenant = this.#tenantOf(namespace, payer)
     let bytes = writtenBy(command)
     this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
-    // Lowering a topic's retention frees space.
+    // `keep` operations skip the disk check, because lowering a topic's retention frees space.
     if (this.#diskRoom < Infinity && command.operations.some(({ kind }) => kind !== 'keep')) {
       const { disk, kv } = this.#components
       const growth =
@@ -139,9 +150,10 @@ export class Quotas extends BackgroundJob {
     }
     if (tenant === undefined) return await propose()
     const roomNow = await this.#roomFor(tenant, payer)
-    // Only a write that would not fit pays for looking up the values that it replaces.
+    // Computing the net growth means reading the replaced values, so do it only if the gross size does not fit.
     if (bytes > roomNow().bytes) bytes = await growthOf(command, this.#components.kv)
-    // A retry is applied once, and must get its outcome even if the first attempt has taken the last space.
+    // Retries skip the quota: they are deduplicated, and must get their outcome even if the first attempt used up the
+    // space.
     if (this.#inFlight.has(id) || this.#components.kv.hasApplied(id)) return await propose()
     const room = roomNow()
     if (bytes > room.bytes) throw room.exceeded()
@@ -161,7 +173,10 @@ export class Quotas extends BackgroundJob {
     else this.#reserved.set(namespace, bytes)
   }
 
-  /** For the leader: calls `propose` with a SQL entry's limit. Rejects with `LIMIT_EXCEEDED` or `DISK_FULL` beyond it. */
+  /**
+   * Runs on the leader, and calls `propose` with the maximum database size for a SQL entry. Rejects with
+   * `LIMIT_EXCEEDED` or `DISK_FULL` if the write exceeds that size.
+   */
   grow<T extends { readonly result: readonly SqlResult[] }>(
     request: GrowingRequest,
     payer: Payer,
@@ -189,7 +204,9 @@ export class Quotas extends BackgroundJob {
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const before = sql.usedBytes(namespace)
     const { availableBytes = 0 } = disk.space ?? {}
-    // Normally the entry's size limit decides, so that a retry gets its outcome. But it ignores the log and copied pages.
+    // Normally a write is proposed and the entry's size limit decides, so that a retry gets its original outcome. That
+    // limit ignores the log and copy-on-write pages, so writes that could use up the disk's reserve are rejected up
+    // front.
     const endangersReserve = () =>
       (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
       (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
@@ -198,10 +215,10 @@ export class Quotas extends BackgroundJob {
     const slackBytes =
       statements.length > 0 && statements.every(onlyDeletes) ? availableBytes * DELETION_SLACK : 0
     const diskMax = before + disk.roomBytes + Math.floor(slackBytes)
-    // An offline write that exceeded the limit would be rejected for good.
+    // Do not put the disk limit on an offline write, because exceeding it would reject the write permanently.
     const isTighter = device === undefined && diskMax < (quotaMax ?? Infinity)
     const outcome = await propose(isTighter ? diskMax : quotaMax)
-    // Concurrent writes see each other's growth, which must count once.
+    // The measured growth includes that of concurrent writes, so charge only what has not been charged yet.
     disk.spend(sql.usedBytes(namespace) - Math.max(before, this.#countedBytes.get(namespace) ?? 0))
     this.#countedBytes.set(namespace, sql.usedBytes(namespace))
     if (isTighter && isDatabaseFull(outcome.result)) throw diskFull()
@@ -220,7 +237,8 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
     const { bytes, exceeded } = roomNow(request.statements?.every(onlyDeletes) ? slackBytes : 0)
-    // Even a full database records sync clients and their rejected writes, so clients must wait once it is far over quota.
+    // Even a full database grows by recording sync clients and their rejected writes. Once it is far over quota, make
+    // them retry later.
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
@@ -235,16 +253,19 @@ export class Quotas extends BackgroundJob {
     return room && Math.min(this.#components.sql.usedBytes(namespace) + room.bytes, Number.MAX_SAFE_INTEGER)
   }
 
-  /** Counts the growth of databases as it is applied, because a caller need not wait for its result. */
+  /**
+   * Charges database growth to callers' daily quotas at apply time, because a caller may not wait for its write's
+   * result.
+   */
   published({ growth = [] }: PublishedSchemas): void {
     const { consensus } = this.#components
-    // Earlier leaders have counted the entries that are replayed.
+    // Skip replayed entries, which earlier leaders have already counted.
     if (!consensus.isLeader || !consensus.inherited) return
     for (const { namespace, caller, bytes } of growth)
       this.#daily.of(namespace, payerFor(caller)).added += bytes
   }
 
-  /** Undefined if no quota applies. */
+  /** The tenant whose quotas apply to the write, or undefined if none apply. */
   #tenantOf(namespace: string, payer: Payer): Tenant | undefined {
     const tenant = this.#components.identity.tenants.of(NODE, namespace, Boolean(payer))
     const { limits, shareLimits } = tenant
@@ -252,7 +273,10 @@ export class Quotas extends BackgroundJob {
     return payer === undefined || limit === undefined ? undefined : tenant
   }
 
-  /** Resolves with a function that finds the tightest quota. It is synchronous, so that no other write comes in between. */
+  /**
+   * Resolves with a function that finds the tightest quota. That function is synchronous, so that no other write can
+   * interleave with the check.
+   */
   async #roomFor(tenant: Tenant, payer = '') {
     const { identity, kv, sql } = this.#components
     const { namespace, limits, shareLimits } = tenant

@@ -10,7 +10,7 @@ import type { SqlResult } from '../../sql/index.ts'
 import { LIMIT_COLUMNS, namedRows } from '../statements.ts'
 import type { SystemStatement } from '../system-database.ts'
 
-/** Both mean unlimited. They are strings, which SQLite sorts after all numbers. */
+/** Stored amounts that both mean unlimited. They are strings, so SQLite compares them as greater than any number. */
 const REMOVED = 'removed'
 const EXEMPT = 'exempt'
 
@@ -22,7 +22,10 @@ export const LIMITS_SCHEMA: SystemStatement = {
   named: {},
 }
 
-/** `onlyLowers` is decided in the log, so that a concurrent change by the operator cannot be undone. */
+/**
+ * The statements that change limits. `onlyLowers` is checked when the entry is applied, so that it cannot undo an
+ * operator's concurrent change.
+ */
 export function changeLimits(
   namespace: string,
   changes: LimitChanges,
@@ -35,7 +38,7 @@ export function changeLimits(
   return [LIMITS_SCHEMA, { sql, named: { namespace, changes: JSON.stringify(changes) } }]
 }
 
-/** `exemptions`: pairs of a namespace and a limit whose default does not apply to it. */
+/** The statements that exempt namespaces from default limits. Each exemption is a pair of a namespace and a limit name. */
 export function exempt(exemptions: readonly (readonly string[])[]): SystemStatement[] {
   const sql = `INSERT INTO limits (namespace, limit_name, amount)
     SELECT value ->> 0, value ->> 1, '${EXEMPT}' FROM json_each(:exemptions) WHERE true
@@ -47,7 +50,7 @@ export class StoredLimits {
   /** By namespace and limit. */
   readonly #rows = new Map<string, Map<string, { readonly amount: unknown; readonly version: number }>>()
 
-  /** Takes rows of any table. */
+  /** Updates the cached limits from result rows, ignoring rows of other tables. */
   learn(results: readonly SqlResult[]): void {
     for (const { namespace, limit_name: name, amount, version } of results.flatMap(namedRows)) {
       if (typeof name !== 'string') continue

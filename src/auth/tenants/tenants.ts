@@ -33,24 +33,30 @@ const claimedDefaults = (readTimeMs: number): NamespaceLimits => ({
   requestsPerSecond: 1_000,
   ...callerDefaults(readTimeMs),
 })
-/** The only limits that {@link WALLETS_SHARE} has. */
+/**
+ * The default combined limits of all wallet-claimed namespaces ({@link WALLETS_SHARE}). No other limits exist for that
+ * group.
+ */
 export const WALLETS_DEFAULTS: NamespaceLimits = { storedBytes: 4096 * MIB, requestsPerSecond: 5_000 }
 
 const NAMESPACE_LIMIT_NAMES = LIMIT_NAMES.filter((name) => !LIMITS[name].isPerCaller)
-/** Each call gives its own rate, with a burst of one second. */
+/** Token bucket settings. The zeros are placeholders: each call passes its own rate, with a burst of one second's worth. */
 const BUCKETS = { max: 0, perSecond: 0, callersMax: 50_000 }
-/** How long a share counts as active after a request. */
+/** How long a fair share counts as active after a request. */
 const ACTIVE_MS = 1_000
 
 export interface Tenant {
   readonly namespace: string
-  /** The namespace, or {@link WALLETS_SHARE}. */
+  /** The fair share that the request counts against: its namespace, or {@link WALLETS_SHARE}. */
   readonly share: string
-  /** Unique within the share. Empty for the node itself, and for anonymous callers. */
+  /** The caller's name, unique within the fair share. Empty for the node itself, and for anonymous callers. */
   readonly caller: string
-  /** Whether row-level security applies to the request, or its caller is public (see `LoginRights`). */
+  /**
+   * Whether row-level security applies to the request, or its caller has only the rights of any login (see
+   * `LoginRights.publicCaller`).
+   */
   readonly isRestricted: boolean
-  /** Includes the limits for callers only if the caller is restricted. */
+  /** The limits in force. Per-caller limits are included only if the caller is restricted. */
   readonly limits: NamespaceLimits
   /** The limits of all namespaces of {@link WALLETS_SHARE} together. Empty for other shares. */
   readonly shareLimits: NamespaceLimits
@@ -71,15 +77,21 @@ export class Tenants {
   readonly #isInForce: () => boolean
   readonly #isDeleted: (namespace: string) => boolean
   readonly #readTimeMs: number
-  /** Namespaces without a claim or stored limits share the empty key, so invented names cannot fill this cache. */
+  /**
+   * Caches the resolved limits by namespace. All unclaimed namespaces without stored limits use the key '', so made-up
+   * names cannot fill the cache.
+   */
   readonly #resolved = new Map<string, Resolved>()
-  /** Separate, so that many callers cannot evict the bucket of a namespace. */
+  /** Namespaces and callers have separate token buckets, so that a flood of callers cannot evict a namespace's bucket. */
   readonly #namespaceRates: Allowance
   readonly #callerRates: Allowance
-  /** The share of the last request and its time, and the time of the last request of any other share. */
+  /**
+   * Detects contention: the fair share and time of the latest request, and the time of the latest request from any
+   * other share.
+   */
   readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
-  /** `isInForce`: whether the feature level has limits, and the stored ones are known. */
+  /** `isInForce` returns true once the feature level supports limits and the stored limits are loaded. */
   constructor(
     logins: Pick<LoginRights, 'claimIn' | 'publicCaller'>,
     isInForce: () => boolean,
@@ -101,8 +113,8 @@ export class Tenants {
   }
 
   /**
-   * Synchronous and cheap, because every request needs it. Pass the request's `RowCaller` as `restricted` if there is one,
-   * so that the end users for whom a backend acts count separately.
+   * Returns a request's fair share and limits. Synchronous and cheap, because every request needs it. Pass the
+   * request's `RowCaller`, if any, as `given`, so that the end users for whom a backend acts are counted separately.
    */
   of(principal: Principal, namespace: string, given: boolean | RowCaller = false): Tenant {
     const restricted = given || (this.#logins.publicCaller(principal, namespace) ?? false)
@@ -120,8 +132,8 @@ export class Tenants {
   }
 
   /**
-   * The fair share of the log that a request uses, or undefined for trusted callers. Untrusted are restricted callers, end
-   * users, and all callers in a namespace that a wallet has claimed or that has a write time limit.
+   * The fair share of the log that a request uses, or undefined for trusted callers. A caller is untrusted if it is
+   * restricted, is an end user, or uses a namespace that is wallet-claimed or has a write time limit.
    */
   sharerOf(principal: Principal, namespace: string, restricted: boolean | RowCaller): LogSharer | undefined {
     if ((principal.kind === 'node' && restricted === false) || !this.#isInForce()) return undefined
@@ -131,7 +143,10 @@ export class Tenants {
     return { share, caller, onRejected: () => this.usage.add(namespace, 'rejections') }
   }
 
-  /** Trusted callers have a share apart from the end users of their namespace, who could otherwise lock them out. */
+  /**
+   * The fair share for a request's threads, streams and connections. Trusted callers get a separate share, so that
+   * their namespace's end users cannot starve them.
+   */
   holderOf(principal: Principal, namespace: string, restricted: boolean | RowCaller = false): Holder {
     const count: Holder['count'] = (counter, amount) => this.usage.add(namespace, counter, amount)
     const { share, caller } = this.of(principal, namespace, restricted)
@@ -160,7 +175,7 @@ export class Tenants {
     return resolved
   }
 
-  /** All limits in force, including defaults. Also takes {@link WALLETS_SHARE}. */
+  /** All limits in force, including defaults. `namespace` may be {@link WALLETS_SHARE}. */
   limitsOf(namespace: string): NamespaceLimits {
     return this.#isInForce() ? this.stored.of(namespace, this.defaultsOf(namespace)) : {}
   }
@@ -171,7 +186,7 @@ export class Tenants {
     if (namespace === SYSTEM_NAMESPACE) return builtIn
     const chosen = this.stored.of(ANY_NAMESPACE, builtIn)
     if (this.#logins.claimIn(namespace) === undefined) return chosen
-    // Anybody can claim a namespace, so generous defaults must not raise its limits.
+    // Anybody can claim a namespace, so the operator's defaults may only lower a claimed namespace's built-in limits.
     const claimed = claimedDefaults(this.#readTimeMs)
     const lower = LIMIT_NAMES.filter((name) => (chosen[name] ?? Infinity) < (claimed[name] ?? Infinity))
     return { ...claimed, ...Object.fromEntries(lower.map((name) => [name, chosen[name]])) }
@@ -233,7 +248,10 @@ export class Tenants {
     return undefined
   }
 
-  /** Counts the rejection. The error names the limit, and who can raise it. `share`: it is one of `shareLimits`. */
+  /**
+   * Counts a rejection and returns its error, which names the limit and who can raise it. Pass `share` if the limit is
+   * one of `shareLimits`.
+   */
   exceeded(tenant: Tenant, name: LimitName, of: 'namespace' | 'share' = 'namespace'): DebrosError {
     this.usage.add(tenant.namespace, 'rejections')
     const { flag, unit, isPerCaller } = LIMITS[name]
@@ -252,7 +270,10 @@ function isEndUser({ kind }: Principal, restricted: boolean | RowCaller): boolea
   return restricted !== false || kind === 'wallet' || kind === 'person'
 }
 
-/** A restricted caller has the same name whether or not the service has its `RowCaller`. */
+/**
+ * The caller's name for per-caller limits. A restricted caller gets the same name whether `restricted` is true or its
+ * `RowCaller`.
+ */
 function callerName(principal: Principal, restricted: boolean | RowCaller): string {
   if (restricted === false) return ownerName(principal) ?? ''
   return (restricted === true ? rowCallerOf(principal) : restricted)?.id ?? VISITOR

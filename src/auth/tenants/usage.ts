@@ -5,12 +5,21 @@ import { isNamespace } from '../../base/index.ts'
 type Counts = { -readonly [Name in keyof NamespaceUsage]: number }
 
 const UNUSED: NamespaceUsage = { requests: 0, writeTimeMs: 0, readTimeMs: 0, writtenBytes: 0, rejections: 0 }
-/** Callers can invent namespaces. Beyond this many, the half with the fewest requests is evicted. */
+/**
+ * The maximum number of tracked namespaces, since callers can make up names. Beyond it, the half with the fewest
+ * requests is evicted.
+ */
 const NAMESPACES_MAX = 10_000
 
-/** Each listed namespace is a time series in Prometheus, and anybody with a wallet can create a namespace. */
+/**
+ * The maximum number of namespaces reported individually. Each is a Prometheus time series, and anybody with a wallet
+ * can create a namespace.
+ */
 const LISTED_MAX = 20
-/** A listed namespace is only displaced by one that is this much busier, so that series do not come and go. */
+/**
+ * Hysteresis: a reported namespace is displaced only by one that is this many times busier, so that time series do not
+ * flap.
+ */
 const LISTED_BONUS = 2
 /** For ranking: the rough cost of a request besides its SQL. */
 const REQUEST_MS = 0.1
@@ -18,7 +27,10 @@ const REQUEST_MS = 0.1
 export class UsageCounts {
   readonly #counts = new Map<string, Counts>()
   #listed = new Set<string>()
-  /** The usage of unlisted namespaces. It stays here when they become listed, so that no counter decreases. */
+  /**
+   * The total usage of namespaces not reported individually. Past usage stays here when a namespace starts being
+   * reported, so that counters are monotonic.
+   */
   readonly #other: Counts = { ...UNUSED }
 
   add(namespace: string, name: keyof NamespaceUsage, amount = 1): void {
@@ -34,7 +46,7 @@ export class UsageCounts {
     else if (!this.#listed.has(namespace)) this.#other[name] += amount
   }
 
-  /** See `NodeStatus.usage`. */
+  /** The usage of the busiest namespaces, for `NodeStatus.usage`. */
   busiest(): (NamespaceUsage & { readonly namespace: string })[] {
     const weight = ({ requests, rejections, writeTimeMs, readTimeMs }: NamespaceUsage): number =>
       writeTimeMs + readTimeMs + (requests + rejections) * REQUEST_MS
@@ -47,7 +59,7 @@ export class UsageCounts {
     return [...listed.sort((a, b) => weight(b) - weight(a)), { namespace: '_other', ...this.#other }]
   }
 
-  /** The next tenant of a deleted name must not see its predecessor's usage. */
+  /** Drops a deleted namespace's usage, so that the next tenant with that name cannot see it. */
   forget(namespace: string): void {
     this.#counts.delete(namespace)
   }

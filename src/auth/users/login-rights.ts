@@ -28,7 +28,10 @@ export class LoginRights {
     this.#components = components
   }
 
-  /** The claim of the owner, if it was made by a login, and no administrator has confirmed it. */
+  /**
+   * The record that the owner claimed this namespace by logging in. Undefined if there is none, or an administrator has
+   * confirmed it.
+   */
   claimIn(namespace: string): Grant | undefined {
     const claim = this.#components.ring.grantTo(namespace, LOGIN_CLAIM)
     return claim?.isByLogin ? claim : undefined
@@ -47,7 +50,10 @@ export class LoginRights {
     return this.#grantOf(principal, namespace)?.isByLogin === true
   }
 
-  /** Defined for an end user who has only the default rights of any login. Anybody can log in, so it is untrusted. */
+  /**
+   * Returns the caller's identity if it is an end user with only the default rights of any login. Anybody can log in,
+   * so such a caller is untrusted.
+   */
   publicCaller(principal: Principal, namespace: string): RowCaller | undefined {
     if (principal.kind !== 'wallet' && principal.kind !== 'person') return undefined
     const { ring } = this.#components
@@ -62,15 +68,15 @@ export class LoginRights {
     const owner = ring.owner(namespace)
     const grant = this.#grantOf(principal, namespace)
     if (this.isByLogin(principal, namespace) && this.#isSuspended(namespace)) {
-      // An administrator can still give the owner rights of its own.
+      // An administrator's explicit grant still applies while the owner's login rights are suspended.
       if (grant?.isByLogin === false) return { owner: undefined, granted: grant.rights }
       const granted = owner === ownerName(principal) ? (['admin'] as const) : grant?.rights
       return { owner: undefined, granted, isSuspended: true }
     }
     if (grant !== undefined || principal.kind !== 'person' || isVisitor(principal))
       return { owner, granted: grant?.rights }
-    // End users inherit only `rows` from the `*` grant, because in earlier versions a login could create it with any other
-    // right.
+    // End users inherit only `rows` from the `*` grant. Its other rights are not trusted, because in earlier versions a
+    // mere login could grant them.
     const all = ring.grantTo(namespace, EVERY_WALLET)
     const hasRows = all?.isByLogin === false && all.rights.includes('rows')
     return { owner, granted: [...endUsers.rightsOf(principal.name), ...(hasRows ? (['rows'] as const) : [])] }
@@ -89,8 +95,9 @@ export class LoginRights {
   }
 
   /**
-   * Throws if a caller whose rights come only from a login names the rules table in a write. A lagging node may not have
-   * seen the first rules yet, and must not let the caller drop them. SQL has no other way to spell a table's name.
+   * Throws if a write mentions the rules table and the caller's rights come only from a login. A lagging node may not
+   * know yet that the namespace has rules, and must not let such a caller drop them. A substring search suffices,
+   * because SQL has no other way to spell a table's name.
    */
   checkWrite(principal: Principal, request: SqlRequest): void {
     if (request.mode === 'query' || request.caller || !this.isByLogin(principal, request.namespace)) return
@@ -99,7 +106,10 @@ export class LoginRights {
     throw new DebrosError('NOT_AUTHORIZED', message)
   }
 
-  /** The grants that an operator must review, because they are suspended, or earlier versions did not mark them. */
+  /**
+   * The grants that an operator must review: they are suspended, or come from versions that did not mark rights
+   * obtained by logging in.
+   */
   async findings(): Promise<Required<Pick<CheckupFindings, 'openToWallets' | 'claimedByWallets'>>> {
     const { ring, endUsers, ruled } = this.#components
     const [openToWallets, claimedByWallets]: [string[], string[]] = [[], []]

@@ -1,6 +1,6 @@
 /**
- * The statements of logins, for the database `_system`. Like those of keys, they return what nodes keep in memory. They
- * never return a secret, because results are remembered with the request.
+ * The statements for logins in the database `_system`. They return the rows that nodes cache in memory, but never a
+ * secret, because results are retained for request deduplication.
  */
 import {
   GRANTS_MAX,
@@ -22,7 +22,7 @@ import {
 } from '../statements.ts'
 import type { SystemStatement } from '../system-database.ts'
 
-/** Created with the first secret, which precedes every login. */
+/** The login tables. They are created with the first secret, so they exist before any login. */
 export const LOGIN_SCHEMA: readonly SystemStatement[] = [
   `CREATE TABLE IF NOT EXISTS grants (
     namespace TEXT, grantee TEXT, granted TEXT NOT NULL, version INTEGER NOT NULL DEFAULT 1,
@@ -45,7 +45,7 @@ export const LOGIN_SCHEMA: readonly SystemStatement[] = [
   'CREATE INDEX IF NOT EXISTS refresh_tokens_by_end ON refresh_tokens (expires)',
 ].map((sql) => ({ sql, named: {} }))
 
-/** The nonce was used by this very login. */
+/** A SQL condition: this login attempt is the one that consumed the nonce. */
 const HAS_WON = 'EXISTS (SELECT 1 FROM used_nonces WHERE nonce = :nonce AND login = :login)'
 /** The namespace has no owner, no grants and no keys. */
 const IS_FREE = `NOT EXISTS (SELECT 1 FROM owners WHERE namespace = :namespace)
@@ -67,7 +67,7 @@ export interface LoginValues {
   readonly shared: string | null
 }
 
-/** Returns a row `login` if the nonce had not been used before. Otherwise nothing happens. */
+/** The statements that record a login. They return a `login` row if the nonce was unused, and otherwise have no effect. */
 export function logIn(values: LoginValues): readonly SystemStatement[] {
   const { nonce, expires, login, namespace, wallet, subject, tokenHash, owner, shared } = values
   return [
@@ -109,7 +109,7 @@ export function logIn(values: LoginValues): readonly SystemStatement[] {
   ]
 }
 
-/** Without a hash, revokes all refresh tokens of the wallet. */
+/** Revokes the refresh token with this hash, or all of a wallet's refresh tokens in the namespace. */
 export function logOut(
   values: { readonly tokenHash: Uint8Array } | { readonly namespace: string; readonly wallet: string },
 ): readonly SystemStatement[] {
@@ -161,7 +161,7 @@ export function confirmClaim(namespace: string): readonly SystemStatement[] {
   return [unmark('grants', 'granted', GRANT_COLUMNS), unmark('keys', 'rights', KEY_COLUMNS)]
 }
 
-/** The first value wins, whichever node made it. */
+/** Stores a secret unless it exists. If several nodes race, the first write wins. */
 export function keepSecret(values: {
   readonly name: string
   readonly value: string
@@ -177,7 +177,7 @@ export function keepSecret(values: {
   ]
 }
 
-/** Adds a signing key unless a new one exists already, and deletes those that are no longer needed. */
+/** Adds a signing key unless a recent one exists, and deletes obsolete signing keys. */
 export function addSigningKey(values: {
   readonly name: string
   readonly value: string

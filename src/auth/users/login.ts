@@ -85,11 +85,13 @@ export class WalletLogin implements NodeLogin {
     const wallet = init.wallet === undefined ? undefined : parseWallet(init.wallet, init.chain)
     const times = timesOf(Date.now())
     const { secrets, featureLevel } = this.#components
-    // Members of version b52e9654, which know no later feature level, reject nonces that name a site.
+    // Omit the site until the feature level allows it, because members running version b52e9654 reject nonces that name
+    // a site.
     const site = featureLevel.inForce < NONCE_SITE_LEVEL ? undefined : init.site
     const binding = { namespace, wallet: wallet?.address ?? '', site }
     const nonce = makeNonce(await within(options, secrets.root()), binding, times.issuedMs)
-    // Creating the first key takes a second, which passes while the user signs. If it fails, `verify` tries again.
+    // Generating the first signing key takes a second, so start now, while the user signs. If it fails, `verify`
+    // retries.
     secrets.signingKey().catch(() => {})
     return { namespace, nonce, ...times, message: await messageFor(wallet, init.site, nonce, times) }
   }
@@ -109,7 +111,7 @@ export class WalletLogin implements NodeLogin {
 
     const refreshToken = randomBytes(32).toString('base64url')
     const login = randomBytes(16).toString('hex')
-    // If rules or a provider are added after this check, they suspend the login's rights.
+    // This check may race harmlessly: rules or a provider added afterwards suspend the login's rights.
     const isProtected =
       requireWalletGrant ||
       this.#components.endUsers.serves(namespace) ||
@@ -118,7 +120,7 @@ export class WalletLogin implements NodeLogin {
       options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
     const mayOwn =
       !isProtected && !isReserved && !(await within(options, this.#components.holdsData(namespace)))
-    // These waits come before the write, so that a call which times out in them has not used up its nonce.
+    // Do these steps before the write, so that a timeout here does not consume the nonce.
     const root = await within(options, secrets.root())
     const accessToken = await within(options, issueToken(secrets, { subject, namespace }, Date.now()))
     const written = await identity.write(
@@ -145,7 +147,7 @@ export class WalletLogin implements NodeLogin {
     }
   }
 
-  /** Waits for writes through other nodes, and for the grants, which load after a restart or a snapshot. */
+  /** Waits until writes made through other nodes are applied here, and grants are reloaded after a restart or snapshot. */
   async #catchUp(options: CallOptions): Promise<void> {
     await this.#components.catchUp.applied(limitsOf(options))
     await within(options, this.#components.identity.loaded)
@@ -164,7 +166,7 @@ export class WalletLogin implements NodeLogin {
       readNonce(root, nonce, { namespace, wallet: address }) ??
       readNonce(root, nonce, { namespace, wallet: '' })
     if (times === undefined || times.expiresMs <= Date.now()) throw nonceInvalid()
-    // Catches most used nonces early. The write decides.
+    // An early check that catches most reused nonces. The authoritative check is in the write.
     const used = await system.read([
       { sql: 'SELECT nonce FROM used_nonces WHERE nonce = :nonce', named: { nonce } },
     ])
@@ -172,7 +174,10 @@ export class WalletLogin implements NodeLogin {
     return times
   }
 
-  /** Even a login without rights is stored, and its token opens the routes that only need a known caller. */
+  /**
+   * Rejects a wallet without rights in the namespace. Its login would otherwise be stored, and its token would open the
+   * routes that need only authentication.
+   */
   async #checkGranted(wallet: string, namespace: string, options: CallOptions): Promise<void> {
     await this.#catchUp(options)
     if (this.#hasRights(wallet, namespace)) return
@@ -203,7 +208,7 @@ export class WalletLogin implements NodeLogin {
   async refresh(refreshToken: string, given: CallOptions = {}): Promise<AccessToken> {
     const options = withDeadline(given)
     const { catchUp, system, secrets } = this.#components
-    // A token that was revoked on another node is rejected here, too.
+    // Catch up first, so that a token revoked through another node is rejected here too.
     await catchUp.applied(limitsOf(options))
     const sql = 'SELECT namespace, subject, expires FROM refresh_tokens WHERE token_hash = :tokenHash'
     const [result] =
@@ -303,7 +308,7 @@ export class WalletLogin implements NodeLogin {
     }
   }
 
-  /** A wallet, all of them, an end user, everybody of a login provider, or visitors. */
+  /** Parses a grantee: one wallet, all wallets, one end user, all users of a login provider, or visitors. */
   #granteeOf(text: string): string {
     if (text === EVERY_WALLET || text === VISITOR) return text
     if (!text.includes(':')) return parseWallet(text).address
@@ -364,7 +369,8 @@ async function verifySignature(
   const publicKey = verifyWalletSignature(wallet, signature, ready === undefined ? [nonce] : [nonce, ready])
   const isElsewhere = asked !== undefined && site !== undefined && asked.domain !== site.domain
   if (!isElsewhere) return publicKey
-  // Otherwise another page could ask for the signature, and use it to log in here. The bare nonce names no site.
+  // The challenge was for another site, which could replay its signed message to log in here. So accept only a
+  // signature of the bare nonce, which names no site.
   try {
     return verifyWalletSignature(wallet, signature, [nonce])
   } catch {
@@ -384,7 +390,10 @@ async function messageFor(
   return writeLoginMessage(wallet, { site, nonce, ...times })
 }
 
-/** Exact enough, because it only looks for random values, or in results with one column. */
+/**
+ * Whether any column has this value. Ignoring the column is safe, because the values are random or the result has only
+ * one column.
+ */
 function hasValue(result: SqlResult, value: string): boolean {
   return result.kind === 'rows' && result.values.some((row) => row.includes(value))
 }

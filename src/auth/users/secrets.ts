@@ -19,7 +19,7 @@ import { addSigningKey, keepSecret, READ_SECRETS } from './login-statements.ts'
 
 const ROOT = 'root'
 const ALGORITHM = 'RS256'
-/** How long secrets are cached. They never change faster, and a missing key is looked up immediately. */
+/** How long secrets are cached. They never change more often than this, and a cache miss is looked up immediately. */
 const CACHED_MS = 60_000
 
 export interface SigningKey {
@@ -68,7 +68,7 @@ export class Secrets {
     return (await this.#find(({ root }) => root, create)) as string // it was created
   }
 
-  /** Undefined if there is none yet. Nothing has been derived from it then. */
+  /** The root secret, without creating it. If undefined, no nonce or wallet API key has been derived yet. */
   async existingRoot(): Promise<string | undefined> {
     return await this.#find(({ root }) => root)
   }
@@ -81,7 +81,7 @@ export class Secrets {
     const { signingKeys } = await this.#read()
     const newest = signingKeys.at(-1)
     if (newest !== undefined && Date.now() - newest.createdMs > SIGNING_KEY_MS) {
-      // Nobody waits for it. If it fails, the next login tries again.
+      // Rotate the signing key in the background. If that fails, the next login retries.
       this.#make(() => this.#addSigningKey()).catch(() => {})
     }
     return key as SigningKey // it was added

@@ -10,12 +10,12 @@ const ISSUER = 'debros-gateway'
 const AUDIENCE = 'gateway'
 const ALGORITHM = 'RS256'
 /**
- * Other verifiers' clocks may be behind, and many tolerate no difference. Some, such as PyJWT, also reject tokens that
- * were issued in the future.
+ * How far tokens are backdated. Other verifiers' clocks may be behind, and many tolerate no skew. Some, such as PyJWT,
+ * also reject tokens issued in the future.
  */
 const ISSUED_EARLIER_MS = 5_000
 const KEY_ID = /^gw-[0-9]{1,12}$/
-/** Ours have about 700 characters. */
+/** A generous limit: the tokens that nodes issue have about 700 characters. */
 const TOKEN_LENGTH_MAX = 4_096
 
 export interface TokenSubject {
@@ -44,7 +44,7 @@ export async function issueToken(
   return { text, expiresMs: end * 1_000, lifetimeMs: ACCESS_TOKEN_MS, namespace, subject }
 }
 
-/** Throws `AUTH_INVALID`. */
+/** Verifies and decodes an access token. Throws `AUTH_INVALID`. */
 export async function readToken(
   secrets: Pick<Secrets, 'verifier'>,
   text: string,
@@ -63,7 +63,7 @@ export async function readToken(
       audience: AUDIENCE,
       requiredClaims: ['sub', 'iat', 'nbf', 'exp', 'namespace'],
       currentDate: new Date(nowMs),
-      // The age also rules out tokens from the future.
+      // Setting a maximum age also makes `jose` reject tokens issued in the future.
       maxTokenAge: ACCESS_TOKEN_MS / 1_000,
       clockTolerance: TOKEN_SKEW_MS / 1_000,
     })

@@ -17,7 +17,7 @@ import { NONCE_MS } from '../limits.ts'
 
 /** The length without the site. Nonces of earlier versions have no site. */
 const NONCE_LENGTH = 43
-/** Names of hosts have at most 253 characters. */
+/** The maximum size of a nonce's site, with room for the longest host name (253 characters). */
 const SITE_BYTES_MAX = 320
 const WITH_SITE = /^[0-9A-Za-z]{43}([0-9A-Za-z]{1,440})$/
 const TIME_LENGTH = 7
@@ -30,7 +30,7 @@ const FORM = new RegExp(`^[0-9A-Za-z]{${NONCE_LENGTH},}$`)
 
 export interface NonceBinding {
   readonly namespace: string
-  /** As `parseWallet` writes it. Empty if the caller had not named a wallet yet. */
+  /** The wallet's address, as normalized by `parseWallet`. Empty if the caller had not named a wallet yet. */
   readonly wallet: string
 }
 
@@ -41,7 +41,7 @@ export interface NonceTimes {
 
 /** The fields of a verified nonce. */
 export interface ReadNonce extends NonceTimes {
-  /** Undefined if the challenge was for no site, or comes from an earlier version. */
+  /** The site that the challenge was for. Undefined if it named none, or comes from an earlier version. */
   readonly site: LoginSite | undefined
 }
 
@@ -56,7 +56,7 @@ export function makeNonce(
   return open + codeOf(key, { ...binding, open, site }) + site
 }
 
-/** Undefined if it was not made with this key and binding. It may have expired. */
+/** Verifies and decodes a nonce, without checking expiry. Undefined if it was not made with this key and binding. */
 export function readNonce(key: string, nonce: string, binding: NonceBinding): ReadNonce | undefined {
   if (!FORM.test(nonce)) return undefined
   const open = nonce.slice(0, OPEN_LENGTH)
@@ -79,7 +79,7 @@ function codeOf(
   return digits(BigInt(`0x${code}`), CODE_LENGTH)
 }
 
-/** The last digits, in base 62. */
+/** The last `length` base-62 digits of `value`, zero-padded. */
 function digits(value: bigint, length: number): string {
   return toBase62(value).padStart(length, '0').slice(-length)
 }
@@ -88,7 +88,8 @@ function digits(value: bigint, length: number): string {
 function siteForNonce(site: LoginSite | undefined): string {
   if (site === undefined) return ''
   const { domain, uri } = site
-  // The URI usually repeats the domain, which is abbreviated to a space. Neither can contain one.
+  // The URI usually repeats the domain, so shorten that part to a space. This is unambiguous, because domains and URIs
+  // contain no spaces.
   const bytes = Buffer.from(`${domain} ${uri.replace(domain, ' ')}`)
   return bytes.length > SITE_BYTES_MAX ? '' : toBase62(BigInt(`0x${bytes.toString('hex')}`))
 }

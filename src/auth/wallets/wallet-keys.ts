@@ -12,11 +12,11 @@ import { isSameDigest } from '../../api/access/index.ts'
 import { splitWalletKey } from '../../api/index.ts'
 
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
-/** 160 bits. */
+/** The length of the authentication code in characters (160 bits). */
 const CODE_LENGTH = 32
 
 export interface WalletKey {
-  /** As `parseWallet` writes it. */
+  /** The wallet's address, as normalized by `parseWallet`. */
   readonly wallet: string
   readonly namespace: string
   readonly keyNumber: number
@@ -28,7 +28,7 @@ export function writeWalletKey(secret: string, key: WalletKey): string {
   return `ak_${name}_${codeOf(secret, key)}:${namespace}`
 }
 
-/** Undefined if it was not made with this secret. It may have been revoked. */
+/** Verifies and decodes a wallet's API key, without checking revocation. Undefined if it was not made with this secret. */
 export function readWalletKey(secret: string, text: string): WalletKey | undefined {
   const parts = splitWalletKey(text)
   if (parts === undefined) return undefined

@@ -1,6 +1,6 @@
 /**
- * Messages that wallets can display well: EIP-4361 for Ethereum, and the equivalent for Solana, which only names the
- * other blockchain. Wallets warn if the domain differs from that of the page that asks.
+ * Login messages that wallets display well: EIP-4361 for Ethereum, and Solana's equivalent, which differs only in the
+ * blockchain's name. Wallets warn if the message's domain is not that of the requesting page.
  */
 
 import { ParsedMessage, toChecksumAddress } from '@signinwithethereum/siwe-parser'
@@ -61,7 +61,7 @@ export function checkLoginMessage(
       ? fields.address.toLowerCase() === wallet.address
       : fields.address === wallet.address
   if (!isAddress) throw invalid('it names another wallet')
-  // Otherwise another page could ask for the signature, and use it to log in here.
+  // Without the domain check, another site could request a signature and replay it to log in here.
   if (site !== undefined && fields.domain !== site.domain) throw invalid('it is for another site')
   if (fields.nonce !== nonce) throw invalid('it has another nonce')
   if (fields.expires !== undefined && !(Date.parse(fields.expires) > nowMs)) throw invalid('it has expired')
@@ -80,7 +80,7 @@ function parse(text: string, wallet: Wallet): Fields {
   }
 }
 
-/** Empty lines separate address, statement and fields. The statement is optional. */
+/** Parses a Solana login message, in which empty lines separate the address, an optional statement, and the fields. */
 function parseSolana(text: string): Fields {
   const lines = text.split('\n')
   const [head = '', address = ''] = lines

@@ -1,8 +1,8 @@
 /**
  * Verifies wallets' signatures of texts: EIP-191 `personal_sign` for Ethereum, Ed25519 for Solana.
  *
- * Only one form of a signature is accepted. Anybody can turn a signature of either kind into another one for the same
- * text and key. Those are rejected.
+ * Both kinds of signature are malleable: anybody can derive a second one for the same text and key. Only the canonical
+ * form is accepted.
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
@@ -11,7 +11,10 @@ import { DebrosError } from '../../base/index.ts'
 import { decodeBase58, type Wallet } from './wallet.ts'
 
 const ETHEREUM_BYTES = 65
-/** The shortest signatures of contract wallets (EIP-1271): three ABI words, or two owners. */
+/**
+ * The minimum size of a contract wallet's signature (EIP-1271), which has at least three ABI words or two owners'
+ * signatures.
+ */
 const CONTRACT_BYTES_MIN = 96
 const SOLANA_BYTES = 64
 /** The longest signatures come from contract wallets, and include the code that deploys the contract. */
@@ -87,7 +90,7 @@ function verifySolana({ address }: Wallet, signature: string, texts: readonly st
 
 function isSignedBy(key: Uint8Array, signature: Uint8Array, message: Uint8Array): boolean {
   try {
-    // By RFC 8032: without ZIP 215's leniency, a signature has one form only.
+    // Verify strictly by RFC 8032, because ZIP 215 would also accept non-canonical signatures.
     return ed25519.verify(signature, message, key, { zip215: false })
   } catch {
     return false // the address is not a point on the curve
@@ -104,8 +107,8 @@ function decodeSolanaSignature(text: string): Uint8Array | undefined {
 const OFF_CHAIN = Buffer.from('\xffsolana offchain', 'latin1')
 
 /**
- * Hardware wallets sign the text with a header in front (https://docs.anza.xyz/proposals/off-chain-message-signing), in
- * its first or later form.
+ * The byte strings that a hardware wallet may have signed: the text prefixed with the original or the later version of
+ * the off-chain message header (https://docs.anza.xyz/proposals/off-chain-message-signing).
  */
 function offChainForms(text: string, key: Uint8Array): readonly Uint8Array[] {
   const message = Buffer.from(text)

@@ -12,14 +12,14 @@ import { DebrosError } from '../../base/index.ts'
 
 export interface Wallet {
   readonly chain: WalletChain
-  /** In the spelling that is stored and compared. */
+  /** The address in canonical form, as stored and compared. */
   readonly address: string
 }
 
 const ETHEREUM = /^(?:0x)?([0-9a-f]{40})$/i
 const SOLANA_KEY_BYTES = 32
 
-/** `chain`: the blockchain, if the caller named one. Throws `WALLET_INVALID`. */
+/** Validates and normalizes a wallet address. Pass `chain` if the caller named a blockchain. Throws `WALLET_INVALID`. */
 export function parseWallet(text: string, chain?: WalletChain): Wallet {
   const [, hex] = ETHEREUM.exec(text) ?? []
   if (hex !== undefined && chain !== 'solana') {

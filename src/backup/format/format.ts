@@ -33,7 +33,7 @@ export interface BackupAbout {
   readonly namespace?: string
   /** The backup holds the state as of this log index. */
   readonly index: number
-  /** By the clock of the node that made it, milliseconds since the epoch. */
+  /** When the backup was made, in milliseconds since the epoch, by the clock of the node that made it. */
   readonly timeMs: number
   /** The version of debros that made it. */
   readonly madeBy: string
@@ -57,7 +57,7 @@ const DEPLOYMENTS = new RegExp(`^deployments/${LIST_FILE}$`)
 const DATABASE = /^sql\/([^/]+)\.sqlite$/
 const LIST = new RegExp(`^(keys|topics)/([^/]+)/${LIST_FILE}$`)
 
-/** The part that a file belongs to. Throws `BACKUP_FILE_INVALID`. */
+/** The section of the backup that a file belongs to. Throws `BACKUP_FILE_INVALID`. */
 export function partOf(name: string): BackupPart {
   if (ACCESS.test(name)) return { kind: 'access' }
   if (DEPLOYMENTS.test(name)) return { kind: 'deployments' }
@@ -69,7 +69,7 @@ export function partOf(name: string): BackupPart {
   throw invalidBackup(`it has a file ${JSON.stringify(name)}, which this version does not know`)
 }
 
-/** The path of one file of a list. Files are numbered from 1. */
+/** The path of one JSONL file in a section of the backup. Files are numbered from 1. */
 export function listFileName(part: BackupPart, number: number): string {
   const folder = 'namespace' in part ? `${part.kind}/${part.namespace}` : part.kind
   return `${folder}/${String(number).padStart(6, '0')}.jsonl`
@@ -79,7 +79,7 @@ export function invalidBackup(why: string, cause?: unknown): DebrosError {
   return new DebrosError('BACKUP_FILE_INVALID', `this backup cannot be used: ${why}`, { cause })
 }
 
-/** For errors of the tar archive and its outer layers. */
+/** Wraps a tar, gzip or decryption error as `BACKUP_FILE_INVALID`. A `DebrosError` is returned unchanged. */
 export function asInvalidBackup(error: unknown, prefix = ''): DebrosError {
   return error instanceof DebrosError ? error : invalidBackup(prefix + errorMessage(error), error)
 }
@@ -88,7 +88,10 @@ export async function* asAsync<T>(items: AsyncIterable<T> | Iterable<T>): AsyncG
   yield* items
 }
 
-/** For libraries that take web streams. The DOM types, which some packages pull in, lack `ReadableStream.from`. */
+/**
+ * Converts chunks to a web stream. Uses Node's class, because the DOM types that some packages pull in lack
+ * `ReadableStream.from`.
+ */
 export function webStreamOf(chunks: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   return NodeStream.from(chunks) as unknown as ReadableStream<Uint8Array>
 }

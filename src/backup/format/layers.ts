@@ -12,16 +12,19 @@ const GZIP_START = Buffer.of(0x1f, 0x8b)
 const AGE_START = Buffer.from('age-encryption.org/v1')
 const AGE_ARMORED_START = Buffer.from('-----BEGIN AGE ENCRYPTED FILE-----')
 const IDENTITY = /^AGE-SECRET-KEY-/
-/** Enough for every magic number that is checked. */
+/** How many leading bytes to peek at: enough for every magic number that is checked. */
 const START_BYTES = 262
 
-/** Kept low: a cluster secret is 32 random bytes and cannot be brute-forced, so more would only slow each backup. */
+/**
+ * Deliberately low: a cluster secret is 32 random bytes and cannot be brute-forced, so a higher work factor would only
+ * slow each backup.
+ */
 export const SCRYPT_WORK_FACTOR = 12
 
 /** Who can open a backup: the owners of these public keys (`age1…`), or whoever knows the passphrase. */
 export type Lock = { readonly recipients: readonly string[] } | { readonly passphrase: string }
 
-/** Fails if `chunks` does. */
+/** Compresses a stream with gzip. Errors from `chunks` propagate. */
 export async function* gzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   const out = new PassThrough()
   const done = pipeline(Readable.from(chunks, { objectMode: false }), createGzip(), out)
@@ -41,15 +44,15 @@ export async function* encrypted(chunks: AsyncIterable<Uint8Array>, lock: Lock):
 }
 
 export interface OpenedLayers {
-  /** The first bytes, which `chunks` repeats. */
+  /** The first bytes of the stream. They are only peeked at, so `chunks` includes them. */
   readonly start: Buffer
   readonly chunks: AsyncIterable<Uint8Array>
   readonly isEncrypted: boolean
 }
 
 /**
- * Decrypts and decompresses as needed. `key`: the content of a file with private keys of age, or of
- * `cluster.secret`. Rejects with `BACKUP_KEY_MISSING`, `BACKUP_KEY_INVALID` or `BACKUP_FILE_INVALID`.
+ * Decrypts and decompresses a backup as needed. `key` is the content of an age identity file, or of `cluster.secret`.
+ * Rejects with `BACKUP_KEY_MISSING`, `BACKUP_KEY_INVALID` or `BACKUP_FILE_INVALID`.
  */
 export async function openLayers(source: AsyncIterable<Uint8Array>, key?: string): Promise<OpenedLayers> {
   let begun = await peek(source)

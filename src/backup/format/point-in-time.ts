@@ -1,7 +1,10 @@
-/** Times that name a restore point. One that does not name exactly one instant is rejected, never rounded. */
+/** Parses the time of a restore point. A time that does not identify exactly one instant is rejected, never rounded. */
 import { DebrosError } from '../../base/index.ts'
 
-/** Stands for the newest log entry, whatever the clocks say. Released commands send it, too. */
+/**
+ * A sentinel time that selects the newest log entry, regardless of clocks. Released versions of the CLI send this value
+ * too.
+ */
 export const NEWEST_MS = Date.parse('9999-12-31')
 
 /** How far a caller's clock may be ahead. */
@@ -11,8 +14,8 @@ const TIME =
   /^(?:(\d{4})-(\d\d?)-(\d\d?)(?:(?:T|\s+)(?=\d)|(?![\d:+-])))?(?:(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)?\s*(Z|UTC|GMT)?(?:([-+])([01]?\d)(?::?([0-5]\d))?)?(?: UTC)?$/i
 
 /**
- * Without a zone the time is local, and without a date it means today in its zone. Undefined if the string is not a
- * time. Throws `REQUEST_INVALID` for a local time that daylight saving time skips or repeats.
+ * Parses a time. The zone defaults to the local one, and the date to today in that zone. Returns undefined if the
+ * string is not a time. Throws `REQUEST_INVALID` for a local time that daylight saving time skips or repeats.
  */
 export function parseTime(text: string, nowMs = Date.now()): number | undefined {
   if (new Date(text).toUTCString() === text) return Date.parse(text) || undefined
@@ -26,7 +29,7 @@ export function parseTime(text: string, nowMs = Date.now()): number | undefined 
   const date = year === undefined ? today : `${year}-${twoDigits(month)}-${twoDigits(day)}`
   const wall = `${date}T${[hour, minute, second].map(twoDigits).join(':')}.${fraction.padEnd(3, '0').slice(0, 3)}Z`
   const wallMs = Date.parse(wall)
-  // Date.parse turns February 30 into a day in March.
+  // Check the round trip, because Date.parse rolls an invalid date such as February 30 over into March.
   if (Number.isNaN(wallMs) || (new Date(wallMs).toISOString() !== wall && hour !== '24')) return undefined
   const offsets = [...new Set([offsetAt(wallMs - DAY_MS), offsetAt(wallMs + DAY_MS)])]
   const valid = offsets.filter((offsetMs) => offsetAt(wallMs - offsetMs) === offsetMs)
@@ -36,7 +39,10 @@ export function parseTime(text: string, nowMs = Date.now()): number | undefined 
   throw new DebrosError('REQUEST_INVALID', `the local time ${text} ${what}. Use ${choices.join(' or ')}`)
 }
 
-/** Throws `REQUEST_INVALID`. `newestMs`: the time of the newest log entry, whose clock may be ahead of this one. */
+/**
+ * Throws `REQUEST_INVALID` if `atMs` is in the future. `newestMs` is the timestamp of the newest log entry, which may
+ * be ahead of the local clock.
+ */
 export function checkNotFuture(atMs: number, newestMs: number): void {
   if (atMs <= Math.max(Date.now(), newestMs) + CLOCK_SKEW_MS) return
   const [at, now] = [atMs, Date.now()].map((ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`)

@@ -13,18 +13,21 @@ import {
   webStreamOf,
 } from './format.ts'
 
-/** Longer than any line that is written: a key and a value in base64. */
+/** The line length limit. It exceeds the longest valid line: a key and a value in base64. */
 const LINE_CHARS_MAX = 4 * 1024 * 1024
 const ABOUT_BYTES_MAX = 1024 * 1024
 const SUMS_BYTES_MAX = 256 * 1024 * 1024
 
 export interface OpenedBackup {
   readonly about: BackupAbout
-  /** In order. The files are verified only when the iteration ends, which may throw `BACKUP_FILE_INVALID`. */
+  /**
+   * The backup's files, in order. Checksums are verified only at the end of the iteration, which may throw
+   * `BACKUP_FILE_INVALID`.
+   */
   readonly files: AsyncIterable<BackupFile>
 }
 
-/** `source`: decrypted and unpacked, see `openLayers`. */
+/** Opens a backup. `source` must already be decrypted and decompressed: see `openLayers`. */
 export async function openBackup(source: AsyncIterable<Uint8Array>): Promise<OpenedBackup> {
   const files = checkedFiles(source)
   const first = await files.next()
@@ -112,7 +115,7 @@ function parseAbout(text: string): BackupAbout {
   return about as BackupAbout
 }
 
-/** The lines of a list. Throws `BACKUP_FILE_INVALID`. */
+/** Parses the lines of a JSONL file. Throws `BACKUP_FILE_INVALID`. */
 export async function* linesIn({ name, chunks }: BackupFile): AsyncGenerator<Record<string, unknown>> {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   let rest = ''

@@ -6,7 +6,7 @@ import { linesIn, type OpenedBackup, openBackup } from './read.ts'
 
 /** Verifies a backup while it is being copied. */
 export class CheckedCopy {
-  /** Set once all of it has been read. */
+  /** Set once the whole backup has been read. */
   summary: BackupSummary | undefined
 
   /** Yields the chunks unchanged. Fails at the end if the backup is incomplete or corrupt. */
@@ -43,7 +43,7 @@ export interface BackupSummary {
   readonly signingKeys: number
 }
 
-/** Throws `BACKUP_FILE_INVALID`. `checkSql` gets each database. */
+/** Verifies and summarizes a backup, calling `checkSql` for each database file. Throws `BACKUP_FILE_INVALID`. */
 export async function summarize(
   { about, files }: OpenedBackup,
   checkSql?: (file: BackupFile) => Promise<unknown>,

@@ -10,10 +10,13 @@ import {
   SUMS_NAME,
 } from './format.ts'
 
-/** A list continues in a new file after this many bytes. */
+/** A new JSONL file is started after this many bytes. */
 const LIST_FILE_BYTES = 1024 * 1024
 
-/** Fails if `files` does. The partial output has no checksums, so it cannot be mistaken for a backup. */
+/**
+ * Streams a backup. Errors from `files` propagate; the partial output then lacks checksums, so it cannot be mistaken
+ * for a backup.
+ */
 export async function* writeBackup(
   about: BackupAbout,
   files: AsyncIterable<BackupFile>,
@@ -50,13 +53,13 @@ function textFile(name: string, text: string): BackupFile {
   return { name, bytes: content.length, chunks: [content] }
 }
 
-/** One line of a list. */
+/** One line of a backup's JSONL file. */
 export interface BackupLine {
   readonly part: BackupPart
   readonly content: object
 }
 
-/** Lines of one part should come together, or there are many small files. */
+/** Packs lines into JSONL files. Lines with the same `part` should be consecutive, to avoid many small files. */
 export async function* listFiles(
   lines: AsyncIterable<BackupLine> | Iterable<BackupLine>,
 ): AsyncGenerator<BackupFile> {

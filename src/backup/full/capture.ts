@@ -1,4 +1,4 @@
-/** Copies everything that callers have stored, as of one log entry. The copies share memory until something changes. */
+/** Takes copy-on-write snapshots of everything that callers have stored, as of one log entry. */
 import type { AccessCopy, AccessRow } from '../../auth/index.ts'
 import { isNamespace, TENANT_LEVEL } from '../../base/index.ts'
 import type { NodeStateMachine } from '../../cluster/index.ts'
@@ -24,7 +24,7 @@ interface CapturedDatabase {
 export interface Captured {
   readonly index: number
   readonly files: AsyncIterable<BackupFile>
-  /** Idempotent. */
+  /** Releases the snapshots. Idempotent. */
   readonly release: () => void
 }
 
@@ -50,10 +50,11 @@ export async function capture(
         databases.push({ namespace: name, bytes, snapshot: await sql.snapshotDatabase(name) })
       }
       keys = await kv.snapshot()
-      // A failed `finalize` may have stored limits, and the previous version must still be able to restore this.
+      // Omit limits until the feature level supports them. A failed `finalize` may have stored some, and the previous
+      // version must still be able to restore this backup.
       const hasLimits = stateMachine.featureLevel >= TENANT_LEVEL
       const rows = (await access.read(namespace)).filter(({ table }) => hasLimits || table !== 'limits')
-      // The keys of a deleted namespace may not be purged yet.
+      // Filter out deleted namespaces, whose keys may not be purged yet.
       const records = new Map(stateMachine.tombstones.records)
       const isWanted = (name: string) =>
         name === (namespace ?? name) && records.get(name)?.deletedMs === undefined
@@ -74,7 +75,7 @@ async function* filesOf(
 ): AsyncGenerator<BackupFile> {
   yield* listFiles(rows.map(accessLine))
   for (const { namespace, bytes, snapshot } of databases) {
-    // Without WAL mode, the file can be opened in a read-only directory.
+    // Turn off WAL mode, so that the file can be opened in a read-only directory.
     yield { name: `sql/${namespace}.sqlite`, bytes, chunks: withJournalMode(snapshot.chunks(), 'delete') }
   }
   yield* listFiles(linesOf(keys, isWanted))
@@ -116,7 +117,7 @@ function lineOf(content: KvContent): BackupLine | undefined {
   }
   const { namespace, name } = content.stream
   const topic = topicOf(name)
-  // Other streams only serve subscribers of this cluster.
+  // Back up only durable topics. Other streams are useful only to this cluster's subscribers.
   if (topic === undefined) return undefined
   const part = { kind: 'topics', namespace } as const
   if (content.kind === 'stream') {

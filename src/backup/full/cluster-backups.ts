@@ -35,7 +35,10 @@ import { Restoration, type RestorationComponents } from './restoration.ts'
 /** Throttles the backup, to leave time for writes and the network. */
 const PACE = { parts: 4, usingIsWork: false }
 
-/** Each backup pins a snapshot. Two are allowed, so that a scheduled backup never makes a manual one fail. */
+/**
+ * The limit on concurrent backups, each of which pins a snapshot. Two are allowed, so that a scheduled backup never
+ * makes a manual one fail.
+ */
 const BACKUPS_MAX = 2
 
 /** The most namespaces that an error message lists. */

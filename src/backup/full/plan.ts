@@ -9,16 +9,22 @@ import { createSqlScratch, type SqlValue } from '../../sql/index.ts'
 import { asAsync, bytesFromJson, invalidBackup, linesIn, type OpenedBackup, partOf } from '../format/index.ts'
 
 export interface RestorePlan {
-  /** Whether the backup has a database for each of its namespaces. */
+  /** The backup's namespaces, and whether each has a database and key-value data. */
   readonly namespaces: ReadonlyMap<string, { hasSql: boolean; hasKeys: boolean }>
-  /** If a single namespace is restored, only its rows. */
+  /**
+   * The access data to restore (API keys, grants and so on). If a single namespace is restored, only that namespace's
+   * rows.
+   */
   readonly access: readonly AccessRow[]
   readonly hasDeployments: boolean
 }
 
 export type Put = Extract<KvOperation, { kind: 'put' }>
 
-/** `namespace`: restore only this one. Throws `BACKUP_FILE_INVALID`, or as {@link DatabaseService.examine} does. */
+/**
+ * Validates a backup and plans its restore, limited to `namespace` if given. Throws `BACKUP_FILE_INVALID`, or as {@link
+ * DatabaseService.examine} does.
+ */
 export async function planRestore(
   { files }: OpenedBackup,
   database: Pick<DatabaseService, 'examine'>,
@@ -89,7 +95,10 @@ export function putOf({ key, value, ttlMs }: Record<string, unknown>): Put {
 interface DurableTopicLine {
   readonly topic: string
   readonly keep: StreamLimits
-  /** Undefined if the file does not say. Old cursors then get a reset. */
+  /**
+   * Where the topic's retained history starts. Undefined if the backup does not record it; subscribers with old cursors
+   * then get a `reset`.
+   */
   readonly start: Pick<TopicOrigin, 'since' | 'first'> | undefined
 }
 
@@ -130,8 +139,8 @@ function sqlValueOf(value: unknown): SqlValue {
 }
 
 /**
- * Validates a database file as an import does, without a node. Rejects with `SQL_IMAGE_INVALID`. `directory`: for a
- * copy of a large file.
+ * Validates a database file as an import does, without a node. A large file is copied to `directory`. Rejects with
+ * `SQL_IMAGE_INVALID`.
  */
 export async function checkDatabaseFile(chunks: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
   await using copy = createSqlScratch({ directory })

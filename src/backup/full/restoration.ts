@@ -39,7 +39,10 @@ export class Restoration {
   readonly #components: RestorationComponents
   readonly #plan: RestorePlan
   readonly #limits: CallLimits
-  /** By namespace and topic. A backup lists the topics of all namespaces before their messages. */
+  /**
+   * Each topic's origin, by namespace and topic. Held until the messages arrive, because a backup lists all namespaces'
+   * topics first.
+   */
   readonly #origins = new Map<string, Map<string, TopicOrigin>>()
   /** The parts restored so far, for error messages. */
   readonly done: string[] = []
@@ -57,9 +60,9 @@ export class Restoration {
     this.#limits = { timeoutMs: WRITE_TIMEOUT_MS, signal }
   }
 
-  /** `namespace`: restore only this one. */
+  /** Restores the backup, or only `namespace` if given. */
   async run({ about, files }: OpenedBackup, namespace: string | undefined): Promise<void> {
-    // First, so that nobody can claim a namespace that already has its data.
+    // Restore owners and rights first, so that nobody can claim a namespace after its data is restored.
     await this.#restoreAccess(about.cluster, namespace ?? about.namespace)
     await this.#clear()
     const groups = new Groups(files, this.#plan)
@@ -189,11 +192,11 @@ interface Group {
   readonly kind: 'sql' | 'keys' | 'topics'
   readonly namespace: string
   readonly file: BackupFile
-  /** The consecutive files of the same list, starting with `file`. */
+  /** The consecutive files of the same backup section, starting with `file`. */
   readonly rest: AsyncIterable<BackupFile>
 }
 
-/** Groups the files of each list. Each group is read to its end before the next one. */
+/** Groups consecutive files of the same backup section. Each group is drained before the next one starts. */
 class Groups implements AsyncIterable<Group> {
   readonly #files: AsyncIterator<BackupFile>
   readonly #plan: RestorePlan
@@ -245,8 +248,8 @@ const BATCH_OPERATIONS = 1_000
 const BATCH_BYTES = 640 * 1024
 
 /**
- * Replaces a namespace's keys with those of a backup. Both are sorted, so at most a page of keys is in memory. A key
- * that is in both is never absent.
+ * Replaces a namespace's keys with those of a backup. It merges the two sorted lists, so at most a page of keys is in
+ * memory. A key in both lists is overwritten, and never temporarily missing.
  */
 async function replaceKeys(
   storage: Pick<StorageService, 'list' | 'batch'>,

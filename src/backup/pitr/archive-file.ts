@@ -17,7 +17,7 @@ const HEADER_READS_MAX = 16
 const LINE_FEED = 0x0a
 const TOO_LARGE =
   'a state of this node does not fit into the share of the disk that the archive may take: raise database.archive_disk'
-/** For contents that nobody else may read. */
+/** The file mode for secrets: only the owner has access. */
 export const SECRET_MODE = 0o600
 
 /** A file of consecutive log entries. */
@@ -55,8 +55,8 @@ export function archiveFileName(kind: 'base' | 'log', index: number): string {
 }
 
 /**
- * Reads the headers of a file, up to the first one that is corrupt; with `checksContent`, up to the first corrupt frame.
- * Frames beyond the index `through` do not count. Undefined if there is nothing in it, or it is not a file of the archive.
+ * Scans a file's frame headers, stopping at the first corrupt header or, with `checksContent`, the first corrupt frame.
+ * Frames beyond log index `through` are ignored. Returns undefined if the file is empty or is not an archive file.
  */
 export async function readArchiveFile(
   directory: string,
@@ -102,7 +102,7 @@ function joined(a: Times | undefined, b: Times | undefined): Times | undefined {
   return [Math.min(a[0], b[0]), Math.max(a[1], b[1])]
 }
 
-/** `bytes`: where the last complete frame ends. */
+/** Reads a file's frame headers. The returned `bytes` is the offset at which the last complete frame ends. */
 async function readHeaders(
   path: string,
   checksContent: boolean,
@@ -132,7 +132,7 @@ async function readHeaders(
   return { headers, bytes: at }
 }
 
-/** Undefined if a crash has torn the header. */
+/** Parses a frame header. Undefined if a crash has torn it. */
 function headerIn(line: Buffer): FrameHeader | undefined {
   try {
     return parseHeader(line.toString('utf8'))
@@ -141,7 +141,7 @@ function headerIn(line: Buffer): FrameHeader | undefined {
   }
 }
 
-/** Undefined if no line feed is found. */
+/** Reads the line at offset `at`. Undefined if no line feed is found. */
 async function readLine(file: FileHandle, at: number): Promise<Buffer | undefined> {
   let read = Buffer.alloc(0)
   for (let reads = 0; reads < HEADER_READS_MAX; reads++) {
@@ -182,6 +182,6 @@ export async function writeWhole(
     throw error
   }
   await rename(part, path)
-  await syncDirectory(directory) // before the files that it replaces are deleted
+  await syncDirectory(directory) // the file must be durable before the files that it replaces are deleted
   return bytes
 }

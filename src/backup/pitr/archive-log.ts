@@ -1,6 +1,6 @@
 /**
- * The log in an archive. Entries are appended every few seconds, so with few writes there are many small frames. When a
- * file is complete, it is written again with large ones.
+ * The log files of an archive. Entries are appended every few seconds, so a low write rate produces many small frames.
+ * A completed file is therefore repacked into large frames.
  */
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ import {
 } from './frames.ts'
 
 const FRAME_BYTES = 2 * 1024 * 1024
-/** Packing this many entries takes about a millisecond. */
+/** Entries packed per step, which takes about a millisecond. */
 const STEP_ENTRIES = 512
 const FILE_BYTES_MAX = 16 * 1024 * 1024
 const FILE_FRAMES_MAX = 1_000
@@ -50,7 +50,7 @@ export class ArchiveLog {
     return this.files.at(-1)
   }
 
-  /** Appends entries, which must be in order. A gap starts a new file. One call at a time. */
+  /** Appends entries, which must be in order. A gap in the indexes starts a new file. Calls must not overlap. */
   async append(entries: readonly Entry[]): Promise<void> {
     for (const group of groupsOf(entries)) {
       const { header, bytes } = await encodeEntries(group)
@@ -72,7 +72,7 @@ export class ArchiveLog {
     return this.#open
   }
 
-  /** The next entries go to another file, so that this one can be deleted before them. */
+  /** Rolls over to a new log file, so that the current file can be deleted independently of later entries. */
   async endFile(): Promise<void> {
     const file = this.#open?.file
     await this.close()
@@ -123,7 +123,7 @@ export class ArchiveLog {
   }
 }
 
-/** Takes consecutive entries, at least one. */
+/** Encodes one or more consecutive entries as a frame. */
 export async function encodeEntries(
   entries: readonly Entry[],
 ): Promise<{ readonly header: LogFrame; readonly bytes: Buffer }> {
@@ -131,7 +131,7 @@ export async function encodeEntries(
   return { header, bytes: await encodeFrame(header, content) }
 }
 
-/** This runs on Raft's thread, which would wait for 15 ms if the entries of a frame were packed in one step. */
+/** Packs a frame's entries in small steps, because doing it all at once would block Raft's event loop for 15 ms. */
 async function packInSteps(
   entries: readonly Entry[],
 ): Promise<{ readonly header: LogFrame; readonly content: Buffer }> {
@@ -186,7 +186,7 @@ export async function* regrouped(
   if (waiting.length > 0) yield waiting
 }
 
-/** The entries of a log file, frame by frame. `wanted`: which frames. @default all of them */
+/** Yields the entries of a log file, frame by frame. `wanted` selects the frames. @default all frames */
 export async function* entriesIn(
   path: string,
   bytes: number,

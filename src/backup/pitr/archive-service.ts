@@ -71,14 +71,17 @@ export class NodeArchiveService implements ArchiveService {
     const { namespace } = options
     const backup = this.#backupAt(index, namespace, options)
     try {
-      // Without the signal, so that a closed tab cannot leave the namespace half restored.
+      // Do not pass the abort signal, so that closing a browser tab cannot leave the namespace half restored.
       return await this.#components.backups.restore(backup, { namespace, replace: true })
     } finally {
       await backup.return()
     }
   }
 
-  /** Lazy: starts when the restore reads from it. A node runs one restore at a time, so a fixed directory is safe. */
+  /**
+   * Streams a backup of the namespace as of `index`. The replay starts only when the restore reads from it, and a node
+   * runs one restore at a time, so a fixed directory is safe.
+   */
   async *#backupAt(index: number, namespace: string, options: CallOptions): AsyncGenerator<Buffer, void> {
     const directory = join(this.#init.stagingDirectory, 'replay')
     await rm(directory, { recursive: true, force: true })

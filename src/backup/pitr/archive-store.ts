@@ -1,4 +1,4 @@
-/** The files of an archive on disk. One call at a time, except for `writeBase`. */
+/** The files of an archive on disk. Calls must not overlap, except for `writeBase`. */
 import { type FileHandle, mkdir, open, readdir, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { FoundMoment } from '../../api/index.ts'
@@ -44,7 +44,7 @@ const BASE_PACE = { parts: 8, usingIsWork: false }
 /** The complete state of a node after one log entry: the content of a base snapshot. */
 export interface FullState {
   readonly index: number
-  /** In the form that `NodeStateMachine.restore` takes. To be read once. */
+  /** The serialized state, as `NodeStateMachine.restore` takes it. Can be read only once. */
   readonly chunks: AsyncIterable<Uint8Array>
   readonly release: () => void
 }
@@ -56,14 +56,20 @@ export interface ArchiveStoreInit {
   readonly isReadOnly?: boolean
   /** Called after a corrupt file was dropped or shortened. */
   readonly onCorrupt?: (name: string, error: unknown) => void
-  /** Serializes a call with the others, because open files are read concurrently. @default runs it immediately */
+  /**
+   * Runs `call` serialized with the store's other calls. Readers of open files need this, because they run
+   * concurrently. @default runs it immediately
+   */
   readonly inTurn?: (call: () => Promise<void>) => Promise<void>
 }
 
 /** The files for a restore point, already open, so that they can be read while the archive changes. */
 export interface OpenFiles {
   readonly bytes: number
-  /** To be read once. Closes the files at its end. It ends early at a corrupt frame, which is then dropped. */
+  /**
+   * The files' contents, readable once. The files are closed when the stream ends. It ends early at a corrupt frame,
+   * which is then dropped from the archive.
+   */
   readonly chunks: AsyncIterable<Uint8Array>
   /** Closes the files if `chunks` is never read. */
   readonly close: () => Promise<void>
@@ -73,7 +79,7 @@ export class ArchiveStore {
   readonly #init: ArchiveStoreInit
   readonly #log: ArchiveLog
   #bases: readonly BaseFile[] = []
-  /** Entries up to this index existed, even if the log here ends earlier. */
+  /** The high-water mark of lost entries: entries up to this index existed, even if the archived log ends earlier. */
   lostThrough = 0
   /** How many times the archive was emptied because it conflicted with the node's log. */
   resets = 0
@@ -83,7 +89,7 @@ export class ArchiveStore {
     this.#log = new ArchiveLog(init.directory, init.about)
   }
 
-  /** Deletes the files of other clusters, and everything after the index `through`. */
+  /** Opens the archive, deleting the files of other clusters and everything after log index `through`. */
   static async open(init: ArchiveStoreInit, through?: number): Promise<ArchiveStore> {
     const { directory, about, isReadOnly = false } = init
     const store = new ArchiveStore(init)
@@ -116,7 +122,10 @@ export class ArchiveStore {
     return totalBytes(this.files)
   }
 
-  /** Skips duplicates and entries that are already archived, as after a restart. New entries may follow a gap. */
+  /**
+   * Appends entries, skipping duplicates and those already archived, as happens after a restart. New entries may follow
+   * a gap.
+   */
   async append(entries: readonly Entry[]): Promise<void> {
     assert(this.#init.isReadOnly !== true, 'a read-only archive gets no entries')
     const last = this.#log.last?.to ?? 0
@@ -136,7 +145,8 @@ export class ArchiveStore {
   }
 
   /**
-   * Whether the archive has a different entry at this index, because the Raft log was replaced. Terms alone may match.
+   * Whether the archive has a different entry at this index, which means that the Raft log was replaced. Comparing
+   * terms is not enough, because they may still match.
    */
   async #contradicts({ index, term, data }: Entry): Promise<boolean> {
     const [frame] = (await this.framesAfter(index - 1, 1)) ?? []
@@ -144,7 +154,10 @@ export class ArchiveStore {
     return stored !== undefined && (stored.term !== term || Buffer.compare(stored.data, data) !== 0)
   }
 
-  /** Can run during other calls. Rejects with `ARCHIVE_TOO_LARGE` if the snapshot exceeds `bytesMax`. */
+  /**
+   * Writes a base snapshot, and may run concurrently with other calls. Rejects with `ARCHIVE_TOO_LARGE` if the snapshot
+   * exceeds `bytesMax`.
+   */
   async writeBase(
     state: FullState,
     { timeMs, bytesMax, signal }: { timeMs: number; bytesMax: number; signal: AbortSignal },
@@ -169,7 +182,10 @@ export class ArchiveStore {
     await this.#remove(outdated(this.files, limits))
   }
 
-  /** Deletes all data up to this index. If a base snapshot is needed first, returns the lowest index it may have. */
+  /**
+   * Deletes all data up to this index. If a newer base snapshot is needed first, deletes nothing and returns the
+   * minimum index for that snapshot.
+   */
   async erase(index: number): Promise<number | undefined> {
     await this.#log.close()
     const { files, base, isReady } = erasable(this.files, index)
@@ -200,7 +216,7 @@ export class ArchiveStore {
     else if ((await stat(path)).size > bytes) await truncate(path, bytes)
   }
 
-  /** Drops a corrupt base, or a log file from its first corrupt frame on. */
+  /** Drops a corrupt base snapshot, or truncates a log file at its first corrupt frame. */
   async #salvage(file: ArchiveFile, error: unknown): Promise<void> {
     const { directory, onCorrupt } = this.#init
     let intact: ArchiveFile | undefined
@@ -221,7 +237,10 @@ export class ArchiveStore {
     await this.#remove(this.#bases)
   }
 
-  /** Undefined if there is nothing from before that time, or the right entry may be missing. */
+  /**
+   * The last restore point at or before `atMs`. Undefined if the archive has nothing that old, or the matching entry
+   * may be missing.
+   */
   async findRestorePoint(atMs: number, bases = this.#bases): Promise<FoundMoment | undefined> {
     const { files, last } = this.#log
     const isCut = (last?.to ?? 0) < this.lostThrough
@@ -240,7 +259,7 @@ export class ArchiveStore {
     }
   }
 
-  /** Undefined if the archive cannot rebuild the state at this index. */
+  /** Opens the files that rebuild the state at this index. Undefined if the archive cannot rebuild it. */
   async openThrough(index: number): Promise<OpenFiles | undefined> {
     const snapshot = baseSnapshotFor(this.files, index)
     if (snapshot === undefined) return undefined
@@ -258,7 +277,7 @@ export class ArchiveStore {
     try {
       for (const file of files) {
         const handle = await open(join(directory, file.name), 'r').catch(ifUnreadable)
-        opened.push({ file: { ...file }, handle }) // a copy, because the last log grows
+        opened.push({ file: { ...file }, handle }) // a copy, because the last log file keeps growing
       }
     } catch (error) {
       await close()
@@ -282,8 +301,8 @@ export class ArchiveStore {
   }
 
   /**
-   * The first frames with entries after `index`, about `bytesMax` in total. Undefined if the next entry is not
-   * here; empty if there is none yet.
+   * The first frames with entries after `index`, about `bytesMax` in total. Undefined if the next entry is missing from
+   * the archive; empty if there is no later entry yet.
    */
   async framesAfter(index: number, bytesMax: number): Promise<readonly ArchiveFrame[] | undefined> {
     const { files } = this.#log
@@ -314,7 +333,7 @@ export class ArchiveStore {
     return frames.length > 0 ? frames : undefined
   }
 
-  /** The newest base, with its content. Undefined if there is none. */
+  /** The newest base snapshot, with a function that reads it. Undefined if there is none. */
   newestBase(): { readonly base: BaseFile; readonly open: () => AsyncIterable<Uint8Array> } | undefined {
     const base = this.#bases.at(-1)
     if (base === undefined) return undefined
@@ -335,7 +354,10 @@ export class ArchiveStore {
   }
 }
 
-/** Syncs what a killed process may have left unsynced: opening the archive only verifies the newest log file. */
+/**
+ * Fsyncs the last log file and the directories, which a killed process may have left unsynced. Older files must be
+ * durable, because opening the archive verifies only the newest log file.
+ */
 async function syncInherited(directory: string, lastLog: ArchiveLogFile | undefined): Promise<void> {
   await using file = lastLog && (await open(join(directory, lastLog.name), 'r+'))
   await file?.datasync()
@@ -349,7 +371,7 @@ async function* checkedFrames(file: FileHandle | undefined, bytes: number): Asyn
   if (stream.bytesRead < bytes) throw damaged('it ends too early')
 }
 
-/** Whether the file is at fault, rather than this process. */
+/** Whether the error means a corrupt, missing or unreadable file, rather than a problem in this process. */
 function isUnreadable(error: unknown): boolean {
   return ['ARCHIVE_DAMAGED', 'ENOENT', 'EIO'].some((code) => hasErrorCode(error, code))
 }

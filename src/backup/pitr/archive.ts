@@ -1,10 +1,10 @@
 /**
- * A node's archive for point-in-time recovery: base snapshots, and the log between them. Entries are collected while they
- * are applied, and written a little later, by other threads. Nothing waits for that, and a failure only leaves a gap,
- * which the next base snapshot ends.
+ * A node's archive for point-in-time recovery: base snapshots, and the log between them. Entries are buffered as they
+ * are applied, and written in the background by other threads. A failed write only leaves a gap, which ends at the next
+ * base snapshot.
  *
- * A killed process loses what it had not written. The next one applies these entries again. If they have left the log
- * meanwhile, or came in a snapshot, they are missing here; other nodes have them.
+ * A killed process loses its buffered entries, but reapplies them after the restart. Entries that were compacted out of
+ * the Raft log meanwhile, or arrived in a snapshot, are missing from this archive; other nodes have them.
  */
 import type { ArchiveStatus, FoundMoment } from '../../api/index.ts'
 import { assert, Backoff, errorMessage, type Logger, paced } from '../../base/index.ts'
@@ -14,10 +14,10 @@ import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts
 import { type ArchiveFiles, bytesSinceSnapshot, lastIndexIn, spansOf } from './base-snapshots.ts'
 import { type ArchiveAbout, archiveAbout } from './frames.ts'
 
-/** Entries are written after this time, or once they have this many bytes. */
+/** Buffered entries are flushed after this delay, or once they reach {@link WRITE_BYTES}. */
 const WRITE_DELAY_MS = 2_000
 const WRITE_BYTES = 2 * 1024 * 1024
-/** If the disk falls this far behind, the waiting entries are dropped. */
+/** If the buffer of unwritten entries exceeds this size, the entries are dropped. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
 /** A base snapshot is due when the log since the last one exceeds both that snapshot's size and this minimum. */
 const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
@@ -56,7 +56,7 @@ export class Archive {
   readonly #now: () => number
   #waiting: (readonly Entry[])[] = []
   #waitingBytes = 0
-  /** When the oldest waiting entry arrived, and the oldest one that is being written. */
+  /** The arrival times of the oldest buffered entry, and of the oldest entry being written. */
   #waitingSinceMs = 0
   #writingSinceMs: number | undefined
   #timer: NodeJS.Timeout | undefined
@@ -86,7 +86,7 @@ export class Archive {
     this.#now = components.now ?? Date.now
   }
 
-  /** Call this with committed entries in order. After a start, some may come again. */
+  /** Call this with committed entries, in order. After a restart, some may be duplicates. */
   applied(entries: readonly Entry[]): void {
     if (this.#lifetime.signal.aborted || entries.length === 0) return
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
@@ -101,7 +101,10 @@ export class Archive {
     else this.#timer ??= setTimeout(() => this.#write(), WRITE_DELAY_MS).unref()
   }
 
-  /** Call this once the node has caught up. No base snapshot is taken while `isDiverged`. */
+  /**
+   * Enables base snapshots, which `take` supplies. Call this once the node has caught up. None is taken while
+   * `isDiverged` returns true.
+   */
   takeStates(take: () => Promise<FullState>, isDiverged = () => false): void {
     this.#isDiverged = isDiverged
     this.#takeState = take
@@ -194,7 +197,7 @@ export class Archive {
     if (this.#store !== undefined) this.#considerBase(this.#store)
   }
 
-  /** Reads all files slowly, and drops what is corrupt, so that the spans only promise what can be restored. */
+  /** Scrubs all files at a throttled pace and drops corrupt data, so that the status lists only usable restore points. */
   async scrub(signal: AbortSignal): Promise<void> {
     const all = ({ files: { bases, logs } }: ArchiveStore) => [...bases, ...logs]
     for (const { name } of await this.#inTurn(async (store) => all(store))) {
@@ -234,18 +237,25 @@ export class Archive {
     }
     const limits = { sinceMs: this.#now() - keepMs, bytesMax: this.#limit.bytes }
     await store.prune(limits)
-    // Usually, the next base snapshot makes room.
+    // Normally the next base snapshot lets old files be deleted. If none can be taken, enforce the limits even at the
+    // cost of restore points.
     if (this.#noBaseReason !== undefined && this.#baseInProgress === undefined) await store.enforce(limits)
   }
 
-  /** The archive leaves at least as much disk space free as it uses, so that the Raft log always has room. */
+  /**
+   * The archive's size limit. It leaves at least as much disk space free as the archive uses, so that the Raft log
+   * always has room.
+   */
   async #bytesMax(store: ArchiveStore): Promise<number> {
     const { totalBytes, availableBytes } = await diskSpaceOf(this.#init.directory)
     const share = (totalBytes * this.#init.diskPercent) / 100
     return Math.floor(Math.min(share, (store.bytes + availableBytes) / 2))
   }
 
-  /** A new base snapshot makes it possible to delete older ones, and to restore what comes after a gap. */
+  /**
+   * Starts a base snapshot if one is due. A new snapshot lets older ones be deleted, and makes entries after a gap
+   * restorable.
+   */
   #considerBase(store: ArchiveStore, wanted = 0): void {
     const take = this.#takeState
     if (
@@ -324,12 +334,15 @@ export class Archive {
     return await this.#afterFlush((store) => store.openThrough(index))
   }
 
-  /** For the off-site archive, see {@link ArchiveStore}. */
+  /** Reads frames for upload to the off-site archive. See {@link ArchiveStore.framesAfter}. */
   async framesAfter(index: number, bytesMax: number): ReturnType<ArchiveStore['framesAfter']> {
     return await this.#afterFlush((store) => store.framesAfter(index, bytesMax))
   }
 
-  /** The files, including all applied entries. `resets` increases whenever earlier contents turn out to be wrong. */
+  /**
+   * Lists the archive's files after flushing all applied entries. `resets` increases whenever earlier contents turn out
+   * to be wrong.
+   */
   async contents(): Promise<ArchiveFiles & { readonly resets: number }> {
     return await this.#afterFlush(async ({ files, resets }) => ({
       ...files,
@@ -353,7 +366,7 @@ export class Archive {
     }
   }
 
-  /** Idempotent. */
+  /** Flushes and stops the archive. Idempotent. */
   async stop(): Promise<void> {
     if (this.#lifetime.signal.aborted) return
     await this.sync()

@@ -19,7 +19,7 @@ export function archivedMachine(
       })
     },
     snapshot: (isForAll, done) => {
-      void archive.sync() // the log may drop these entries once there is a snapshot
+      void archive.sync() // after a snapshot, Raft may compact entries that are not archived yet
       machine.snapshot(isForAll, done)
     },
     get hasOwnSnapshots() {
@@ -40,8 +40,8 @@ export function archivedMachine(
 }
 
 /**
- * Archives entries that the previous process applied but may not have archived. Replay does not cover them: it starts
- * after the snapshot, and does not happen at all if the state is corrupt, which is when the archive is needed.
+ * Archives entries that the previous process applied but may not have archived. Log replay at startup is not enough: it
+ * starts after the snapshot, and is skipped if the state is corrupt, just when the archive is needed.
  */
 export function archiveStored(
   archive: Pick<Archive, 'applied'>,

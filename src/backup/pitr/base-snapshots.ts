@@ -9,9 +9,9 @@ export interface BaseSnapshot {
   readonly index: number
   /** A time at which this was the current state. Undefined if no entry has a timestamp yet. */
   readonly timeMs: number | undefined
-  /** Undefined for the empty state. */
+  /** The snapshot's file. Undefined for the empty state before the first entry. */
   readonly base: BaseFile | undefined
-  /** The last index that can be reached from here. */
+  /** The last index that can be restored by replaying the log onto this snapshot. */
   readonly through: number
 }
 
@@ -27,7 +27,7 @@ export interface Retention {
   readonly bytesMax: number
 }
 
-/** Oldest first. */
+/** The archive's base snapshots, oldest first. */
 export function baseSnapshotsOf({ bases, logs }: ArchiveFiles): BaseSnapshot[] {
   const snapshots: BaseSnapshot[] = []
   const first = logs[0]
@@ -52,8 +52,8 @@ function reachable(logs: readonly ArchiveLogFile[], index: number): number {
 }
 
 /**
- * The latest base snapshot before the index, so that the replay includes that entry; failing that, the one at the
- * index. Undefined if the index cannot be reached.
+ * The base snapshot from which to restore `index`. Prefers the latest one before the index, so that the entry at the
+ * index is replayed, and falls back to one exactly at the index. Undefined if the index cannot be restored.
  */
 export function baseSnapshotFor(files: ArchiveFiles, index: number): BaseSnapshot | undefined {
   const snapshots = baseSnapshotsOf(files).filter(
@@ -62,7 +62,10 @@ export function baseSnapshotFor(files: ArchiveFiles, index: number): BaseSnapsho
   return snapshots.findLast((snapshot) => snapshot.index < index) ?? snapshots.at(-1)
 }
 
-/** The log files between the snapshot and the index, and at least the one after the snapshot. */
+/**
+ * The log files needed to replay from the snapshot to `index`. The file right after the snapshot is included even if
+ * there is nothing to replay.
+ */
 export function logsBetween(
   { logs }: ArchiveFiles,
   snapshot: BaseSnapshot,
@@ -81,8 +84,8 @@ export function totalBytes({ bases, logs }: ArchiveFiles): number {
 }
 
 /**
- * The files that no restore point since `sinceMs` needs, and further old ones while the rest exceeds `bytesMax`.
- * The newest snapshot always stays.
+ * The files to delete: those that no restore point since `sinceMs` needs, and then the oldest until the rest fits in
+ * `bytesMax`. The newest snapshot is always kept.
  */
 export function outdated(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): readonly ArchiveFile[] {
   const snapshots = baseSnapshotsOf(files)
@@ -101,8 +104,9 @@ export function outdated(files: ArchiveFiles, { sinceMs, bytesMax }: Retention):
 }
 
 /**
- * The files to delete besides {@link outdated} while no snapshot can be taken. If the archive is too large, that includes the
- * newest snapshot. The last entries stay for the off-site archive, but leave room for a snapshot.
+ * The files to delete, in addition to {@link outdated}, while no snapshot can be taken. If the archive is too large,
+ * even the newest snapshot is deleted. The newest log files are kept for the off-site archive, as far as they leave
+ * room for a snapshot.
  */
 export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): readonly ArchiveFile[] {
   if (baseSnapshotsOf(files).length > 0 && totalBytes(files) <= bytesMax) return []
@@ -118,8 +122,8 @@ export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): 
 }
 
 /**
- * The files with data up to this index. Deleting them preserves the newest restore points only if there is a base
- * snapshot at `base` or later; `isReady` says whether there is.
+ * The files that contain data up to this index. The newest restore points survive their deletion only if a base
+ * snapshot exists at index `base` or later; `isReady` says whether one does.
  */
 export function erasable({ bases, logs }: ArchiveFiles, index: number) {
   const oldLogs = logs.filter(({ from }) => from <= index)

@@ -23,10 +23,13 @@ import { damaged } from './frames.ts'
 const CATALOG_NAME = 'catalog.json'
 const DELETE_CONCURRENCY = 16
 const UNDELETABLE_MAX = 10_000
-/** The list counts as lost only after this many consecutive misses, because a 403 may be transient. */
+/**
+ * The catalog's list of timelines counts as lost only after this many consecutive misses, because a 403 may be
+ * transient.
+ */
 const LIST_MISSES = 5
 
-/** A file grows by adding immutable `parts`, see {@link objectsOf}. */
+/** A file in the off-site archive. It grows by adding immutable objects, counted by `parts`: see {@link objectsOf}. */
 export interface OffSiteFile {
   readonly name: string
   readonly parts?: number | undefined
@@ -41,7 +44,7 @@ export interface Mark {
   readonly hash: string
 }
 
-/** One history of one cluster. It needs no file of another timeline. */
+/** One linear history of a cluster's log. It is self-contained, and needs no file of another timeline. */
 export interface Timeline {
   readonly id: number
   readonly cluster: string
@@ -50,9 +53,12 @@ export interface Timeline {
   /** When the timeline began, and when it was superseded. */
   readonly sinceMs: number
   readonly untilMs?: number | undefined
-  /** Identifies the encryption key of its files. Versions without timelines did not record it. */
+  /** Identifies the encryption key of the timeline's files. Absent if written by a version that predates timelines. */
   readonly keyId?: string | undefined
-  /** Both lists are sorted by log index. `storedMs` and `node`: when a snapshot was uploaded, and by which member. */
+  /**
+   * The base snapshots, sorted by log index, as `logs` is. `storedMs` and `node` record when each was uploaded, and by
+   * which member.
+   */
   readonly bases: readonly (BaseFile & { readonly storedMs?: number; readonly node?: string | undefined })[]
   readonly logs: readonly OffSiteLog[]
   readonly mark?: Mark | undefined
@@ -61,7 +67,7 @@ export interface Timeline {
 interface Contents {
   /** The most recently written timeline comes last. */
   readonly timelines: readonly Timeline[]
-  /** Files that nothing needs any more, and that may still exist. */
+  /** Unreferenced files that may not have been deleted yet. */
   readonly trash: readonly OffSiteFile[]
 }
 
@@ -80,7 +86,7 @@ export function objectsOf({ name, parts = 1 }: OffSiteFile): string[] {
   return Array.from({ length: parts }, (_, part) => (part === 0 ? name : `${name}.${part}`))
 }
 
-/** No other writer uses this name. */
+/** An object name with a random component, so that writers never collide. */
 export function uniqueName(start: string, ending: string): string {
   return `${start}-${randomUUID().slice(0, 8)}${ending}`
 }
@@ -107,7 +113,7 @@ export class Catalog {
     this.#store = store
   }
 
-  /** The objects of the catalog itself that can expire or be lost separately. */
+  /** The catalog's objects other than `catalog.json`. They can expire or be lost independently of it. */
   get objects(): readonly string[] {
     return this.#list === undefined ? [] : [this.#list.name]
   }
@@ -123,9 +129,9 @@ export class Catalog {
   }
 
   /**
-   * Returns whether the catalog has changed since the last read or write. Writers pass `mayReplace`: the clusters whose
-   * catalog may be replaced if its list is lost. It also turns on a check that missing objects are not merely
-   * forbidden.
+   * Reads the catalog, and returns whether it has changed since the last read or write. Writers pass `mayReplace`, the
+   * ids of the clusters whose catalog may be replaced if its list of timelines is lost. Passing it also verifies that
+   * an object that seems missing is not just inaccessible.
    */
   async read(signal: AbortSignal, mayReplace?: readonly string[]): Promise<boolean> {
     const find = async (name: string): Promise<string | null> => {
@@ -196,15 +202,15 @@ export class Catalog {
     await this.#store.write(name, chunks, signal)
   }
 
-  /** Like `upload`, for a file that was already uploaded in the background. */
+  /** Registers a file that was uploaded in the background, as if `upload` had stored it. */
   adopt(name: string): void {
-    // Bounded, because every failed attempt adds one.
+    // Cap the list, because every failed attempt adds an entry.
     this.#uncommitted = [...this.#uncommitted.slice(-255), { name, version: this.#version }]
   }
 
   /**
-   * Call this after `read`. Deletes the uploads for catalog writes that lost a race and can never succeed. Only this
-   * node knows them, and it may not write again, so they would escape expiry and erasure.
+   * Deletes files uploaded for conditional catalog writes that lost a race and can never succeed. Only this node knows
+   * of these files, and it may never write again, so they would escape expiry and erasure. Call this after `read`.
    */
   async deleteOvertaken(signal: AbortSignal): Promise<void> {
     const settled = this.#uncommitted.filter(
@@ -213,12 +219,15 @@ export class Catalog {
     if (!this.#version || settled.length === 0) return
     const named = new Set([...filesOf(this.timelines).flatMap(objectsOf), ...this.objects])
     for (const file of settled) {
-      if (!named.has(file.name) && !(await this.#store.remove(file.name, signal).catch(() => false))) return // the next write makes it trash
+      if (!named.has(file.name) && !(await this.#store.remove(file.name, signal).catch(() => false))) return // the next `write` moves it to the trash
       this.#uncommitted = this.#uncommitted.filter((one) => one !== file)
     }
   }
 
-  /** Replaces the catalog unless it has changed since it was read (`WriteConflict`). Unreferenced files become trash. */
+  /**
+   * Replaces the catalog, or throws `WriteConflict` if it has changed since it was read. Unreferenced files are queued
+   * for deletion.
+   */
   async write(
     timelines: readonly Timeline[],
     { mayUpgrade }: { readonly mayUpgrade: boolean },
@@ -254,7 +263,8 @@ export class Catalog {
     this.#list = list
     this.#listMisses = 0
     this.timelines = timelines
-    // Only now is it certain that no earlier write of this node, whose outcome was unknown, can still succeed.
+    // Unreferenced uploads can be trashed only now: until this write succeeded, an earlier write with an unknown
+    // outcome could still have committed them.
     const named = new Set([...filesOf(timelines).flatMap(objectsOf), ...this.objects])
     this.#trash = [
       ...trash,
@@ -263,7 +273,8 @@ export class Catalog {
   }
 
   /**
-   * Deletes the files dropped from the catalog. Returns false if that is denied; they are retried with the next trash.
+   * Deletes the files dropped from the catalog. Returns false if deletion is denied; those files are retried the next
+   * time there is something to delete.
    */
   async emptyTrash(signal: AbortSignal, { retryNow = false } = {}): Promise<boolean | undefined> {
     const names = this.#trash.flatMap(objectsOf)
@@ -286,7 +297,7 @@ export class Catalog {
 function parseHead(text: string): Head {
   let head: Head
   try {
-    head = Object(JSON.parse(text)) as Head // a node wrote it; the files that it names are checked by themselves
+    head = Object(JSON.parse(text)) as Head // written by a node; the files are verified separately
   } catch (error) {
     throw damaged(`${CATALOG_NAME}: ${errorMessage(error)}`)
   }

@@ -30,7 +30,7 @@ const FASTEST = 1
 
 export interface ArchiveAbout {
   readonly kind: 'about'
-  /** {@link ARCHIVE_VERSION} */
+  /** The version of the archive format: see {@link ARCHIVE_VERSION}. */
   readonly version: number
   readonly cluster: { readonly id: string; readonly ancestors: readonly string[] }
   /** Whether foreign keys were enforced, which affects how entries are applied. */
@@ -41,7 +41,7 @@ export interface BaseFrame {
   readonly kind: 'base'
   /** The snapshot holds the state as of this log index. */
   readonly index: number
-  /** When it was taken, by the node's clock. */
+  /** When the snapshot was taken, by the node's clock. */
   readonly timeMs: number
   readonly isComplete: boolean
 }
@@ -53,11 +53,14 @@ export interface LogFrame {
   readonly to: number
   /** The term of the last entry. */
   readonly term: number
-  /** The earliest and latest time at which entries were proposed. Clocks can go back. Undefined if none has a time. */
+  /**
+   * The minimum and maximum timestamps of the entries, which may be out of order because clocks can go back. Undefined
+   * if no entry has a timestamp.
+   */
   readonly times?: readonly [firstMs: number, lastMs: number]
 }
 
-/** With the size and CRC-32 of the compressed content. */
+/** A frame's metadata, plus the size and CRC-32 of its compressed content. */
 export type FrameHeader = (ArchiveAbout | BaseFrame | LogFrame) & {
   readonly bytes: number
   readonly crc: number
@@ -66,13 +69,13 @@ export type FrameHeader = (ArchiveAbout | BaseFrame | LogFrame) & {
 
 export interface ArchiveFrame {
   readonly header: FrameHeader
-  /** Compressed. */
+  /** The frame's payload, still compressed. */
   readonly content: Buffer
 }
 
 const gzip = promisify<Buffer, zlib.ZlibOptions, Buffer>(zlib.gzip)
 const gunzip = promisify<Buffer, Buffer>(zlib.gunzip)
-// Missing in early versions of Node 22.
+// zstd is missing in early versions of Node 22.
 const zstd = zlib.zstdCompress && promisify<Buffer, zlib.ZstdOptions, Buffer>(zlib.zstdCompress)
 const unzstd = zlib.zstdDecompress && promisify<Buffer, Buffer>(zlib.zstdDecompress)
 
@@ -80,7 +83,7 @@ export function archiveAbout(cluster: ArchiveAbout['cluster'], foreignKeys = fal
   return { kind: 'about', version: ARCHIVE_VERSION, cluster, foreignKeys }
 }
 
-/** Compresses in the thread pool. */
+/** Encodes a frame, compressing its content in the thread pool. */
 export async function encodeFrame(
   about: ArchiveAbout | BaseFrame | LogFrame,
   content: Buffer,
@@ -178,7 +181,7 @@ export async function* readFrames(chunks: AsyncIterable<Uint8Array>): AsyncGener
   }
 }
 
-/** Entries in the form in which frames contain them. */
+/** Serializes entries as the uncompressed content of a frame. */
 export function packEntries(entries: readonly Entry[]): Buffer {
   const records = entries.map(encodeEntry)
   const bytes = records.reduce((sum, record) => sum + LENGTH_BYTES + record.byteLength, 0)

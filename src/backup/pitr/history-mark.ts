@@ -1,8 +1,8 @@
 /**
- * Proves that a timeline and a node's own archive have the same history. Indexes and terms cannot: both are used again
- * after a recovery, or when data directories are replaced by older copies. But an entry with a time also has a random
- * request id, so only one leader has ever put it at its index, and two logs that share it share everything before it. A mark
- * is a hash of the entries from the last such one to the end.
+ * Proves that an off-site timeline and a node's local archive have the same history. Indexes and terms cannot prove it,
+ * because both are reused after a recovery, or when data directories are replaced by older copies. But a timestamped
+ * entry also has a random request id, so only one leader has ever put it at its index, and two logs that share it share
+ * everything before it. A history mark is a hash of the entries from the last timestamped one to the end.
  */
 import { createHash } from 'node:crypto'
 import type { Entry } from '../../raft/index.ts'
@@ -16,7 +16,10 @@ const READ_BYTES = 1024 * 1024
 
 type Source = Pick<Archive, 'framesAfter'>
 
-/** The mark after these consecutive entries, which follow `before`. Undefined if nothing in them proves a history. */
+/**
+ * Extends the history hash `before` with the consecutive entries that follow it. Undefined if no entry so far
+ * identifies the history uniquely.
+ */
 export function markAfter(before: Mark | undefined, entries: readonly Entry[]): Mark | undefined {
   const start = entries.findLastIndex((entry) => entry.index === 1 || timeOfEntry(entry))
   let mark = start === -1 ? before : { from: (entries[start] as Entry).index, to: 0, hash: '' }
@@ -66,13 +69,13 @@ export async function survey(
   return last?.index === to ? { mark, latestMs, term: last.term } : undefined
 }
 
-/** The mark at the end of the timeline, if the archive provably has the same history up to there. */
+/** The history hash (`Mark`) at the end of the timeline, if the local archive provably has the same history up to there. */
 export async function sharedMark(archive: Source, timeline: Timeline): Promise<Mark | undefined> {
   const { mark, logs } = timeline
   const end = lastIndexIn(timeline)
   if (mark?.to === end)
     return (await survey(archive, mark.from, end))?.mark?.hash === mark.hash ? mark : undefined
-  // Versions without timelines wrote no mark, but the millisecond of the latest entry serves as well.
+  // Versions that predate timelines wrote no history hash, so compare the latest entry's millisecond timestamp instead.
   const timed = logs.findLast(({ times }) => times !== undefined)
   const found = timed && (await survey(archive, timed.from, end))
   return found && found.latestMs === timed.times?.[1] && found.term === logs.at(-1)?.term

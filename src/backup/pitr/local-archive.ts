@@ -15,12 +15,12 @@ import { ArchiveStore, type OpenFiles } from './archive-store.ts'
 import { lastIndexIn, spansOf } from './base-snapshots.ts'
 import { archiveAbout } from './frames.ts'
 
-/** `doubt`: why the last writes may be missing, as a fragment of an error message. */
+/** The tail of the Raft log. If the last writes may be missing, `doubt` says why, as a fragment of an error message. */
 type Tail = PeekedLog & { readonly doubt?: string }
 
 const NO_LOG: Tail = { entries: [], committed: 0 }
 
-/** `source`: a node's data directory, or its `archive/`. Undefined if it is neither. */
+/** Opens the archive at `source`, which is a node's data directory or its `archive/`. Undefined if it is neither. */
 export async function openLocalArchive(source: string): Promise<LocalArchive | undefined> {
   for (const directory of [source, join(source, 'archive')]) {
     const names = (await readdir(directory).catch(() => [])).filter(isArchiveName).sort()
@@ -37,7 +37,7 @@ export async function openLocalArchive(source: string): Promise<LocalArchive | u
   return undefined
 }
 
-/** Undefined if the archive is not in a data directory. */
+/** Reads the Raft log next to the archive. Undefined if the archive is not in a data directory. */
 async function logBeside(archive: string): Promise<Tail | undefined> {
   const [raft, applied] = [join(archive, '..', 'raft'), join(archive, '..', 'applied')]
   if (basename(resolve(archive)) !== 'archive' || ![raft, applied].some(existsSync)) return undefined

@@ -15,20 +15,20 @@ import { baseSnapshotFor, baseSnapshotsOf, lastIndexIn, spansOf } from './base-s
 import { Catalog, type OffSiteFile, type OffSiteLog, objectsOf, type Timeline } from './catalog.ts'
 import { archiveAbout, damaged } from './frames.ts'
 
-/** A running cluster may merge files while they are downloaded. */
+/** Downloads are retried, because a running cluster may merge files while they are being downloaded. */
 const ATTEMPTS = 3
 
 interface OffSiteArchiveInit {
-  /** For downloads. It must be empty, and nobody else may read it. */
+  /** The download directory. It must be empty, and unreadable by other users. */
   readonly directory: string
-  /** The content of a file with private keys of age, or of `cluster.secret`. */
+  /** The decryption key: the content of an age identity file, or of `cluster.secret`. */
   readonly key: string | undefined
   /** Use only the timeline with this id. @default the newest one that has the restore point */
   readonly timeline?: number | undefined
   readonly signal: AbortSignal
 }
 
-/** `source`: the directory of the off-site archive, or the configuration file of automatic backups. */
+/** Opens the off-site archive. `source` is its directory, or the configuration file of automatic backups. */
 export async function openOffSiteArchive(
   source: string,
   env: Environment,
@@ -40,7 +40,7 @@ export async function openOffSiteArchive(
     : openOffSiteStore(await readAutoBackupConfig(source, env), { stagingDirectory: init.directory })
   const catalog = new Catalog(store)
   try {
-    // A running cluster may replace the list just then, and a 403 may be transient.
+    // Retry, because a running cluster may replace the list of timelines during the read, and a 403 may be transient.
     for (let count = 1; count <= ATTEMPTS && catalog.timelines.length === 0; count++)
       await catalog.read(init.signal).catch((error: unknown) => {
         if (count === ATTEMPTS) throw error
@@ -77,7 +77,7 @@ export class OffSiteArchive {
     this.#chosen = init.timeline
   }
 
-  /** The newest one is last. `spans`: its restore points. */
+  /** The timelines, newest last, each with its ranges of restore points (`spans`). */
   get timelines(): readonly (Pick<Timeline, 'id' | 'cluster'> & Pick<ArchiveStatus, 'spans'>)[] {
     return this.#catalog.timelines.map((one) => ({ id: one.id, cluster: one.cluster, spans: spansOf(one) }))
   }
@@ -87,7 +87,7 @@ export class OffSiteArchive {
     return this.#candidates[0]?.id
   }
 
-  /** Newest first. */
+  /** The timelines to search, newest first: only the chosen one, if there is one. */
   get #candidates(): readonly Timeline[] {
     return this.#catalog.timelines.filter(({ id }) => id === (this.#chosen ?? id)).toReversed()
   }
@@ -98,7 +98,10 @@ export class OffSiteArchive {
     return Math.max(0, ...snapshots.map(({ through }) => through))
   }
 
-  /** Uses the timeline that was the newest at that time. `openThrough` then stays on it. */
+  /**
+   * Finds the restore point in the timeline that was current at `atMs`. Later `openThrough` calls use the same
+   * timeline.
+   */
   async restorePointAt(atMs: number): Promise<FoundMoment> {
     const snapshotIn = (timeline: Timeline) =>
       baseSnapshotsOf(timeline).findLast(({ timeMs }) => (timeMs ?? 0) <= atMs)
@@ -132,11 +135,11 @@ export class OffSiteArchive {
       )
   }
 
-  /** The files that rebuild the state after that entry. */
+  /** Opens the files that rebuild the state at this log index. */
   async openThrough(index: number): Promise<OpenFiles> {
     return await this.#retrying(async () => {
       const timeline = this.#candidates.find((one) => baseSnapshotFor(one, index))
-      // A base snapshot at that very index depends on no older file.
+      // Prefer a base snapshot exactly at the index, because it depends on no older file.
       const snapshot =
         timeline && baseSnapshotsOf(timeline).findLast((one) => one.index <= index && index <= one.through)
       if (timeline === undefined || snapshot === undefined) throw this.#missing(`log entry ${index}`)
@@ -170,9 +173,9 @@ export class OffSiteArchive {
     }
   }
 
-  /** Names the file that cannot be read, and the last restore point before it. */
+  /** Rewrites a read error to name the unreadable file, and the last restore point before it. */
   #explained(error: unknown): unknown {
-    // A corrupt header looks like a wrong key.
+    // A corrupt encryption header gives the same error as a wrong key.
     const isKey = hasErrorCode(error, 'BACKUP_KEY_INVALID')
     const isCorrupt = isKey || hasErrorCode(error, 'BACKUP_FILE_INVALID')
     if (this.#reading === undefined || !(isCorrupt || isMissing(error))) return error
@@ -214,7 +217,8 @@ export class OffSiteArchive {
         const save = async (chunks: AsyncIterable<Uint8Array>): Promise<void> => {
           size = start
           const opened = await openLayers(chunks, key)
-          // An emptied object would otherwise pass as one without entries.
+          // Require the encryption header, or an object truncated to zero bytes would pass as a valid one without
+          // entries.
           if (key !== undefined && !opened.isEncrypted)
             throw new DebrosError('BACKUP_FILE_INVALID', 'it has no age header')
           this.#hasKeyWorked = true

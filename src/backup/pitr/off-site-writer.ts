@@ -1,11 +1,11 @@
 /**
- * Keeps a copy of the archive at the destination of automatic backups, so that the last seconds survive the loss of all
- * nodes. The leader makes it from its own archive.
+ * Mirrors the leader's local archive to the destination of automatic backups, so that recent writes survive the loss of
+ * all nodes.
  *
- * A node extends a timeline only if it can prove that it has the same history (`history-mark.ts`), and has the same key.
- * Otherwise it starts a new one. Files are immutable, and count only once the catalog names them, so neither a crash nor a
- * second writer can damage what is there. Each entry is uploaded at most twice: immediately as a small part, and again when many
- * parts are merged.
+ * A node extends a timeline only if it can prove that it has the same history (`history-mark.ts`) and the same
+ * encryption key. Otherwise it starts a new timeline. Files are immutable, and take effect only once the catalog lists
+ * them, so neither a crash nor a second writer can corrupt the archive. Each entry is uploaded at most twice:
+ * immediately in a small object, and again when many small objects are merged.
  */
 import { scryptSync } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -41,20 +41,20 @@ import { entriesBetween, markAfter, sharedMark, survey } from './history-mark.ts
 const POLL_MS = 3_000
 /** How long the last upload may delay a stop. */
 const STOP_MS = 10_000
-/** A new leader that has not caught up by then counts as behind. */
+/** How long a new leader may take to bring the off-site archive up to date before it is reported as lagging. */
 const LATE_MS = 60_000
 const CONFLICT_ATTEMPTS = 5
 const UPLOAD_BYTES_MAX = 8 * 1024 * 1024
-/** This many small parts are merged into one object. */
+/** Once a log file has this many small objects, they are merged into one. */
 const PARTS_MAX = 256
 const SMALL_BYTES = 64 * 1024
 const FRAMES_JOINED = 16
 /**
- * Each upload has about a kilobyte of overhead. After `burst` uploads of less than `bytes` of log each, a trickle of
- * writes is batched until it reaches `bytes`, or for at most `waitMs`.
+ * Batches a trickle of writes, because each upload has about a kilobyte of overhead. After `burst` uploads with less
+ * than `bytes` of log each, entries are held until they reach `bytes`, or for at most `waitMs`.
  */
 const TRICKLE = { bytes: 512, burst: 256, waitMs: 15_000 }
-/** How long the status reports that two clusters write here. */
+/** How long the status keeps reporting that two clusters write to the same destination. */
 const RIVAL_MS = 10 * 60_000
 /** A leader without an archive queries the other voters once per this many polls, while there is nothing to delete. */
 const POLLS_PER_CHECKUP = 20
@@ -63,13 +63,19 @@ const ENCRYPTED = '.age'
 type Source = Pick<Archive, 'framesAfter' | 'newestBase' | 'about' | 'contents' | 'renew' | 'status'>
 
 export interface OffSiteWriterComponents {
-  /** Just the cluster's identity if this node keeps no archive. If no voter does, the cluster's timelines are deleted. */
+  /**
+   * The local archive, or just the cluster's identity if this node keeps none. If no voter keeps an archive, the
+   * cluster's off-site timelines are deleted.
+   */
   readonly archive: Source | ArchiveAbout['cluster']
   readonly store: ObjectStore
   readonly isLeader: () => boolean
   /** Resolves once this node has applied everything that the cluster has committed. */
   readonly confirmLead: (signal: AbortSignal) => Promise<unknown>
-  /** Whether the feature level allows a catalog that versions without timelines cannot read. @default false */
+  /**
+   * Whether the feature level allows the newer catalog format, which versions that predate timelines cannot read.
+   * @default false
+   */
   readonly mayUpgrade?: () => boolean
   /** Whether anything was ever written to this cluster. @default true */
   readonly hasData?: () => boolean
@@ -82,7 +88,7 @@ export interface OffSiteWriterComponents {
   readonly checkups?: (signal: AbortSignal) => Promise<readonly Checkup[]>
   /** Returns the encryption key. Throws if there is none. */
   readonly lock: () => Lock
-  /** @default age */
+  /** The encryption function. @default encryption in the age format */
   readonly encrypt?: typeof encrypted
   readonly logger: Logger
   /** @default Date.now */
@@ -92,7 +98,7 @@ export interface OffSiteWriterComponents {
 interface OffSiteWriterInit {
   readonly selfId?: string
   readonly keepMs: number
-  /** The id of another cluster whose destination this one may use. */
+  /** The id of another cluster whose backup destination this cluster may take over. */
   readonly takeOver: string | undefined
 }
 
@@ -102,7 +108,7 @@ interface Work {
   /** The archive's reset count when the timeline was checked against it. */
   readonly resets: number
   timeline: Timeline
-  /** The name of the file to which this node adds parts. Nobody else does. */
+  /** The name of the log file that this node is appending objects to. No other node appends to it. */
   growing?: string
   /** The timeline needs a base snapshot at this index or later. */
   wantedBase: number | undefined
@@ -114,7 +120,7 @@ interface BaseUpload {
   readonly resets: number
   readonly keyId: string
   readonly cancel: AbortController
-  /** Never rejects. */
+  /** Resolves when the upload ends. Never rejects. */
   readonly ended: Promise<void>
   outcome?: { readonly problem?: string }
 }
@@ -177,7 +183,7 @@ export class OffSiteWriter {
     await this.#stopped
   }
 
-  /** Undefined on nodes that do not lead. */
+  /** The state of the off-site archive. Undefined unless this node is the leader. */
   get status(): ArchiveCopyStatus | undefined {
     if (!this.#components.isLeader()) return undefined
     const rival =
@@ -196,7 +202,7 @@ export class OffSiteWriter {
     return this.#components.store.url
   }
 
-  /** Drops all restore points before this index, and the cluster's earlier timelines. One call at a time. */
+  /** Drops all restore points before this index, and the cluster's earlier timelines. Calls must not overlap. */
   async erase(index: number, signal: AbortSignal): Promise<void> {
     this.#erasing = index
     while (this.#erasing !== undefined) {
@@ -209,7 +215,7 @@ export class OffSiteWriter {
       throw new Error('it has timelines of other clusters')
   }
 
-  /** Uploads new entries if this node leads. One call at a time. Never rejects. */
+  /** Uploads new entries if this node is the leader. Calls must not overlap. Never rejects. */
   async look(): Promise<void> {
     if (this.#components.isLeader()) return await this.#attempt()
     await this.#dropBaseUpload()
@@ -248,7 +254,7 @@ export class OffSiteWriter {
     this.#problem = problem
   }
 
-  /** Returns whether the destination has everything. */
+  /** Runs one round of uploads. Returns whether the off-site archive has caught up. */
   async #copy(): Promise<boolean> {
     const { archive } = this.#components
     const { signal } = this.#lifetime
@@ -268,7 +274,8 @@ export class OffSiteWriter {
       this.#work = undefined
       this.#work = await this.#chooseTimeline(archive, resets)
     }
-    // A base snapshot that this node has uploaded may be wrong, too.
+    // The local archive was reset because it was wrong. A base snapshot uploaded from it may be wrong too, so ask for a
+    // new one.
     if (this.#work && before && before.resets !== resets)
       this.#work.wantedBase ??= lastIndexIn(this.#work.timeline)
     const work = this.#work
@@ -293,7 +300,10 @@ export class OffSiteWriter {
     return state === 'complete' && !this.#isIncomplete
   }
 
-  /** Rejects unless the whole cluster keeps no archive: one node's setting must not delete what the others uploaded. */
+  /**
+   * Rejects unless archiving is off in the whole cluster, so that one node's setting cannot delete what the others
+   * uploaded.
+   */
   async #confirmArchiveOff(): Promise<void> {
     const { checkups, mayUpgrade, logger, store } = this.#components
     const hasFiles = this.#catalog.timelines.some((timeline) => this.#isOurs(timeline))
@@ -310,7 +320,10 @@ export class OffSiteWriter {
     logger.warn({ at: store.url }, 'deleting the off-site archive, because all voters have archive_keep 0')
   }
 
-  /** Uses scrypt, so brute-forcing the secret from this id is no cheaper than from an encrypted file. */
+  /**
+   * A fingerprint of the encryption key. It uses scrypt, so brute-forcing the secret from it is no cheaper than from an
+   * encrypted file.
+   */
   get #keyId(): string {
     const lock = this.#components.lock()
     const text = 'passphrase' in lock ? lock.passphrase : lock.recipients.toSorted().join()
@@ -325,7 +338,7 @@ export class OffSiteWriter {
     return cluster === this.#cluster.id || this.#cluster.ancestors.includes(cluster)
   }
 
-  /** Undefined if this node has nothing to add. */
+  /** Chooses a timeline to extend, or starts a new one. Undefined if this node has nothing to add. */
   async #chooseTimeline(archive: Source, resets: number): Promise<Work | undefined> {
     const { confirmLead, isLeader, hasData, logger } = this.#components
     const { timelines } = this.#catalog
@@ -336,7 +349,7 @@ export class OffSiteWriter {
         throw new Error(
           `the archive that is there belongs to another cluster, ${newest.cluster}. If that one is lost, first restore it with "debros restore --from". Then use another destination, or start the nodes with --take-over ${newest.cluster}`,
         )
-      // Until somebody has restored, the lost cluster's timeline stays the default.
+      // While this cluster is empty, start no timeline, so that restores still default to the lost cluster's timeline.
       if (hasData?.() === false) return undefined
     }
     const keyId = this.#keyId
@@ -344,8 +357,8 @@ export class OffSiteWriter {
       timeline.cluster === cluster && (timeline.keyId ?? keyId) === keyId
     const continued = async (timeline: Timeline): Promise<Work | undefined> => {
       const mark = fits(timeline) ? await sharedMark(archive, timeline) : undefined
-      // Older versions recorded neither mark nor key id, and may have mixed two histories or keys. A new base snapshot
-      // makes restores independent of their files.
+      // Older versions recorded neither a history hash nor a key id, and may have mixed two histories or keys. A new
+      // base snapshot makes restores independent of their files.
       const wantedBase =
         mark === timeline.mark && timeline.keyId === keyId ? undefined : lastIndexIn(timeline)
       return mark && { archive, resets, timeline: { ...timeline, mark, untilMs: undefined }, wantedBase }
@@ -353,7 +366,7 @@ export class OffSiteWriter {
     const usual = newest && (await continued(newest))
     if (usual !== undefined) return usual
     if (timelines.some((timeline) => timeline.cluster === cluster)) {
-      // A node that merely lags must not make its older state the newest.
+      // Only a caught-up leader may continue, or a lagging node could publish its stale state as the newest timeline.
       if (!isLeader()) return undefined
       await confirmLead(this.#lifetime.signal)
       for (const timeline of timelines.toReversed()) {
@@ -377,7 +390,10 @@ export class OffSiteWriter {
     return { archive, resets, timeline, wantedBase }
   }
 
-  /** Waits only briefly: a large base snapshot takes minutes, and uploads must continue meanwhile. */
+  /**
+   * Requests a new base snapshot, but waits only briefly: a large one takes minutes, and uploads must continue
+   * meanwhile.
+   */
   async #renew(archive: Source, index: number): Promise<void> {
     await Promise.race([archive.renew(index), sleep(POLL_MS, undefined, { ref: false })])
   }
@@ -392,7 +408,8 @@ export class OffSiteWriter {
     const snapshot = baseSnapshotsOf(timeline).at(-1)
     const base = timeline.bases.at(-1)
     if (snapshot === undefined) return true
-    // A diverged leader transfers leadership before it is repaired, so its successor has to replace its base snapshot.
+    // Replace a base snapshot that a diverged node uploaded. That node transfers leadership before it is repaired, so
+    // this falls to the next leader.
     const diverged = this.#components.diverged?.() ?? []
     if (diverged.includes(base?.node ?? '') && !diverged.includes(this.#init.selfId ?? '')) return true
     const timeMs =
@@ -402,7 +419,7 @@ export class OffSiteWriter {
     const names = [...this.#catalog.objects, ...files.flatMap(objectsOf)]
     const name = names[this.#audits++ % names.length]
     assert(name !== undefined, 'a timeline with a base snapshot has files')
-    // Twice, because a 403 may be transient.
+    // Check twice before treating the object as missing, because a 403 may be transient.
     if (((await store.versionOf(name, signal)) ?? (await store.versionOf(name, signal))) !== null)
       return false
     this.#components.logger.warn(
@@ -448,7 +465,10 @@ export class OffSiteWriter {
     return upload
   }
 
-  /** A large upload can span many polls, or fail repeatedly. Meanwhile the log extends the previous base snapshot. */
+  /**
+   * Advances the upload of a base snapshot, which can span many polls or fail repeatedly. Meanwhile, log uploads
+   * continue on top of the previous base snapshot.
+   */
   async #addBase(work: Work): Promise<void> {
     if (this.#baseUpload?.resets !== work.resets || this.#baseUpload.keyId !== this.#keyId)
       await this.#dropBaseUpload()
@@ -460,7 +480,7 @@ export class OffSiteWriter {
     }
     const { base } = upload
     const end = lastIndexIn(work.timeline)
-    if (base.index > end) await upload.ended // no log can follow without it
+    if (base.index > end) await upload.ended // log uploads cannot continue without this snapshot
     if (upload.outcome === undefined) return
     this.#baseUpload = undefined
     this.#catalog.adopt(base.name)
@@ -472,7 +492,10 @@ export class OffSiteWriter {
     if (isWanted) work.wantedBase = undefined
   }
 
-  /** Cancels the upload and deletes its object, which is in no catalog, so no other node could expire or erase it. */
+  /**
+   * Cancels the base snapshot upload and deletes its object. No catalog lists the object, so no other node could expire
+   * or erase it.
+   */
   async #dropBaseUpload(): Promise<void> {
     const upload = this.#baseUpload
     if (upload === undefined) return
@@ -499,7 +522,7 @@ export class OffSiteWriter {
     await this.#commit(work, { bases, mark, keyId: this.#keyId })
   }
 
-  /** Uploads the entries that follow the timeline, up to `through`. 'gap': this node does not have the next one. */
+  /** Uploads the entries after the timeline's end, up to `through`. Returns 'gap' if this node lacks the next entry. */
   async #addLog(work: Work, through?: number): Promise<'complete' | 'waiting' | 'gap'> {
     const { archive } = work
     if (lastIndexIn(work.timeline) === 0 && work.wantedBase !== undefined) return 'gap'
@@ -536,7 +559,7 @@ export class OffSiteWriter {
     return 'complete'
   }
 
-  /** Replaces the last small parts by one object, so that a restore needs few requests. */
+  /** Merges the most recent small log objects into one, so that a restore needs few requests. */
   async #merge(work: Work): Promise<void> {
     const { archive, timeline } = work
     const { logs } = await archive.contents()
@@ -626,12 +649,12 @@ export class OffSiteWriter {
 }
 
 /**
- * The entries after `end` and up to `last` as frames, and those of them that determine the mark. A few small frames are
- * joined. Otherwise frames pass as they are, because this runs on Raft's thread.
+ * Returns frames with the entries after `end` and up to `last`, plus the entries needed for the history hash (`Mark`).
+ * A few small frames are merged. Other frames pass through unchanged, to avoid blocking Raft's event loop.
  */
 async function repacked(frames: readonly ArchiveFrame[], end: number, last: number) {
   const wanted = frames.filter(({ header }) => header.kind === 'log' && header.from <= last)
-  const headers = wanted.map(({ header }) => header as LogFrame) // the archive gives no others
+  const headers = wanted.map(({ header }) => header as LogFrame) // only log frames pass the filter
   const within = async (frame: ArchiveFrame): Promise<readonly Entry[]> =>
     (await entriesOf(frame)).filter(({ index }) => index > end && index <= last)
   const isSmall =

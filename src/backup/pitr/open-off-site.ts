@@ -30,7 +30,10 @@ interface OffSiteInit {
   readonly keepClusterSecret: boolean
 }
 
-/** Undefined unless automatic backups include the archive, and there is a key to encrypt it with. */
+/**
+ * Creates the off-site archive's writer. Undefined unless automatic backups include the archive, and there is a key to
+ * encrypt it with.
+ */
 export function openOffSiteWriter(
   { archive, cluster, stateMachine, checkups, consensus, clusterSecret, proxy, logger }: OffSiteComponents,
   { autoBackup, archiveKeepMs: keepMs, keepClusterSecret }: OffSiteInit,

@@ -1,6 +1,7 @@
 /**
- * Rebuilds the state at a restore point: it replays the log onto a base snapshot as a node would, in separate stores. All
- * namespaces and the outcomes of requests start at the same index, so a request that is in the log twice is applied once.
+ * Rebuilds the state at a restore point by replaying the log onto a base snapshot, as a node would, in separate stores.
+ * All namespaces and the request deduplication state start at the same index, so a request that is in the log twice is
+ * applied once.
  */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -24,7 +25,7 @@ const BATCH_BYTES = 32 * 1024
 
 interface ReplayInit {
   readonly logger: Logger
-  /** For the key-value store. It must be empty, and nobody else may read it. */
+  /** The directory for the key-value store. It must be empty, and unreadable by other users. */
   readonly directory: string
   /** Memory for database pages. @default as much as a node takes */
   readonly cacheBytes?: number
@@ -56,7 +57,7 @@ export class Replay {
   #index = 0
   #timeMs = 0
   #wantsResults = false
-  /** The index of the base snapshot from which it started. */
+  /** The index of the base snapshot from which the replay started. */
   baseIndex = 0
 
   constructor(init: ReplayInit) {
@@ -68,7 +69,7 @@ export class Replay {
     return this.#timeMs
   }
 
-  /** `chunks`: from an archive. Rejects with `ARCHIVE_DAMAGED` if they do not lead to that index. */
+  /** Replays an archive's `chunks` up to log index `through`. Rejects with `ARCHIVE_DAMAGED` if they do not reach it. */
   async run(chunks: AsyncIterable<Uint8Array>, { through, signal, watch }: ReplayRun): Promise<void> {
     const frames = readFrames(chunks)
     this.#wantsResults = watch !== undefined
@@ -79,7 +80,8 @@ export class Replay {
       if (header.kind === 'about') {
         this.#about ??= header
         this.#parts ??= await this.#start()
-        // Older versions applied entries with the setting of each run, and each run has its own files.
+        // In older versions, foreign key enforcement could change at each restart. Each process wrote its own files, so
+        // use the setting from this file's header.
         await this.#parts.stateMachine.useOlderForeignKeys(header.foreignKeys)
       } else if (header.kind === 'base') {
         const state = new BaseFrames(frame, frames)
@@ -153,7 +155,7 @@ export class Replay {
     }
   }
 
-  /** The namespaces that had a database. */
+  /** The namespaces that had a database at the restore point. */
   async databases(): Promise<readonly string[]> {
     const { namespaces } = await this.#running.sql.stats()
     return namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes > 0 && isNamespace(name) ? [name] : []))
@@ -203,7 +205,7 @@ export class Replay {
   }
 }
 
-/** The base snapshot that begins with this frame. The state machine may not read all of it. */
+/** Reads a base snapshot's frames, starting with the given frame. The state machine might not consume all of them. */
 class BaseFrames {
   readonly #frames: AsyncGenerator<ArchiveFrame, void>
   #frame: ArchiveFrame | undefined

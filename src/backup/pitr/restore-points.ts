@@ -1,6 +1,7 @@
 /**
- * Finds the log entry for a time. Entries have the time of the leader that proposed them, and clocks can go back, so that
- * a time can belong to several places in the log. The last one counts, and the result says if there are others.
+ * Finds the log entry for a given time. Entries are timestamped by the leader that proposed them, and clocks can go
+ * back, so a time can match several log positions. The last match is used, and the result says whether there are
+ * others.
  */
 import type { ArchiveMoment, FoundMoment } from '../../api/index.ts'
 import type { Entry } from '../../raft/index.ts'
@@ -12,7 +13,7 @@ import type { LogFrame } from './frames.ts'
 /** The entries of the wanted frames of a file. */
 type ReadLog = (file: ArchiveLogFile, wanted: (frame: LogFrame) => boolean) => AsyncIterable<readonly Entry[]>
 
-/** Undefined if all entries are later, or the right one could be missing. */
+/** The last restore point at or before `atMs`. Undefined if all entries are later, or the matching entry may be missing. */
 export async function findRestorePoint(
   { logs: files, bases }: ArchiveFiles,
   atMs: number,
@@ -29,7 +30,7 @@ export async function findRestorePoint(
     const laterBefore = await firstLater(read, files, { atMs, before: found.index })
     return { ...found, ...(laterBefore && { laterBefore }) }
   }
-  // After a long time without writes, a base snapshot is all that is left.
+  // Fall back to a base snapshot: after a long time without writes, all log files have expired.
   const base = bases.findLast(({ timeMs }) => isBefore(timeMs))
   if (base === undefined || mayBeMissing(files, base.index, atMs)) return undefined
   return { index: base.index, timeMs: base.timeMs }
@@ -62,7 +63,7 @@ async function firstLater(
 
 type Timed = LogFrame & { readonly times: readonly [number, number] }
 
-/** The entries with a time in the first or last frame that matches. Only that one is unpacked. */
+/** The timestamped entries of the first or last matching frame. Only that frame is decompressed. */
 async function timesIn(
   read: ReadLog,
   file: ArchiveLogFile,

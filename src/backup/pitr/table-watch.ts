@@ -1,7 +1,7 @@
 /**
  * Records the changes of a table while the log is replayed. SQLite reports the changed rows, so triggers, foreign keys
- * and rollbacks count as they should. It reports nothing of the schema and of virtual tables, so those are compared
- * before and after an entry. The text of a statement is only used to skip needless comparisons.
+ * and rollbacks are accounted for. It does not report changes to the schema or to virtual tables, so those are detected
+ * by comparing the state before and after an entry. SQL text is inspected only to skip needless comparisons.
  */
 import { createHash } from 'node:crypto'
 import { sqlRequestToWire } from '../../api/index.ts'
@@ -20,11 +20,11 @@ export interface TableChange {
   /** The number of changed rows. Undefined for schema changes, and for some changes to virtual tables. */
   readonly rows: number | undefined
   /**
-   * The statements that name the table, or all if only a trigger has changed it. Empty if a file was loaded, or the
-   * request was too large for one entry.
+   * The entry's statements that name the table, or all its statements if only a trigger changed the table. Empty if a
+   * file was imported, or the request was too large for one entry.
    */
   readonly statements: readonly string[]
-  /** Set if the entry has no statements. */
+  /** What the entry imported. Set only if it has no statements. */
   readonly load?: LoadContent
   /** Who made the request. The log records this only for restricted callers. */
   readonly caller?: string
@@ -33,7 +33,7 @@ export interface TableChange {
 interface WatchedTable {
   readonly namespace: string
   readonly table: string
-  /** Only the request that has this name, such as its `Idempotency-Key`. @default all */
+  /** Report only the request with this caller-chosen id, such as its `Idempotency-Key`. @default all requests */
   readonly request?: string | undefined
   /** Applies each entry by itself, which is slow. See {@link TableWatch.hasMissed}. @default false */
   readonly oneByOne?: boolean
@@ -43,13 +43,19 @@ const LIMITS = { bytesMax: 64 * 1024 * 1024, messagesMax: 1_000 }
 const NOOP = { kind: 'noop', data: new Uint8Array(0), config: undefined } as const
 /** Commands that control the cluster's own change capture, which would interfere with this watch. */
 const SKIPPED: readonly Command['kind'][] = ['changes-configure', 'changes-delivered', 'rows-followed']
-/** No SQL changes the schema without one of these. */
+/** Every statement that changes the schema contains one of these words. */
 const SCHEMA_WORDS = /\b(?:create|drop|alter)\b/i
 /** The start of the placeholder message for changes too large to record, or for a replaced database. */
 const MISSING = Buffer.from('[{"error":')
-/** The queries for a fingerprint, by the suffix of the table's name. A table that was dropped and created is empty. */
+/**
+ * The fingerprint query for an ordinary table, keyed by table name suffix. Testing for any row is enough, because a
+ * dropped and recreated table is empty.
+ */
 const ORDINARY_SAMPLE = { '': 'SELECT 1 FROM ? LIMIT 1' }
-/** Every write changes these parts of the shadow tables: of FTS5, of FTS3 and FTS4, and of R*Tree. */
+/**
+ * The fingerprint queries for virtual tables (FTS5, FTS3, FTS4 and R*Tree), keyed by shadow table suffix. Every write
+ * changes the rows that they select.
+ */
 const VIRTUAL_SAMPLES = {
   _data: 'SELECT * FROM ? WHERE id IN (1, 10)',
   _segdir: 'SELECT * FROM ?',
@@ -61,14 +67,17 @@ type Apply = (entries: readonly Entry[]) => Promise<readonly unknown[]>
 
 interface Step {
   readonly entry: Entry
-  /** Undefined unless the entry is for the watched database. */
+  /** The entry's command, if it is for the watched database. */
   readonly command?: Extract<Command, { kind: 'sql' | 'load' }>
 }
 
 interface TableState {
   /** The table's DDL, including its indexes and triggers. Empty if it does not exist. */
   readonly definition: string
-  /** Differs if it was replaced by a table with the same definition, or is virtual and was written to. */
+  /**
+   * A fingerprint that changes when the table is recreated with the same definition, or when a virtual table is written
+   * to.
+   */
   readonly fingerprint: string
   /** Set for a virtual table: whether triggers may write to it. */
   readonly virtual?: 'direct' | 'triggered'
@@ -98,7 +107,7 @@ export class TableWatch {
     this.#state = await this.#readState(sql)
   }
 
-  /** Applies the entries in batches. One that needs a comparison is a batch of its own. */
+  /** Applies the entries in batches. An entry that needs a before-and-after comparison of the table is applied alone. */
   async apply(sql: Watching, entries: readonly Entry[], apply: Apply): Promise<void> {
     const batch: Step[] = []
     for (const entry of entries) {
@@ -142,7 +151,7 @@ export class TableWatch {
       const count = counts.get(entry.index)
       if (command === undefined || (count === undefined && !differs)) continue
       const result = results[i] as CommandResult | undefined // as the state machine returns them
-      // If the changes were too large to be recorded, the rows of all tables count.
+      // If the changes were too large to record, fall back to the request's affected-row count over all tables.
       const rows = Number.isNaN(count) ? affectedBy(result) : count
       const change = this.#changeOf(entry.index, command, rows, result, before)
       if (change !== undefined) this.changes.push(change)
@@ -229,8 +238,8 @@ function affectedBy(result: CommandResult | undefined): number {
 }
 
 /**
- * Whether the caller gave the request this name, such as an `Idempotency-Key`. The id in the log depends on what the
- * caller sent, but a node may have added limits, and made it a transaction.
+ * Whether the caller gave the request this name, such as an `Idempotency-Key`. The logged id is derived from the
+ * request as sent. A node may since have added limits or made it a transaction, so each possible original is tried.
  */
 function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' }>): boolean {
   const { countsWork, valueBytesMax, databaseBytesMax, ...sent } = sql

@@ -1,6 +1,6 @@
 /**
- * Backs up the database to an object store at an interval while this node leads, if something was written since the
- * last backup, or that one is gone. Failures are logged and counted, and affect nothing else.
+ * Periodically backs up the database to an object store while this node is the leader, if data has changed or the last
+ * backup is missing. Failures are logged and counted, and affect nothing else.
  */
 import { hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
@@ -53,13 +53,13 @@ export interface AutoBackupComponents {
 
 export interface AutoBackupInit extends AutoBackupConfig {
   readonly nodeId: string
-  /** Whose backups may be replaced. @default everybody's */
+  /** The clusters whose backups may be overwritten. @default any cluster */
   readonly owners?: Owners
 }
 
 /**
- * A store belongs to one cluster. Otherwise a node that starts with an empty disk would replace the only good backup with
- * its first, empty one.
+ * The clusters whose backups this node may overwrite. Without this check, a node that starts with an empty disk would
+ * replace the only good backup with an empty one.
  */
 export interface Owners {
   /** The id of this cluster. */
@@ -77,7 +77,7 @@ const POLL_MS = 5_000
 const LATE_MS_MIN = 10 * 60_000
 const LATE_MS_MAX = 60 * 60_000
 
-/** Counters that are shown from the start, with or without automatic backups. */
+/** Declares the backup counters, so that they are shown from startup even if automatic backups are off. */
 export function declareUploaderCounters(counters: Counters): void {
   counters.declare(GROUP, NAMES)
 }
@@ -86,14 +86,17 @@ export class AutoBackup {
   readonly #components: AutoBackupComponents
   readonly #init: AutoBackupInit
   readonly #name: string
-  /** Set for timestamped names in a bucket: the newest backup cannot be found, and none is ever overwritten. */
+  /**
+   * True if backups go to a bucket under timestamped names. The newest backup then cannot be found, and none is ever
+   * overwritten.
+   */
   readonly #cannotFindNewest: boolean
   readonly #lifetime = new AbortController()
   #running: Promise<void> | undefined
   /** The index that the newest backup covers. Undefined: unknown, because another node may have made it. */
   #lastIndex: number | undefined
   #last: AutoBackupStatus['last']
-  /** When the newest backup was made, whichever node did. Undefined: unknown, or there is none. */
+  /** When the newest backup was made, by any node. Undefined if unknown, or if there is none. */
   #newestMs: number | undefined
   /** When the next backup is due, on the monotonic clock. Undefined until this node has looked for the newest one. */
   #dueMs: number | undefined
@@ -116,13 +119,16 @@ export class AutoBackup {
     this.#running ??= repeat(Math.min(intervalMs, POLL_MS), this.#lifetime.signal, () => this.lookIfDue())
   }
 
-  /** The interval counts from the last backup, even if another node or an earlier process made it. */
+  /**
+   * Makes a backup if one is due. The interval counts from the last backup, even if another node or an earlier process
+   * made it.
+   */
   async lookIfDue(): Promise<void> {
     const { isLeader, now = Date.now } = this.#components
     if (!isLeader()) this.#dueMs = undefined
     else if (this.#dueMs === undefined) {
       this.#newestMs = this.#ifOurs(await this.#newest().catch(() => undefined))?.timeMs
-      // A clock may have been wrong.
+      // Clamp the age to 0, because a wrong clock may have dated the backup in the future.
       const ageMs = this.#newestMs === undefined ? Infinity : Math.max(0, now() - this.#newestMs)
       this.#wait(Math.max(0, this.#init.intervalMs - ageMs))
       this.#expectedMs = this.#dueMs ?? 0
@@ -256,7 +262,7 @@ export class AutoBackup {
       const chunks = compress ? gzipped(this.#chunks()) : this.#chunks()
       const bytes = await writeDurably(path, untilAborted(chunks, signal))
       if (!compress) await check(path, signal)
-      // Decompress it again, to verify the exact file that is stored.
+      // Decompress the staged backup, to verify exactly the file that is stored.
       else
         await withStagingFile(`${stem}.check`, async (unpacked) => {
           const file = await open(unpacked, 'w', 0o600)
@@ -272,7 +278,10 @@ export class AutoBackup {
     return await withStagingFile(`${stem}.part`, upload, 0o755)
   }
 
-  /** Starts only once there is a file to write to, because a node allows only a few unread backups at a time. */
+  /**
+   * Streams the backup. It starts lazily, once the output file is open, because a node allows only a few unread backups
+   * at a time.
+   */
   async *#chunks(): AsyncGenerator<Uint8Array> {
     const { vacuum } = this.#init
     const { chunks, leftOut } = await this.#components.backup({ vacuum, signal: this.#lifetime.signal })
@@ -299,8 +308,8 @@ export class AutoBackup {
 }
 
 /**
- * Why the newest backup must stay. Undefined if it may be replaced. `index`: the end of this cluster's log. Earlier
- * versions recorded no owner, but a backup of this cluster cannot be ahead of its log.
+ * Why the newest backup must not be overwritten, or undefined if it may be. Earlier versions recorded no owner; such a
+ * backup counts as another cluster's if it is ahead of `index`, the end of this cluster's log.
  */
 function foreignOwner(newest: StoredBackup, owners: Owners | undefined, index: number): string | undefined {
   const { id, cluster } = newest

@@ -30,7 +30,8 @@ const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 const SQLITE_MAGIC = Buffer.from('SQLite format 3\0')
 
 /**
- * The size limit for imports guards against oversized uploads. The operator's own backup may be as large as a database.
+ * Lifts the import size limit, which only guards against oversized uploads. The operator's own backup may be as large
+ * as any database.
  */
 const ANY_SIZE = { bytesMax: Number.POSITIVE_INFINITY }
 
@@ -54,8 +55,9 @@ export function declareDownloaderCounters(counters: Counters): void {
 }
 
 /**
- * Call this once a leader is known and everything committed is applied here. Rejects with
- * `AUTO_RESTORE_FAILED` if the backup cannot be restored and the node is not allowed to start without it.
+ * Restores the configured backup if the cluster is empty. Call this once a leader is known and everything committed is
+ * applied here. Rejects with `AUTO_RESTORE_FAILED` if the backup cannot be restored and the node is not allowed to
+ * start without it.
  */
 export async function restoreOnce(
   components: AutoRestoreComponents,
@@ -104,7 +106,10 @@ export async function restoreOnce(
   }
 }
 
-/** A backup in a directory is read in place, and one in a bucket is downloaded first. `from` is for display. */
+/**
+ * Provides the backup as a local file: in place if it is in a directory, or downloaded if it is in a bucket. `from`
+ * describes the source for display.
+ */
 async function withBackupFile(
   { store, logger }: AutoRestoreComponents,
   config: AutoRestoreConfig,
@@ -142,7 +147,10 @@ async function pathOf({ directory, name }: AutoRestoreConfig): Promise<string> {
   throw new DebrosError('BACKUP_DIRECTORY_INVALID', message)
 }
 
-/** For backups that were copied without METADATA.json. The time in a name takes precedence over the file's. */
+/**
+ * Finds the newest backup in a directory that was copied without METADATA.json. A timestamp in the name takes
+ * precedence over the file system's.
+ */
 async function newestFile(directory: string): Promise<string | undefined> {
   const names = (await readdir(directory)).filter((name) => /^[^.].*\.(sqlite3?|db)(\.gz)?$/.test(name))
   const files = await Promise.all(
@@ -157,8 +165,8 @@ async function newestFile(directory: string): Promise<string | undefined> {
 }
 
 /**
- * Rows in a write-ahead log next to the file would be lost. There is one while a program has the file open,
- * or after it was killed.
+ * Rejects a file that has a write-ahead log or journal next to it, because rows in that log would be lost. Such a log
+ * exists while a process has the file open, or after it was killed.
  */
 async function checkLogs(path: string): Promise<void> {
   for (const log of [`${path}-wal`, `${path}-journal`]) {

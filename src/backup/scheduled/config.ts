@@ -11,13 +11,13 @@ import {
 import { bucketIn, fileOrBucket, type StorageConfig } from '../stores/config.ts'
 
 export interface AutoBackupConfig {
-  /** Absolute path. Created if it is missing. '' with `storage`. */
+  /** The absolute path of the backup directory, which is created if missing. '' if `storage` is set. */
   readonly directory: string
-  /** Name of the backup file in it; with `storage`, of the object. */
+  /** The name of the backup file, or of the object if `storage` is set. */
   readonly name: string
   /** How often to check for changes. */
   readonly intervalMs: number
-  /** Write a new file each time, with the time before its name. @default false */
+  /** Write a new file each time, with a timestamp prefixed to its name. @default false */
   readonly timestamp: boolean
   /** Compress with gzip. @default true */
   readonly compress: boolean
@@ -27,7 +27,7 @@ export interface AutoBackupConfig {
   readonly keep?: number | undefined
   /** Also make a backup of the whole cluster, next to the SQLite file. It is encrypted. @default false */
   readonly full?: boolean
-  /** With `full`, also keep an off-site archive there, for point-in-time recovery. @default false */
+  /** Also keep an off-site archive at the destination, for point-in-time recovery. Requires `full`. @default false */
   readonly archive?: boolean
   /** The age public keys to encrypt for. @default a key derived from the cluster secret */
   readonly recipients?: readonly string[]
@@ -38,7 +38,7 @@ export interface AutoBackupConfig {
 }
 
 export interface AutoRestoreConfig {
-  /** Absolute path. '' with `storage`. */
+  /** The absolute path of the backup directory. '' if `storage` is set. */
   readonly directory: string
   /** Name of the file in the directory. Undefined: the newest SQLite file. */
   readonly name: string | undefined
@@ -69,7 +69,7 @@ const FILE_NAME = z
 const FILE_SUB = {
   dir: z.string({ error: 'must be a directory' }).regex(/^\//, { error: 'must be an absolute path' }),
   name: FILE_NAME.optional(),
-  // Some versions of rqlite call the name `file`.
+  // Some versions of rqlite use `file` instead of `name`.
   file: FILE_NAME.optional(),
 }
 
@@ -125,7 +125,7 @@ const RESTORE_SCHEMA = fileOrBucket(
   RESTORE_FIELDS,
 )
 
-/** Throws `SERVICE_CONFIG_INVALID`. `$NAME` and `${NAME}` are replaced by variables of `env`. */
+/** Parses the backup configuration, expanding `$NAME` and `${NAME}` from `env`. Throws `SERVICE_CONFIG_INVALID`. */
 export function createAutoBackupConfig(text: string, env: Environment): AutoBackupConfig {
   const file = parseServiceConfig(BACKUP, expandEnvironment(text, env), BACKUP_SCHEMA)
   const common = {
@@ -143,7 +143,7 @@ export function createAutoBackupConfig(text: string, env: Environment): AutoBack
   return { directory: file.sub.dir, name, ...common, keep: file.keep }
 }
 
-/** Throws `SERVICE_CONFIG_INVALID`. `$NAME` and `${NAME}` are replaced by variables of `env`. */
+/** Parses the restore configuration, expanding `$NAME` and `${NAME}` from `env`. Throws `SERVICE_CONFIG_INVALID`. */
 export function createAutoRestoreConfig(text: string, env: Environment): AutoRestoreConfig {
   const file = parseServiceConfig(RESTORE, expandEnvironment(text, env), RESTORE_SCHEMA)
   const common = {
