@@ -1,8 +1,8 @@
 /**
- * Yamux, for streams whose first data and end arrive together. Some libraries, such as go-libp2p, send the name of the
- * protocol, the request and the end of the stream without waiting for a response. libp2p reads all of it to find the name,
- * and puts the request back for the protocol's handler. But if the end has arrived by then, it counts the stream as
- * read, and resets it instead.
+ * Patches yamux for streams whose first data and FIN arrive together. Some libraries, such as go-libp2p, pipeline the
+ * protocol name, the request and the FIN. libp2p reads all the data to find the name, then pushes the request back for
+ * the protocol's handler. But if the FIN has already arrived, libp2p considers the stream fully read, and resets it
+ * instead.
  *
  * Remove this once `unshift` of `AbstractMessageStream` (`@libp2p/utils`) makes a stream readable again.
  */
@@ -30,7 +30,10 @@ export function muxer(): StreamMuxerFactory {
   return factory
 }
 
-/** Applies the workaround described above. No effect if libp2p's internals change: only pipelined requests fail then. */
+/**
+ * Keeps a stream readable when its request and FIN arrive together (see the file header). If libp2p's internals change,
+ * this is a no-op, and only pipelined requests fail.
+ */
 export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
   const inside = muxer as unknown as Internals
   const onRemoteStream = inside.onRemoteStream?.bind(inside)
@@ -42,7 +45,10 @@ export function keepingRequests(muxer: StreamMuxer): StreamMuxer {
   return muxer
 }
 
-/** Yamux would double a window for each message that negotiates the protocol, however slow the link is. */
+/**
+ * Keeps the windows of new streams small. Otherwise yamux would double the window for each protocol negotiation
+ * message, however slow the link is.
+ */
 function startingSmall(muxer: StreamMuxer): StreamMuxer {
   const inside = muxer as unknown as Internals
   const newStream = inside._newStream?.bind(inside)
@@ -79,10 +85,10 @@ export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
   return muxer
 }
 
-/** Records this large must carry more than heartbeats and their responses. */
+/** Minimum size of a record that counts as bulk data. Heartbeats and their responses alone never reach it. */
 const BULK_BYTES = 4 * 1024
 
-/** Reports each large record of any stream, long before the message that it belongs to is complete. */
+/** Calls `onArrived` for each large record on any stream of the connection, without waiting for a complete message. */
 export function watchBulkData(connection: Connection, onArrived: () => void): void {
   const { muxer } = connection as unknown as { readonly muxer?: Internals }
   const onData = muxer?.onData?.bind(muxer)

@@ -1,6 +1,6 @@
 /**
- * Bounds libp2p's peer store. It records every peer that opens a stream, and only expires a record when that is read
- * again. Each client has a new peer id, so its record would stay forever.
+ * Bounds libp2p's peer store. The store records every peer that opens a stream, and expires records only lazily, on
+ * read. Each client has a new peer id, so its record would otherwise stay forever.
  */
 import type { Libp2p, PeerId } from '@libp2p/interface'
 
@@ -12,7 +12,8 @@ export function evictDepartedPeers(libp2p: Libp2p): void {
     if (addresses.length === 0 && hasLeft(peerId)) await libp2p.peerStore.delete(peerId)
   }
   const check = (peerId: PeerId): void => {
-    // libp2p's own listeners read the record first. A peer without streams has none, which is an error.
+    // Deferred so that libp2p's own listeners can read the record first. Errors are ignored, because a peer that never
+    // opened a stream has no record.
     if (hasLeft(peerId)) setImmediate(() => evict(peerId).catch(() => {}))
   }
   libp2p.addEventListener('peer:disconnect', ({ detail }) => check(detail))
@@ -24,7 +25,10 @@ interface Datastore {
   put(key: never, value: Uint8Array): unknown
 }
 
-/** A libp2p service. Records are slices of Node's buffer pool, so without a copy each would retain 64 KiB. */
+/**
+ * A libp2p service that copies peer records before storing them. They are slices of Node's buffer pool, so each would
+ * otherwise pin 64 KiB.
+ */
 export function withCopiedRecords({ datastore }: { readonly datastore: Datastore }): object {
   const put = datastore.put.bind(datastore)
   datastore.put = (key, value) => put(key, new Uint8Array(value))

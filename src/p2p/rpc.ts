@@ -30,7 +30,7 @@ import { adaptWindow } from './windows.ts'
 
 const RPC_PROTOCOL = '/debros/rpc/1.0.0'
 
-/** Only one stream is used at a time. The others allow for broken ones that have not been noticed yet. */
+/** Only one stream is in use at a time. The higher limit leaves room for broken streams that have not been detected yet. */
 const RPC_STREAM_LIMITS = Object.freeze({ streamsMax: 4 })
 
 export interface RpcComponents {
@@ -38,7 +38,7 @@ export interface RpcComponents {
   /** The peers that may call methods with the access `member`. */
   readonly members: { has(peerId: string): boolean }
   readonly logger: Logger
-  /** Called when a peer is reached again for a call, after the stream to it was lost. */
+  /** Called when the RPC stream to a peer is reopened after being lost. */
   readonly onReconnected?: () => void
 }
 
@@ -47,7 +47,7 @@ const NO_CERTIFICATE = new DebrosError(
   'the node asks others for a certificate: start this one with -node-cert (cluster.tls_cert_file), too',
 )
 
-/** {@link Rpc} with methods for its owner: starting, stopping, and calls to an address without knowing the peer. */
+/** Implements {@link Rpc}, and adds start, stop, and calls to an address whose peer id is unknown. */
 export class RpcService implements Rpc {
   readonly #components: RpcComponents
   readonly #server: RpcServer
@@ -192,7 +192,7 @@ class RpcServer {
     this.#methods.set(name, { access, handler })
   }
 
-  /** If there is a `refusal`, every call fails with it. */
+  /** Serves calls on an inbound stream. If `refusal` is given, every call fails with that error. */
   accept(stream: Stream, connection: Connection, refusal?: DebrosError): void {
     const { host, members, logger } = this.#components
     const peerId = connection.remotePeer.toString()

@@ -6,7 +6,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { DebrosError, errorMessage, hasErrorCode, toError } from '../base/index.ts'
 import type { SocksProxy } from '../base/system/index.ts'
 
-/** Records the result for each address that transports listen on. */
+/** Records whether listening succeeded on each address. */
 export class ListenRecorder {
   /** Multiaddr to the reason why listening failed. libp2p itself merges these into one string. */
   readonly #failures = new Map<string, Error>()
@@ -40,7 +40,7 @@ export class ListenRecorder {
     } catch (error) {
       cause = error
     }
-    // libp2p continues without IPv6 if only that failed, but a configured address is not optional.
+    // libp2p tolerates failures on IPv6 addresses, but we require every configured address to be bound.
     const [failure] = this.#failures
     if (cause === undefined && failure === undefined) return
     await libp2p.stop()
@@ -56,7 +56,7 @@ export class ListenRecorder {
     })
   }
 
-  /** The bound port for each multiaddr, whose own port may be 0. */
+  /** The port actually bound for a listen address, which may have specified port 0. */
   boundPort(address: Multiaddr): number | undefined {
     const bound = this.#listeners.get(address.toString())?.getAddrs()[0]
     const port = bound?.getComponents().find((component) => component.name === 'tcp')?.value
@@ -69,7 +69,10 @@ interface Dialer {
   _connect?: (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
 }
 
-/** Throws if a later version of libp2p has a different structure: no connection may bypass the proxy. */
+/**
+ * Routes the dialer's connections through the proxy. Throws if libp2p's internals have changed, because connections
+ * would then bypass the proxy.
+ */
 export function useProxy(dialer: Dialer, proxy: Pick<SocksProxy, 'takes' | 'connect'>): void {
   const direct = dialer._connect?.bind(dialer)
   if (direct === undefined) {

@@ -15,7 +15,7 @@ export interface PeerAddress {
 export type RpcAccess = 'member' | 'anyone'
 
 export interface RpcContext {
-  /** The caller, proven by its key. */
+  /** The caller's authenticated peer id. */
   readonly peerId: string
   /** The caller's IP address (or host name). */
   readonly remoteHost: string
@@ -50,6 +50,9 @@ export interface Rpc {
 
 /** Stores received snapshots, and provides those to send. */
 export interface SnapshotTransferStore extends Pick<Snapshots, 'open' | 'receivedBytes' | 'receive'> {
-  /** The blocks that need not be sent. Undefined if there are none. @default none */
+  /**
+   * Returns the blocks that this node already has, which a delta transfer can skip; undefined if there are none.
+   * @default none
+   */
   known?(): Promise<KnownBlocks | undefined>
 }

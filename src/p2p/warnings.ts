@@ -23,7 +23,7 @@ export class PeerWarnings {
       this.#logger.debug({ peerId, ...fields }, message)
       return
     }
-    // Oldest first. Too many peers cause repeated warnings, but do not take more memory.
+    // Evict the oldest key to bound memory. With very many peers, this only causes repeated warnings.
     if (this.#lastMs.size >= KEYS_MAX) this.#lastMs.delete(this.#lastMs.keys().next().value ?? '')
     this.#lastMs.delete(key)
     this.#lastMs.set(key, nowMs)

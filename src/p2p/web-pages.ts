@@ -23,7 +23,7 @@ interface WebSocketListener extends Listener {
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
 }
 
-/** Connections of trusted pages, identified by their timelines, which libp2p passes from layer to layer. */
+/** Connections from trusted web pages, keyed by their `timeline` object, which stays the same across libp2p's layers. */
 const TRUSTED = new WeakSet<object>()
 
 /** Where a connection comes from. */
@@ -44,8 +44,8 @@ export function trustPage({ timeline }: Source): void {
 }
 
 /**
- * `trustedOrigins`: origins of pages that are trusted like programs on their machine, such as `http://localhost:8000`,
- * or `http://localhost:*` for any port.
+ * Creates the WebSocket transport for browsers. Pages from `trustedOrigins` get the same trust as any process on the
+ * browser's machine. Examples: `http://localhost:8000`, or `http://localhost:*` for any port.
  */
 export async function pageTransport(
   trustedOrigins: readonly string[],
@@ -77,7 +77,7 @@ function reusePort(server: Server): void {
 export class PageUpgrades {
   readonly upgrader: Upgrader
   readonly #trusted: OriginList
-  /** The upgrade request being handled. libp2p creates its connection within the same call. */
+  /** The upgrade request being handled. libp2p creates the corresponding connection synchronously, while this is set. */
   #current: { readonly request: IncomingMessage; readonly socket: Duplex } | undefined
 
   constructor(upgrader: Upgrader, trusted: OriginList) {
@@ -96,13 +96,14 @@ export class PageUpgrades {
     // Without a listener, a message that violates the protocol would end this process.
     const { websocket } = connection as unknown as { readonly websocket: WebSocket }
     websocket.addEventListener('error', () => {})
-    // libp2p's reset uses a code that WebSockets refuse to send, so the socket would stay open.
+    // Destroy the socket on reset. libp2p's own reset uses a close code that WebSockets refuse to send, which would
+    // leave the socket open.
     Object.assign(connection, { sendReset: () => socket.destroy() })
   }
 
   /**
-   * Limits what a connection can do before libp2p knows of it. Throws if a later version of libp2p has a different
-   * structure, because unauthenticated peers could then exhaust the node's memory.
+   * Limits what a connection can do before libp2p tracks it. Throws if libp2p's internals have changed, because without
+   * these limits unauthenticated peers could exhaust the node's memory.
    */
   watch(listener: WebSocketListener): void {
     const { server, wsServer } = listener

@@ -12,21 +12,27 @@ import { HOST_DEFAULTS } from './defaults.ts'
 
 const PINGS = 8
 
-/** A quarter of a second at 2 Mbit/s, and twice the credit that a receiver holds back. */
+/** The minimum window: 250 ms of data at 2 Mbit/s, and twice the credit that a receiver accumulates before granting it. */
 const WINDOW_BYTES_MIN = 64 * 1024
 
-/** With a shorter round trip, `nearBytesMax` carries more than 50 MB/s. */
+/**
+ * Peers with a shorter round trip count as nearby. Their window is capped at `nearBytesMax`, which still allows over 50
+ * MB/s.
+ */
 const ROUND_TRIP_MS_MIN = 10
-/** A longer round trip was probably measured during a stall. */
+/** Cap on the measured round-trip time. Longer samples were probably taken during a stall. */
 const ROUND_TRIP_MS_MAX = 400
 
-/** Enough for busy nodes, which grant credit late, and far below the default election timeout. */
+/**
+ * The target queueing delay: long enough for busy nodes, which grant credit late, but far below the default election
+ * timeout.
+ */
 const SLACK_MS = 200
 
 export interface AdaptiveWindowInit {
   readonly bytesMin: number
   readonly bytesMax: number
-  /** The limit for a peer that is not known to be distant. @default bytesMin */
+  /** The maximum window for a peer whose round-trip time is short or unknown. @default bytesMin */
   readonly nearBytesMax?: number
   /** The round-trip time without queueing delay. 0 if unknown. */
   readonly roundTripMs: () => number
@@ -59,7 +65,7 @@ export class AdaptiveWindow {
   }
 }
 
-/** Private parts of yamux's streams. If a later version has others, yamux sizes the windows. */
+/** Private members of yamux's streams. If a later version changes them, yamux's own window sizing applies instead. */
 interface Internals {
   recvWindow?: number
   maxStreamWindowSize?: number
@@ -68,13 +74,13 @@ interface Internals {
 
 interface MuxerInternals {
   ping(): Promise<number>
-  /** From the last ping, including those that keep the connection alive. */
+  /** The round-trip time of the last ping, including keepalive pings. */
   getRTT(): number
 }
 
 /**
- * Starts to measure a connection. The function returns the shortest round trip so far, since the others include queues,
- * or 0 until there are enough samples to tell a distant peer from a busy one.
+ * Starts measuring a connection's round-trip time. The returned function gives the minimum so far, because longer
+ * samples include queueing delay. It gives 0 until there are enough samples to tell a distant peer from a busy one.
  */
 export function measureRoundTrip(connection: Connection): () => number {
   const { muxer } = connection as unknown as { readonly muxer: MuxerInternals }
@@ -92,8 +98,9 @@ export function measureRoundTrip(connection: Connection): () => number {
 }
 
 /**
- * Sizes the stream's receive window. Only for members, because a peer can feign any delay, and only for streams that
- * are never paused, because the read buffer does not grow. Senders of all versions use the credit that they get.
+ * Adapts the stream's receive window to latency. This applies only to cluster members, because any peer can fake a long
+ * round trip. The stream must never be paused, because its read buffer does not grow with the window. Senders of all
+ * versions make use of the extra credit.
  */
 export function adaptWindow(stream: Stream, connection: Connection, isMember = () => true): void {
   const inside = stream as Internals
@@ -108,7 +115,7 @@ export function adaptWindow(stream: Stream, connection: Connection, isMember = (
     })
   let window = isMember() ? begin() : undefined
   inside.handleData = (frame) => {
-    // A joining node keeps using this stream after it becomes a member.
+    // Recheck membership on each frame, because a joining node keeps using this stream after it becomes a member.
     if (window === undefined && !isMember()) return handleData(frame)
     window ??= begin()
     window.delivered(frame.header.length, performance.now())

@@ -44,7 +44,10 @@ export interface PubSubComponents {
   readonly identity: Pick<Identity, 'admit' | 'watch' | 'watchRight'>
 }
 
-/** Without this, a removed member would stay in the presence of a quiet topic. */
+/**
+ * How often rule-based subscriptions are reauthorized. Otherwise, on a topic without traffic, a user who lost access
+ * would stay in the presence list.
+ */
 const IDLE_CHECK_MS = 10_000
 
 export class PubSub implements NodePubSub {
@@ -96,7 +99,7 @@ export class PubSub implements NodePubSub {
     options: CallOptions & RequestOptions = {},
   ): Promise<void> {
     const { namespace, principal } = this.#check('publish', topic, options)
-    // Rules never allow changing retention.
+    // Changing retention requires the right itself; a topic rule cannot grant it.
     enforce(this.#access.decide(principal, 'publish', { namespace, topic }))
     const isLess = await this.#durable.isLess({ namespace, topic }, memory)
     if (isLess) enforce(this.#access.decide(principal, 'admin', { namespace, topic }))
@@ -139,7 +142,8 @@ export class PubSub implements NodePubSub {
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
-    // An app that adopts private topics revokes `subscribe`. Clients then resubscribe, and the rule authorizes them.
+    // Make the denial retryable if the caller may still be authorized another way. For example, an app that adopts
+    // private topics revokes `subscribe`, and its clients then resubscribe under the topic rule.
     const onDenied = (reason: Error): void => {
       const other = this.#access.decide(principal, needsRule ? 'subscribe' : 'rows', { namespace, topic })
       const mayRetry = other.allowed && hasErrorCode(reason, 'NOT_AUTHORIZED')
@@ -154,7 +158,7 @@ export class PubSub implements NodePubSub {
       clearInterval(recheck)
       for (const stop of unwatch) stop()
     })
-    // The options determine which events it delivers.
+    // Cast because the subscription's event type depends on the options.
     return subscription as TopicSubscription<unknown> as TopicSubscription<never>
   }
 
@@ -178,7 +182,8 @@ export class PubSub implements NodePubSub {
   async topics(options: TopicsOptions = {}): Promise<readonly string[]> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = principalIn(options)
-    // A key may be limited to some topics, and sees only those. Without a rule, a login may see all or none.
+    // An API key that is limited to some topics sees only those. A signed-in user sees all topics or none, unless a
+    // topic rule applies.
     const isLogin = principal.kind === 'wallet' || principal.kind === 'person'
     const needsRule = isLogin && this.#access.needsRule(principal, 'subscribe', { namespace, topic: '' })
     if (isBound(principal) && principal.namespace === namespace) this.#identity.admit(principal, namespace)
@@ -203,7 +208,10 @@ export class PubSub implements NodePubSub {
     return members.map(({ id, meta, joinedMs }) => ({ id, meta, joinedMs }))
   }
 
-  /** With `needsRule`, the caller is not authorized yet. */
+  /**
+   * Validates the request and checks the caller's rights. If the result has `needsRule`, the topic rule must still
+   * authorize the caller.
+   */
   #check(
     right: TopicRight,
     topic: string,
@@ -245,12 +253,12 @@ function ownCopies(messages: readonly Uint8Array[]): readonly Uint8Array[] {
   })
 }
 
-/** Names of namespaces contain no colon, so no topic belongs to two of them. */
+/** The prefix that scopes topic names to a namespace. It is unambiguous because namespace names contain no colon. */
 function prefixOf(namespace: string): string {
   return `ns::${namespace}::`
 }
 
-/** Like {@link within}, but cheap enough for every message. */
+/** Applies the call's timeout and signal to `sent`. Like {@link within}, but cheap enough to run for every message. */
 function sentInTime(
   sent: Promise<void>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
@@ -278,7 +286,7 @@ function sentInTime(
   })
 }
 
-/** The signal is aborted with a `CALL_TIMEOUT`, or by the caller. */
+/** Runs `work` with a signal that aborts when the caller cancels, or with `CALL_TIMEOUT` on timeout. */
 async function within<T>(
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
   work: (signal: AbortSignal) => Promise<T>,

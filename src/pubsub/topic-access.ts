@@ -1,6 +1,7 @@
 /**
- * Authorizes the use of topics, by the caller's rights or else by the rules on `debros_topics`. A rule is evaluated by a
- * linearizable read, and its verdict is a short lease. So a node that is cut off or behind stops admitting by itself.
+ * Authorizes access to topics by the caller's rights, or failing that by the rules on `debros_topics`. A rule is
+ * evaluated with a linearizable read, and the verdict is cached as a short lease. A partitioned or lagging node cannot
+ * renew the lease, so it automatically stops granting access.
  */
 import { type Decision, type Principal, rowCallerOf } from '../api/access/index.ts'
 import type { CallOptions } from '../api/index.ts'
@@ -14,13 +15,16 @@ import type { TopicName } from './durable/durable-pages.ts'
 const ACTIONS = { subscribe: 'read', publish: 'insert' } as const
 export type TopicRight = keyof typeof ACTIONS
 
-/** Measured from before the read. A removed member must stop receiving messages within one second. */
+/**
+ * How long a rule's verdict is cached, measured from before the read that evaluated it. A user who loses access must
+ * stop receiving messages within one second.
+ */
 const LEASE_MS = 900
 const TOPICS_PER_QUERY = 1_000
 
 interface TopicAccessComponents {
   readonly identity: Pick<Identity, 'decide'>
-  /** Applies the caller's limits for reads. */
+  /** Runs a SQL query, subject to the caller's read limits. */
   readonly queryAt: SqlMachine['queryAt']
   readonly catchUp: (options: CallOptions) => Promise<unknown>
 }
@@ -47,7 +51,7 @@ export class TopicAccess {
     return true
   }
 
-  /** Rejects with `NOT_AUTHORIZED`, or as a read does. */
+  /** Authorizes the caller for these topics. Rejects with `NOT_AUTHORIZED`, or with any error that a read can produce. */
   async check(
     right: TopicRight,
     namespace: string,
@@ -97,12 +101,13 @@ export class TopicAccess {
     if (caller === undefined) return undefined
     await catchUp(options)
     const sql = `SELECT 1 FROM debros_topics(?, '${ACTIONS[right]}')`
-    // An API key's patterns also limit what rules can allow. NULL only compiles the rule.
+    // Drop topics outside the API key's patterns, which no rule can override. If none remain, a query with NULL still
+    // compiles the rule, to find out whether one applies.
     const left = topics.filter((topic) => this.decide(principal, 'rows', { namespace, topic }).allowed)
     const admitted = new Set<string>()
     do {
       const some = left.length === 0 ? [null] : left.splice(0, TOPICS_PER_QUERY)
-      // One statement each, because the rule may fail on some names.
+      // Use one statement per topic, so that a rule error on one name does not affect the others.
       const { results } = await queryAt(
         namespace,
         some.map((topic) => ({ sql, positional: [topic], named: {} })),

@@ -12,16 +12,16 @@ import type { SnapshotKeeper } from './snapshot-keeper.ts'
 import { StateLoss } from './state-loss.ts'
 import type { AppliedNote, Callback, RaftDriverComponents, RaftDriverInit, StateMachine } from './types.ts'
 
-/** The index of a state machine whose state is lost. Nothing can be read from it, not even an empty state. */
+/** Sentinel applied index for a state machine that has lost its state. Unlike 0 (an empty state), it allows no reads. */
 const NO_STATE = -1
 
-/** The parts of the driver that applying uses. */
+/** The driver components needed to apply entries. */
 interface DriverParts {
   readonly keeper: SnapshotKeeper
   readonly proposals: PendingProposals
   readonly reads: ReadRequests
   readonly isStopped: () => boolean
-  /** Schedules a pass. */
+  /** Schedules a driver pass. */
   readonly wake: () => void
   /** Stops the node if `run` throws. */
   readonly guard: (run: () => void) => void
@@ -64,7 +64,10 @@ export class AppliedState {
     this.#scoped = scopes && new ScopedReads({ scopes, unapplied, appliedIndex })
   }
 
-  /** `committed`: the commit index at startup. `lostBy`: why `snapshot` could not be restored. */
+  /**
+   * Initializes the applied state at startup. `committed` is the commit index. `lostBy` is the error, if any, that
+   * prevented restoring `snapshot`.
+   */
   begin(core: RaftCore, committed: number, snapshot?: SnapshotMeta, lostBy?: Error): void {
     this.#core = core
     this.#resumeIndex = committed
@@ -112,7 +115,7 @@ export class AppliedState {
       proposals.abandon((proposal) => proposal.index <= index, leadershipLost())
     }
     this.applier.add(ready.committed)
-    // A follower can learn a read index before the entries up to it.
+    // Recheck waiting reads, because a follower may get a read index before it gets the entries up to that index.
     if (ready.committed.length > 0) reads.applied(this.#index)
     for (const { id, index } of ready.reads) reads.confirmed(id, index, this.#index)
     for (const id of ready.readsAborted) reads.aborted(id, noLeader())
@@ -129,7 +132,7 @@ export class AppliedState {
     const { proposals, reads, wake } = this.#driver
     const last = (entries.at(-1) as Entry).index
     this.#index = last
-    // If a snapshot newer than this batch has arrived, the core has already moved on.
+    // The core's applied index is already higher if a snapshot newer than this batch has arrived.
     if (last > this.#core.appliedIndex) this.#core.applied(last)
     for (const [i, entry] of entries.entries()) proposals.applied(entry, results[i])
     reads.applied(last)
@@ -184,7 +187,7 @@ export class AppliedState {
     wake()
   }
 
-  /** Continues from the snapshot that the leader has sent, once there is one. */
+  /** Recovers lost state from the leader's snapshot, if one has arrived. */
   #recover(core: RaftCore): void {
     const snapshot = this.loss.take(core, this.applier.lastAdded)
     if (snapshot === undefined) return
@@ -201,8 +204,8 @@ export class AppliedState {
 }
 
 /**
- * Wraps a state machine so that it records its progress before the new state becomes visible. Up to `resumeIndex`, the
- * record of the previous process is still valid.
+ * Wraps a state machine to record the applied index before the new state becomes visible. Indexes up to `resumeIndex`
+ * are not recorded, because the previous process's record already covers them.
  */
 function notedMachine(machine: StateMachine, note: AppliedNote, resumeIndex: () => number): StateMachine {
   return {

@@ -11,11 +11,11 @@ import type { Clock, StateMachine, StateSnapshot } from './types.ts'
 interface ApplierInit {
   readonly entriesMax: number
   readonly bytesMax: number
-  /** A batch was applied; `results` has one per entry. */
+  /** Called after a batch is applied, with one result per entry. */
   readonly onApplied: (entries: readonly Entry[], results: readonly unknown[]) => void
-  /** The state machine has restored this received snapshot. */
+  /** Called after the state machine has restored a snapshot received from the leader. */
   readonly onInstalled: (snapshot: SnapshotMeta) => void
-  /** Nothing more is applied, unless a snapshot replaces the state. */
+  /** Called when the state machine fails. Nothing more is applied unless a snapshot replaces the state. */
   readonly onFailed: (error: Error) => void
 }
 
@@ -39,11 +39,11 @@ export class Applier {
   #install: { readonly snapshot: SnapshotMeta; durable: boolean } | undefined
   #snapshot: SnapshotRequest | undefined
   #stopped = false
-  /** After a failed batch, later ones must not be applied. They are only in the log. */
+  /** Whether a batch has failed. Later entries must not be applied, so they stay in the log without being queued. */
   #failed = false
-  /** Reported when the current call has ended. */
+  /** An error to report once the state machine call in flight has ended. */
   #dueFailure: Error | undefined
-  /** The last entry that was committed, as far as this applier knows. */
+  /** The index of the last committed entry that this applier knows of. */
   #lastAdded = 0
   #idle: (() => void) | undefined
 
@@ -102,7 +102,7 @@ export class Applier {
     this.#init.onFailed(error)
   }
 
-  /** Continues from a durable snapshot of the state. `entries`: the committed ones after it. */
+  /** Restores a durable snapshot, and queues `entries`, the committed entries that follow it. */
   continueFrom(snapshot: SnapshotMeta, entries: readonly Entry[]): void {
     this.install(snapshot)
     this.add(entries)
@@ -134,7 +134,7 @@ export class Applier {
     this.#next()
   }
 
-  /** Takes a snapshot after the current batch, if there is one. One at a time. */
+  /** Takes a snapshot once any batch in flight has been applied. Only one snapshot request may be pending. */
   snapshot(isForAll: boolean, done: SnapshotTaken): void {
     assert(this.#snapshot === undefined, 'one snapshot at a time')
     this.#snapshot = { isForAll, done }
@@ -188,7 +188,7 @@ export class Applier {
     this.#run<void>(
       (done) => this.#stateMachine.restore(snapshot, done),
       () => {
-        this.#dueFailure = undefined // it concerned the replaced state
+        this.#dueFailure = undefined // any pending failure concerned the state that was just replaced
         // A newer snapshot may have arrived meanwhile. It is restored next.
         if (this.#install?.snapshot === snapshot) this.#install = undefined
         this.#init.onInstalled(snapshot)
@@ -229,13 +229,13 @@ export class Applier {
   }
 }
 
-/** There is no delay for this long after a read, because readers usually come back. */
+/** After a read, entries are applied without delay for this long, because more reads usually follow. */
 const READER_MS = 1_000
 
 /**
- * Lets a follower apply several committed entries together. Each batch wakes the state machine's thread and competes
- * with the disk write of the next entry, for which clients wait. Nobody waits for the batch itself unless this node
- * serves reads. In that case entries are applied immediately.
+ * Delays applying on a follower, to form larger batches. Each batch wakes the state machine's thread and competes with
+ * the next log write, which clients are waiting for. Only readers wait for a follower to apply, so there is no delay
+ * while this node is serving reads.
  */
 export class ApplyDelay {
   readonly #clock: Clock
@@ -252,8 +252,8 @@ export class ApplyDelay {
   }
 
   /**
-   * The last entry that was delayed. A read of this node's own state waits for it, so that it never sees less
-   * than it would without the delay.
+   * The index of the last entry whose apply was delayed. Local reads wait for this index, so the delay never makes them
+   * staler.
    */
   get delayedIndex(): number {
     return this.#delayedIndex
@@ -265,7 +265,7 @@ export class ApplyDelay {
     if (this.#isWaiting) this.#applier.proceed()
   }
 
-  /** Applies what is committed. If `mayWait`, possibly a little later. */
+  /** Applies the committed entries. With `mayWait`, it may delay briefly to batch them. */
   proceed(mayWait: boolean): void {
     if (!mayWait || !this.#isWorthwhile) {
       this.#applier.proceed()

@@ -15,9 +15,12 @@ import type { Entry, NodeId } from './core/types.ts'
 import type { RaftSettings } from './settings.ts'
 import type { CatchUpStore, RaftDriverComponents, Timer } from './types.ts'
 
-/** Decoding this many entries takes a few milliseconds of Raft's thread. */
+/** Maximum entries per chunk. Decoding this many blocks the Raft thread for a few milliseconds. */
 const CHUNK_ENTRIES_MAX = 4096
-/** If more than this is still in memory at the next compaction, the disk is too slow. */
+/**
+ * Limit on spilled bytes still waiting to be written. Exceeding it at the next compaction means that the disk cannot
+ * keep up.
+ */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
 
 interface Chunk {
@@ -32,14 +35,14 @@ interface CatchUpLogComponents extends Pick<RaftDriverComponents, 'clock' | 'log
 
 interface CatchUpLogInit {
   readonly settings: RaftSettings
-  /** Runs an input of the core, unless the driver has stopped. */
+  /** Feeds an input to the Raft core, unless the driver has stopped. */
   readonly input: (run: (core: RaftCore) => void) => void
 }
 
 export class CatchUpLog {
   readonly #components: CatchUpLogComponents
   readonly #init: CatchUpLogInit
-  /** Contiguous, up to the log in memory. */
+  /** The spilled chunks. They are contiguous, and end where the in-memory log begins. */
   readonly #chunks: Chunk[] = []
   readonly #unwritten = new Map<Chunk, readonly Entry[]>()
   /** Dropped chunks whose files may still exist, oldest first. */
@@ -91,7 +94,7 @@ export class CatchUpLog {
     this.#dropWhile(core, ({ last }) => last <= needed)
   }
 
-  /** Reads the entries that the core waits for. */
+  /** Reads the spilled entries that the core has requested for followers. */
   serve(core: RaftCore): void {
     for (const { to, index } of core.spilledWanted) {
       if (this.#reading.has(to)) continue
@@ -129,15 +132,15 @@ export class CatchUpLog {
     for (let chunk = this.#chunks[0]; chunk !== undefined && isDropped(chunk); chunk = this.#chunks[0]) {
       this.#chunks.shift()
       this.#bytes -= chunk.bytes
-      // An unwritten chunk may have a partial file. But while a removal is being retried, no writes start, and the
-      // removal queue must not grow.
+      // Queue even unwritten chunks for removal, since they may have a partial file. The exception is while a removal
+      // is being retried: no writes start then, and queueing them would grow the queue without bound.
       if (!this.#unwritten.delete(chunk) || this.#retry === undefined) this.#obsolete.push(chunk)
       core.dropSpilled(chunk.last)
     }
     this.#work()
   }
 
-  /** Removals come first, so that the files never exceed the limit. */
+  /** Starts the next file operation. Removals go before writes, so that disk usage never exceeds the limit. */
   #work(): void {
     if (this.#busy) return
     const [obsolete] = this.#obsolete

@@ -47,7 +47,10 @@ export class ChangeReports {
     this.#init.onRoleChange?.({ role, term, leader })
   }
 
-  /** The next leader's entries usually decide unfinished proposals. The wait is limited. */
+  /**
+   * After losing leadership, abandons pending proposals only after a timeout, because the next leader's entries usually
+   * reveal their outcome first.
+   */
   #lostLead(term: number): void {
     const { clock, proposals } = this.#components
     if (proposals.size === 0) return

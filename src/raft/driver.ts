@@ -1,10 +1,10 @@
 /**
- * Turns the core's outputs into I/O. All inputs (messages, proposals, reads, ticks, completed I/O) go straight into
- * the core, and one deferred pass then handles its whole output. So inputs that arrive together are batched: one frame
- * per follower, one write, one round of reads. The pass delegates to log-persister.ts for the disk, and to applied-
- * state.ts for the state machine.
+ * Turns the core's outputs into I/O. All inputs (messages, proposals, reads, ticks, completed I/O) go straight into the
+ * core, and one deferred pass then handles its whole output. So inputs that arrive together are batched: one frame per
+ * follower, one write, one round of reads. The pass delegates to log-persister.ts for the disk, and to applied-state.ts
+ * for the state machine.
  *
- * The driver is as deterministic as its ports: it uses callbacks only, no promises and no clock of its own.
+ * The driver is deterministic if its ports are: it uses only callbacks, with no promises and no clock of its own.
  */
 import { assert, DebrosError, errorMessage, toError } from '../base/index.ts'
 import { AppliedState } from './applied-state.ts'
@@ -44,7 +44,10 @@ import { SnapshotSends } from './snapshot-sends.ts'
 import { StateShares } from './state-loss.ts'
 import type { Callback, RaftDriverComponents, RaftDriverInit, RaftStatus, StoredLog, Timer } from './types.ts'
 
-/** Decoding a longer backlog would take longer than the round trip that it saves. */
+/**
+ * The most unapplied entries that `settingsApplied` examines. Decoding more would take longer than the network round
+ * trip that the check saves.
+ */
 const EXAMINED_MAX = 256
 
 export class RaftDriver {
@@ -121,13 +124,13 @@ export class RaftDriver {
       },
       onEnded: ({ to, term }, interrupted) =>
         this.#input((core) => {
-          // A transfer of an earlier term says nothing about this one.
+          // Ignore the result of a transfer that began in an earlier term.
           if (core.term === term) core.snapshotEnded(to, interrupted)
         }),
     })
   }
 
-  /** Loads the stored log, restores the state machine and starts to take part. */
+  /** Loads the stored log, restores the state machine and starts participating in Raft. */
   start(done: Callback): void {
     loadLog(this.#components, this.#init.bootstrap, (error, stored) => {
       if (error !== undefined && stored === undefined) done(error)
@@ -135,7 +138,10 @@ export class RaftDriver {
     })
   }
 
-  /** `lostBy`: why the state could not be restored. */
+  /**
+   * Completes startup once the log is loaded. `lostBy` is the error, if any, that prevented restoring the state
+   * machine.
+   */
   #begin(stored: StoredLog | undefined, lostBy: Error | undefined, done: Callback): void {
     if (this.#stopped) {
       done(stoppedError('not-applied'))
@@ -156,7 +162,7 @@ export class RaftDriver {
     }
     this.#core = core
     const committed = core.commitIndex
-    // A newly bootstrapped cluster needs no special case here.
+    // A newly bootstrapped cluster is treated like a restarted one.
     core.restarted()
     this.#state.begin(core, committed, stored?.snapshot, lostBy)
     this.#keeper.begin(core)
@@ -194,7 +200,7 @@ export class RaftDriver {
     })
   }
 
-  /** A broken invariant stops the node, not just the request. */
+  /** Stops the whole node if `run` throws, because that indicates a broken invariant. */
   #guard(run: () => void): void {
     try {
       run()
@@ -225,7 +231,8 @@ export class RaftDriver {
     while (core.hasReady()) this.#handle(core.ready())
     this.#reports.look(core)
     if (!this.#stopped) this.#log.next(core)
-    // The log's next write has started by now, because clients wait for it. Applying entries only serves this node.
+    // Apply only after starting the next log write: clients wait for that write, whereas applying benefits only this
+    // node.
     this.#state.proceed(core)
     if (this.#stopped) return
     this.#catchUp?.release(core)
@@ -260,7 +267,7 @@ export class RaftDriver {
     this.#finishStop()
   }
 
-  /** A message from another member, already authenticated. */
+  /** Handles an already authenticated message from another member. */
   receive(message: Message): void {
     if (this.#membership.retired === 'deaf') return
     this.#input((core) => {
@@ -281,7 +288,7 @@ export class RaftDriver {
     if (this.#core !== undefined) this.#guard(() => this.#state.applier.fail(error))
   }
 
-  /** For a node that is no longer a member: it steps down, and its clock stops, so that it never campaigns. */
+  /** Call this when the node is no longer a member. It steps down and stops ticking, so that it never campaigns. */
   retire(how: Retirement): void {
     this.#input((core) => {
       if (this.#membership.retire(how, core.leader)) core.standDown()
@@ -293,8 +300,9 @@ export class RaftDriver {
   }
 
   /**
-   * A follower that applies entries too slowly drops new ones. The leader sends them again later. After a large batch, it
-   * also drops empty appends, because any response would make the leader send that batch again immediately.
+   * Backpressure: whether to drop an append because this follower's apply backlog is too large. The leader resends it
+   * later. After dropping a large batch, the follower drops empty appends too, because any response would make the
+   * leader resend that batch immediately.
    */
   #mustWait(message: Message): boolean {
     if (message.type !== 'append') return false
@@ -308,8 +316,8 @@ export class RaftDriver {
   }
 
   /**
-   * Members as listed by another node, for a node whose own list is outdated or empty. Without them, it would
-   * reject the leader that can update it. They count until the log has caught up.
+   * Accepts a member list from another node, for use until our log has caught up. With only an outdated or empty list,
+   * this node would reject the very leader that could update it.
    */
   learnMembers(members: readonly Member[]): void {
     // A leader ignores the list, because a majority has just confirmed that its log is up to date.
@@ -322,7 +330,7 @@ export class RaftDriver {
     if (this.#membership.retired !== 'deaf') this.#input((core) => core.dataArriving(id))
   }
 
-  /** Call this when the system on which `id` runs has closed its connection to this node. */
+  /** Call this when the connection to `id` was closed from the remote end. */
   connectionLost(id: NodeId): void {
     this.#input((core) => core.connectionLost(id))
   }
@@ -378,9 +386,9 @@ export class RaftDriver {
   }
 
   /**
-   * Confirms with a quorum that no newer leader has committed anything, and waits until all that was
-   * committed is applied here; a read after that is linearizable. Works on followers too.
-   * With a `scope`, that holds only within the scope, and the index may not be applied yet.
+   * Confirms with a quorum that no newer leader has committed anything, then waits until all committed entries are
+   * applied locally. A subsequent read is linearizable, on followers too. With a `scope`, only reads within that scope
+   * are linearizable, and the returned index may not be applied yet.
    * Errors: `RAFT_NO_LEADER` (retryable), `RAFT_STOPPED`.
    */
   readIndex(done: Callback<number>, scope?: ReadScope): void {
@@ -395,14 +403,17 @@ export class RaftDriver {
   }
 
   /**
-   * Whether the state machine can be read. It cannot until it has reached the point where this node's last
-   * process ended, nor while it is being replaced by a received snapshot.
+   * Whether the state machine can be read. False until it has replayed everything applied before the last restart, and
+   * while a received snapshot is being installed.
    */
   get resumed(): boolean {
     return this.#core !== undefined && this.#state.resumed
   }
 
-  /** Whether the state machine can be read immediately: it is {@link resumed}, and has every delayed entry. */
+  /**
+   * Whether the state machine can be read immediately: it is {@link resumed}, and has applied all entries that were
+   * delayed for batching.
+   */
   get readable(): boolean {
     return this.#core !== undefined && this.#state.readable
   }
@@ -419,12 +430,15 @@ export class RaftDriver {
     return core?.role === 'leader' && core.termAt(this.#state.index) === core.term
   }
 
-  /** For how much longer this node may serve `weak` reads without a read index. Zero or less: it may not. */
+  /** Time left on the leader lease, during which `weak` reads need no read index. Zero or less if there is no lease. */
   get leaseMs(): number {
     return this.inherited ? this.#lease.leftMs(this.#core as RaftCore, this.#components.clock.now()) : 0
   }
 
-  /** Whether no unapplied entry of the log, committed or not, can change the cluster's settings. False if unsure. */
+  /**
+   * Whether the applied cluster settings are current, meaning that no unapplied log entry, committed or not, could
+   * change them. False if unsure.
+   */
   get settingsApplied(): boolean {
     const { scopes } = this.#components
     const { index } = this.#state
@@ -451,10 +465,12 @@ export class RaftDriver {
   }
 
   /**
-   * Takes a snapshot of everything applied, whatever the thresholds. Calls back once it is durable and the log
-   * is compacted, with false if an earlier snapshot covered everything. `trailingEntries`: how many entries
-   * to keep before it, besides those that followers still need. @default as configured Errors:
-   * `RAFT_STOPPED`, `RAFT_STORAGE_FAILED`, and any other reason why it could not be written.
+   * Snapshots everything applied, regardless of thresholds. Calls back once the snapshot is durable and the log is
+   * compacted; the result is false if an earlier snapshot already covered everything.
+   * Errors: `RAFT_STOPPED`, `RAFT_STORAGE_FAILED`, or any other error from writing the snapshot.
+   *
+   * `trailingEntries` is how many entries to retain before the snapshot, besides those that followers still need.
+   * @default as configured
    */
   takeSnapshot(trailingEntries: number | undefined, done: Callback<boolean>): void {
     if (this.#rejectIfStopped(done)) return

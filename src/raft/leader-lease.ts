@@ -1,10 +1,11 @@
 /**
- * The leader lease, during which `weak` reads need no quorum: one election timeout from when the leader *sent* the
- * last heartbeat that a quorum acknowledged (thesis §6.4.1). It uses the clock because ticks stop while the process is
- * paused, and the send time because responses queued during a pause would look fresh.
+ * The leader lease, during which `weak` reads need no quorum. It lasts one election timeout from when the leader *sent*
+ * the last heartbeat that a quorum acknowledged (thesis §6.4.1). It uses the clock because ticks stop while the process
+ * is paused. It uses the send time because responses queued during a pause would look fresh.
  *
- * Followers echo a heartbeat's round. So each tick begins a round, whose time is a lower bound for the heartbeats that
- * carry it. Safety never depends on the lease: a successor can be elected within it, for example after a lost connection.
+ * Each tick begins a heartbeat round, and followers echo the round number. The round's start time is therefore a lower
+ * bound on the send time. Safety never depends on the lease: a new leader can be elected before it expires, for example
+ * after a lost connection.
  */
 import type { RaftCore } from './core/core.ts'
 
@@ -31,7 +32,10 @@ export class LeaderLease {
     this.#rounds.push({ round: core.beginRound(), endsMs: nowMs + this.#durationMs })
   }
 
-  /** Zero or less without a lease. There is none during a transfer, because the successor does not wait for its end. */
+  /**
+   * Time left on the lease; zero or less if there is none. A leadership transfer voids the lease, because the successor
+   * does not wait for it to expire.
+   */
   leftMs(core: RaftCore, nowMs: number): number {
     if (core.role !== 'leader' || core.term !== this.#term || core.transferTarget !== undefined) return 0
     for (let next = this.#rounds[0]; next && next.round <= core.confirmedRound; next = this.#rounds[0]) {

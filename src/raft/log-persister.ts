@@ -11,9 +11,9 @@ import type { SnapshotKeeper } from './snapshot-keeper.ts'
 import type { Callback, LogStore, LogWrite, RaftDriverComponents, StoredLog } from './types.ts'
 
 interface PendingWrite extends LogWrite {
-  /** The core's number of the last write that it covers. */
+  /** The sequence number of the last core write merged into this one. */
   readonly seq: number
-  /** To be sent once the write is done. More may be added until then. */
+  /** Messages to send once the write is durable. More may be added until then. */
   readonly messages: Message[]
 }
 
@@ -66,7 +66,7 @@ export class GroupCommit {
     return []
   }
 
-  /** Makes everything collected the current write, if the disk is free and there is something to write. */
+  /** Returns the accumulated changes as the next write. Undefined if a write is in flight or there is nothing to write. */
   begin(): PendingWrite | undefined {
     if (this.#current !== undefined || this.#draft === undefined) return undefined
     this.#current = this.#draft
@@ -81,11 +81,11 @@ export class GroupCommit {
 
 interface LogPersisterInit {
   readonly keeper: SnapshotKeeper
-  /** The core is about to drop the entries up to `through`. */
+  /** Called just before the core drops the entries up to `through`. */
   readonly onCompacting: (core: RaftCore, through: number) => void
-  /** The write is on disk, and its messages may be sent. */
+  /** Called when a write is on disk, so that its messages can be sent. */
   readonly onWritten: (write: PendingWrite) => void
-  /** A step is over. Unless there is an error, `proceed` tells the core. */
+  /** Called when a write or compaction has ended. On success, the handler calls `proceed` to report it to the core. */
   readonly onStep: (error: Error | undefined, proceed: () => void) => void
 }
 
@@ -109,7 +109,7 @@ export class LogPersister {
     return this.#writes.add(ready)
   }
 
-  /** Begins the next step, if none is in progress. */
+  /** Starts the next write or compaction, unless one is in flight. */
   next(core: RaftCore): void {
     if (this.#busy) return
     const write = this.#writes.begin()

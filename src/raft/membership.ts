@@ -14,8 +14,9 @@ import type { RaftSettings } from './settings.ts'
 import type { Transport } from './types.ts'
 
 /**
- * For a node that is no longer a member. `until-called`: until a leader contacts it, which then has newer information.
- * `deaf`: permanently; it accepts no messages and helps nobody to be elected.
+ * How a node that is no longer a member withdraws from Raft:
+ * - `until-called`: until a leader contacts it, since that leader has newer membership information.
+ * - `deaf`: permanently. It ignores all messages and grants no votes.
  */
 export type Retirement = 'until-called' | 'deaf'
 
@@ -30,7 +31,10 @@ export class Membership {
     this.#self = self
   }
 
-  /** `inLog`: the members of the configuration in force and of any that may be rolled back. */
+  /**
+   * Accepts the `members` reported by another node. `inLog` lists the members of the current configuration and of any
+   * that a rollback could affect.
+   */
   learn(members: readonly Member[], inLog: readonly Member[]): void {
     this.#learned = members
     this.#updateTransport(inLog)
@@ -70,7 +74,10 @@ export class Membership {
     return this.#retired
   }
 
-  /** Returns false, for `until-called` only, if a leader is known, whose view of the membership takes precedence. */
+  /**
+   * Retires this node. An `until-called` retirement is refused, returning false, while a leader is known, because the
+   * leader's view of the membership takes precedence.
+   */
   retire(how: Retirement, leader: NodeId | undefined): boolean {
     if (how === 'until-called' && leader !== undefined) return false
     this.#retired = how
@@ -84,19 +91,19 @@ export class Membership {
 }
 
 /**
- * How many entries a learner may lack at its promotion. A distant one always lacks the writes of a round trip, so a fixed
- * number would keep it from voting in a busy cluster.
+ * Computes how many entries a learner may lag and still be promoted. A distant learner always lags by one round trip's
+ * worth of writes, so in a busy cluster it might never meet a fixed limit.
  */
 export class PromotionLag {
   readonly #settings: RaftSettings
-  /** The commit index at each tick within `promoteLagMs`, while this node leads. */
+  /** The commit index at each tick of the last `promoteLagMs`, recorded while this node is the leader. */
   readonly #commits: number[] = []
 
   constructor(settings: RaftSettings) {
     this.#settings = settings
   }
 
-  /** Call this at every tick. */
+  /** Returns the currently allowed lag, in entries. Call this on every tick. */
   next({ role, commitIndex }: RaftCore): number {
     const { promoteLagEntries, promoteLagMs, tickMs } = this.#settings
     if (role !== 'leader') this.#commits.length = 0

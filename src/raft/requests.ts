@@ -12,18 +12,18 @@ interface Read {
 }
 
 /**
- * Reads in progress: collected until the next pass, passed to the core as one, and served once the state
- * machine has reached the index that a quorum confirmed, or earlier by a shortcut.
+ * Reads in flight. They are batched until the next driver pass, then submitted to the core as one request. Each is
+ * served once the state machine reaches the confirmed read index, or earlier if its {@link Shortcut} allows.
  */
 export class ReadRequests {
   #gathered: Read[] = []
-  /** Sent to the core, by the id used there. */
+  /** Reads submitted to the core, keyed by request id. */
   readonly #asked = new Map<number, Read[]>()
-  /** Confirmed, and waiting for the state machine. */
+  /** Reads with a confirmed read index, waiting for the state machine to reach it. */
   #confirmed: (Read & { readonly index: number })[] = []
   #id: number
 
-  /** `firstId` is random, so that a response to this node's previous process is not taken for a current one. */
+  /** `firstId` is random, so that a late response to a read from before a restart cannot match a new read. */
   constructor(firstId: number) {
     this.#id = firstId
   }
@@ -40,7 +40,7 @@ export class ReadRequests {
     core.readIndex(this.#id)
   }
 
-  /** Call this when the core has confirmed `index`. The state machine stands at `machineIndex`. */
+  /** Call this when the core has confirmed the read index `index`. `machineIndex` is the state machine's applied index. */
   confirmed(id: number, index: number, machineIndex: number): void {
     for (const { done, shortcut } of this.#take(id)) this.serve(index, machineIndex, done, shortcut)
   }
@@ -91,7 +91,7 @@ export class PendingProposals {
   }
 
   add(index: number, term: number, done: Callback<Applied>): void {
-    // The same index can be proposed again only after its entry was overwritten.
+    // Fail any earlier proposal at this index: the index is reused only if that entry was overwritten.
     this.#lose(index)
     this.#byIndex.set(index, { term, done })
   }
@@ -161,7 +161,7 @@ export function transferFailed(reason: string): DebrosError {
   return new DebrosError('RAFT_TRANSFER_FAILED', reason, { retryable: true })
 }
 
-/** Who may take over: one voter, several with their priorities, or any (undefined). */
+/** The candidates for a leadership transfer: one voter, a map from voters to priorities, or undefined for any voter. */
 export type Successors = NodeId | ReadonlyMap<NodeId, number> | undefined
 
 interface LeadershipTransfer {
@@ -174,11 +174,11 @@ interface LeadershipTransfer {
 }
 
 /**
- * Call this on the leader. Calls back when it no longer leads, or with `RAFT_TRANSFER_FAILED`.
+ * Transfers leadership away from this node. Calls back once it is no longer the leader, or with `RAFT_TRANSFER_FAILED`.
  *
- * Writes pause during an attempt, so the target must first respond to a fresh heartbeat. The best candidate (by
- * priority, then match index) has half an election timeout to respond. After that, the best responsive one is chosen.
- * Each is tried once.
+ * Writes pause during an attempt, so the target must first prove that it is alive by answering a fresh heartbeat. The
+ * best candidate (by priority, then match index) gets half an election timeout to respond. After that, the best
+ * responsive candidate is chosen. Each candidate is tried once.
  */
 export function runLeadershipTransfer(core: RaftCore, init: LeadershipTransfer, done: Callback): void {
   const { to, clock, settings } = init
@@ -193,10 +193,10 @@ export function runLeadershipTransfer(core: RaftCore, init: LeadershipTransfer, 
     return
   }
   const electionTicks = ticksOf(settings.electionTimeoutMs, settings)
-  /** Undefined during an attempt. */
+  /** The heartbeat round that candidates must acknowledge. Undefined while a transfer attempt is in progress. */
   let round: number | undefined = core.pollFollowers()
   let ticks = 0
-  /** Returns false to give up. */
+  /** Advances the transfer by one step. Returns false to give up. */
   const proceed = (): boolean => {
     if (round === undefined) {
       if (core.transferTarget !== undefined) return ticks <= 2 * electionTicks

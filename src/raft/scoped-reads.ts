@@ -19,9 +19,12 @@ export interface ReadScope {
 export type WriteScope = { readonly machine: string; readonly namespace?: string } | 'all' | 'none'
 
 export interface Scopes {
-  /** Never throws. */
+  /** The scope that an entry writes to. Never throws. */
   of(entry: Entry): WriteScope
-  /** The machine's own applied index, if it finishes its part of a batch before the others. Otherwise 0. */
+  /**
+   * The applied index of one state machine, if it can finish its share of a batch ahead of the other machines.
+   * Otherwise 0.
+   */
   appliedIndex(machine: string): number
 }
 
@@ -32,17 +35,20 @@ interface ScopedReadsComponents {
   readonly scopes: Scopes
   /** A committed entry that is queued or being applied. */
   readonly unapplied: (index: number) => Entry | undefined
-  /** Undefined while the state is being replayed, replaced, or is lost. */
+  /** The applied index; undefined while the state is lost, being replayed or being replaced. */
   readonly appliedIndex: () => number | undefined
 }
 
-/** Examining a longer backlog in one step would block the thread that runs Raft. */
+/** The most entries examined in one step. More would block the Raft thread. */
 const EXAMINED_MAX = 10_000
 const ALL = ''
 
 export class ScopedReads {
   readonly #components: ScopedReadsComponents
-  /** The last examined entry of each scope, in log order. Applied ones are dropped, so the backlog bounds its size. */
+  /**
+   * For each scope, the index of the last examined entry that writes to it, in log order. Applied entries are dropped,
+   * so the map is bounded by the apply backlog.
+   */
   readonly #last = new Map<string, number>()
   #examinedIndex = 0
 
@@ -53,14 +59,15 @@ export class ScopedReads {
   /** Creates the shortcut for one read. */
   shortcut({ machine, namespace }: ReadScope): Shortcut {
     const { scopes, appliedIndex } = this.#components
-    // Determined once, so that later writes to the scope cannot starve the read.
+    // The indexes that this read must wait for. Computed once, so that later writes to the scope cannot starve the
+    // read.
     let needs: { readonly all: number; readonly own: number } | undefined
     return (readIndex) => {
       const applied = appliedIndex()
       if (applied === undefined) return false
       if (needs === undefined) {
         if (!this.#examine(applied, readIndex)) return false
-        // An earlier call may have examined entries beyond this read's index.
+        // Cap at the read index, because an earlier call may have examined entries beyond it.
         const last = (key: string): number => Math.min(readIndex, this.#last.get(key) ?? 0)
         needs = { all: last(ALL), own: Math.max(last(keyOf(machine)), last(keyOf(machine, namespace))) }
       }

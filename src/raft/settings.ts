@@ -6,33 +6,33 @@ import type { NodeId } from './core/types.ts'
 export interface RaftSettings {
   /** The clock's resolution. All other times are rounded up to it. @default 20 */
   readonly tickMs: number
-  /** How often a leader shows that it is alive. @default 100 */
+  /** The interval between the leader's heartbeats. @default 100 */
   readonly heartbeatMs: number
   /**
-   * A follower without other messages learns of a new commit index within this time. 0: immediately.
+   * Maximum delay before a follower is sent a new commit index, if no other message carries it. 0 sends it immediately.
    * @default 20
    */
   readonly commitNoticeMs: number
-  /** A follower campaigns after one to two times this without a leader. @default 1000 */
+  /** A follower campaigns after hearing from no leader for a random time between 1x and 2x this value. @default 1000 */
   readonly electionTimeoutMs: number
   /**
-   * When the leader's connection closes, one follower campaigns immediately. The others are staggered by one to two
-   * times this. @default 100
+   * When the leader's connection closes, one follower campaigns immediately. The others follow at intervals of 1x to 2x
+   * this value. @default 100
    */
   readonly crashHintMs: number
   /** Largest entry. Never more than the network protocol allows, {@link ENTRY_BYTES_MAX}. @default 8 MiB */
   readonly entryBytesMax: number
   /** Bytes of entries per message to a follower. @default 1 MiB */
   readonly appendBytesMax: number
-  /** Unacknowledged messages to one follower. A busy leader sends hundreds within 150 ms. @default 1024 */
+  /** Maximum messages in flight to one follower. A busy leader sends hundreds within 150 ms. @default 1024 */
   readonly inflightMessagesMax: number
-  /** Unacknowledged bytes to one follower, before the last message. @default 8 MiB */
+  /** Maximum bytes in flight to one follower. The last message may overshoot this limit. @default 8 MiB */
   readonly inflightBytesMax: number
-  /** Proposed but uncommitted bytes; more is rejected as busy. @default 64 MiB */
+  /** Maximum bytes proposed but not yet committed. Further proposals are rejected as busy. @default 64 MiB */
   readonly uncommittedBytesMax: number
   /**
-   * Committed but unapplied bytes. Beyond this, a leader rejects proposals as busy, and a follower makes the
-   * leader wait. @default 64 MiB
+   * Maximum bytes committed but not yet applied. Beyond this, a leader rejects proposals as busy, and a follower
+   * applies backpressure to the leader. @default 64 MiB
    */
   readonly unappliedBytesMax: number
   /** Entries and bytes per call of the state machine. @default 1024, 4 MiB */
@@ -47,9 +47,9 @@ export interface RaftSettings {
   readonly snapshotEntries: number
   readonly snapshotBytes: number
   /**
-   * Entries or bytes after which a snapshot is taken regardless of its cost. The entry limit rises for snapshots that
-   * take longer to restore than those entries to replay. The byte limit is lower for small snapshots. @default 32_768,
-   * 64 MiB
+   * Log growth, in entries or bytes, that forces a snapshot regardless of cost. The entry limit is raised if restoring
+   * the snapshot would take longer than replaying that many entries. The byte limit is lowered for small snapshots.
+   * @default 32_768, 64 MiB
    */
   readonly snapshotEntriesMax: number
   readonly snapshotBytesMax: number
@@ -58,17 +58,17 @@ export interface RaftSettings {
    */
   readonly trailingEntries: number
   readonly trailingBytes: number
-  /** More is kept for followers that are further behind, up to this many bytes... @default 128 MiB */
+  /** Maximum bytes of log retained in memory for followers that lag beyond the trailing entries. @default 128 MiB */
   readonly catchUpBytes: number
-  /** ...and this many more on disk... @default 4 GiB */
+  /** Maximum additional bytes of log retained on disk for lagging followers. @default 4 GiB */
   readonly catchUpDiskBytes: number
-  /** ...unless they have been silent for this long. @default 60_000 */
+  /** How long a lagging follower may be silent before entries are no longer retained for it. @default 60_000 */
   readonly catchUpMs: number
-  /** Snapshots sent at one time. Other followers wait for their turn. @default 2 */
+  /** Maximum concurrent snapshot transfers. Further followers are queued. @default 2 */
   readonly snapshotSendsMax: number
   /** The total rate for sending snapshots, in bytes per second. 0: no limit. @default 32 MiB */
   readonly snapshotBytesPerSecond: number
-  /** The first and the longest pause after a snapshot transfer that failed. @default 200, 10_000 */
+  /** The initial and maximum backoff after a failed snapshot transfer. @default 200, 10_000 */
   readonly snapshotRetryMs: number
   readonly snapshotRetryMaxMs: number
   /** A joining voter is promoted once it is at most this many entries behind. @default 256 */
@@ -127,7 +127,10 @@ const MAY_BE_ZERO: ReadonlySet<string> = new Set<keyof RaftSettings>([
   'promoteLagMs',
 ])
 
-/** Fills in defaults and checks relations; throws `RAFT_SETTINGS_INVALID`. `logScale` shrinks the default log in memory. */
+/**
+ * Fills in defaults and checks that the settings are consistent, or throws `RAFT_SETTINGS_INVALID`. `logScale` scales
+ * down the default size limits of the in-memory log.
+ */
 export function resolveRaftSettings(settings: Partial<RaftSettings>, logScale = 1): RaftSettings {
   const defaults = { ...DEFAULT_RAFT_SETTINGS }
   for (const name of ['snapshotBytesMax', 'trailingBytes', 'catchUpBytes'] as const)

@@ -18,19 +18,20 @@ import type { NodeId, SnapshotMeta } from './core/types.ts'
 import type { RaftSettings } from './settings.ts'
 import type { Callback, RaftDriverComponents, StateSnapshot } from './types.ts'
 
-/** A snapshot of up to this size is always worth it. */
+/** Snapshots up to this size are cheap enough that they are never postponed because of their cost. */
 const CHEAP_BYTES = 1024 * 1024
-/** Restoring this many bytes takes as long as replaying an entry. */
+/** Restoring this many snapshot bytes takes as long as replaying one log entry. */
 const BYTES_PER_ENTRY = 4096
-/** Restoring this many bytes takes as long as replaying one byte of a large import. */
+/** Restoring this many snapshot bytes takes as long as replaying one byte of a large import from the log. */
 const BYTES_PER_BYTE = 5
-/** This many bytes of an import are replayed in a third of a second. */
+/** A log size that is still quick to replay: about a third of a second for an import. */
 const QUICK_BYTES = 8 * 1024 * 1024
 /**
- * After this long without new entries, a snapshot delays no writes. One is taken if it saves a long replay at startup.
+ * After this long without new entries, the node counts as idle, so a snapshot would delay no writes. It then takes one
+ * if that avoids a long replay at startup.
  */
 const QUIET_MS = 5_000
-/** A replay of so many entries or bytes is long: about a tenth of a second. */
+/** The number of entries or bytes at which a replay counts as long: about a tenth of a second. */
 const LONG_REPLAY_ENTRIES = 1024
 const LONG_REPLAY_BYTES = 1024 * 1024
 /**
@@ -50,12 +51,12 @@ const STALE_AFTER_MS = 15_000
 const THRESHOLD_FACTOR_MIN = 0.5
 
 export interface SnapshotKeeperInit {
-  /** This member's name, which decides how long it waits. */
+  /** This node's id, from which its snapshot thresholds are jittered. */
   readonly id: NodeId
   readonly settings: RaftSettings
-  /** A compaction is waiting for the log. */
+  /** Called when a saved snapshot is ready for log compaction. */
   readonly onSaved: () => void
-  /** A snapshot became durable. */
+  /** Called when a snapshot has become durable. */
   readonly onTaken?: (snapshot: SnapshotMeta) => void
 }
 
@@ -70,7 +71,7 @@ interface SnapshotRequest {
 /** A durable snapshot that waits to be recorded in the log. */
 interface SavedSnapshot {
   readonly snapshot: SnapshotMeta
-  /** False: the log has already recorded it, and only has to be compacted further. */
+  /** False if the log already records this snapshot, and only needs further compaction. */
   readonly isNew: boolean
 }
 
@@ -80,21 +81,21 @@ export class SnapshotKeeper {
   /** Index of the last snapshot that was taken, received or attempted. */
   #lastIndex = 0
   #busy = false
-  /** Bytes that the last compaction kept in the log before its snapshot. */
+  /** The size of the trailing entries that the last compaction retained before its snapshot. */
   #keptBytes = 0
   #saved: SavedSnapshot | undefined
   /** A compaction is in progress, so the log is still longer than `#keptBytes` says. */
   #compacting = false
   /** Index of the newest snapshot that is durable. */
   #durableIndex = 0
-  /** Requests that wait for the next snapshot, and those for which one is in progress. */
+  /** Requests waiting for the next snapshot, and requests served by the snapshot in progress. */
   #requests: SnapshotRequest[] = []
   #activeRequests: SnapshotRequest[] = []
   /** The last snapshot is corrupt or unusable by other members, so a full one is due regardless of thresholds. */
   #replacing = false
   /** The snapshot in progress is a full one. */
   #isForAll = false
-  /** Since when no member has needed the last full snapshot. Undefined if the last snapshot is local. */
+  /** The time since which no member has needed the last full snapshot. Undefined if the last snapshot is local-only. */
   #idleSinceMs: number | undefined
   /** The size of the last snapshot that was taken or restored. 0 if there is none. */
   #writtenBytes = 0
@@ -104,7 +105,7 @@ export class SnapshotKeeper {
   readonly #thresholdFactor: number
   /** Size of the log when the current snapshot became due. */
   #bytesWhenDue = 0
-  /** The applied index at the last check, and since when it has been the same. */
+  /** The applied index at the last check, and the time at which it last changed. */
   #appliedIndex = 0
   #quietSinceMs = 0
   /** When `due` was last called, and when the last snapshot began. */
@@ -140,7 +141,7 @@ export class SnapshotKeeper {
     if (sizeBytes !== undefined) this.#writtenBytes = sizeBytes
   }
 
-  /** Whether replaying `count` entries takes long, and not much less than restoring a snapshot. */
+  /** Whether replaying `count` entries is slow, both in absolute terms and compared with restoring a snapshot. */
   #hasManyEntries(count: number): boolean {
     return count >= Math.max(LONG_REPLAY_ENTRIES, this.#writtenBytes / BYTES_PER_ENTRY)
   }
@@ -201,14 +202,20 @@ export class SnapshotKeeper {
     return nowMs - this.#idleSinceMs >= OWN_AFTER_MS
   }
 
-  /** After large deletions, another snapshot frees the space, however few entries there are. */
+  /**
+   * Whether enough data has changed to warrant a snapshot, however few entries changed it. After large deletions, a new
+   * snapshot frees the disk space.
+   */
   #isStale(nowMs: number): boolean {
     const { hasOwnSnapshots, staleBytes = 0 } = this.#components.stateMachine
     if (hasOwnSnapshots !== true || staleBytes < STALE_BYTES) return false
     return nowMs - this.#beganMs >= STALE_AFTER_MS
   }
 
-  /** The log is in memory, and can only be shortened once the snapshot is saved. */
+  /**
+   * Stops throttling the snapshot if the log has grown too much. The log is in memory, and cannot be compacted until
+   * the snapshot is saved.
+   */
   #hurry(core: RaftCore): void {
     const { snapshotBytes, snapshotBytesMax } = this.#init.settings
     const grownBytes = core.logBytes - this.#bytesWhenDue
@@ -355,7 +362,7 @@ export class SnapshotKeeper {
     const { snapshot, isNew } = saved
     const current = core.status().snapshot?.index ?? 0
     if (isNew ? snapshot.index <= current : snapshot.index !== current) {
-      // A newer one was received meanwhile.
+      // A newer snapshot has since been received from the leader.
       this.compacted(isNew)
       return undefined
     }
@@ -366,11 +373,11 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Returns the index up to which the log can be compacted after a snapshot at `index`. Followers need to
-   * find the entries they miss, even if writes continue while they receive a snapshot, catch up or restart.
-   * Otherwise they would need the next snapshot as soon as they have one. But no follower keeps more than
-   * `catchUpBytes` in the log, and one that has been silent for long keeps nothing. A request can replace the
-   * configured number of entries, but not remove what those followers need.
+   * Returns the index up to which the log can be compacted after a snapshot at `index`. Entries are retained for
+   * followers that are receiving a snapshot, catching up or restarting. Otherwise, under continuous writes, they would
+   * need one snapshot after another. At most `catchUpBytes` are retained for this, and nothing for long-silent
+   * followers. A snapshot request can override the number of trailing entries, but cannot drop entries that followers
+   * need.
    */
   #dropThrough(core: RaftCore, index: number): number {
     const { trailingEntries, trailingBytes, catchUpBytes, catchUpMs, electionTimeoutMs } = this.#init.settings

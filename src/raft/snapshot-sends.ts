@@ -1,8 +1,7 @@
 /**
- * Carries out the snapshot transfers that the core wants: a few at a time, so that replication and the disk
- * do not starve, and again after a pause if one fails. The core does not see the difference: until it is told
- * that a transfer has ended, the follower is in the state `snapshot` and gets no entries, whether its
- * transfer is in progress, waiting, or has just failed.
+ * Runs the snapshot transfers that the core requests. Concurrency is limited so as not to starve replication and the
+ * disk, and failed transfers are retried with backoff. Queueing and backoff are invisible to the core: until it is told
+ * that the transfer has ended, the follower stays in the `snapshot` state and gets no entries.
  */
 import { errorMessage, hasErrorCode } from '../base/index.ts'
 import type { Message, NodeId, SnapshotMeta } from './core/types.ts'
@@ -13,26 +12,29 @@ type SnapshotMessage = Extract<Message, { type: 'snapshot' }>
 
 export interface SnapshotSendsInit {
   readonly settings: Pick<RaftSettings, 'snapshotSendsMax' | 'snapshotRetryMs' | 'snapshotRetryMaxMs'>
-  /** Called when it is the turn of `to`. Returns the snapshot to send now, or undefined if none is needed. */
+  /**
+   * Called when the transfer to `to` is dequeued. Returns the snapshot to send, or undefined if none is needed any
+   * more.
+   */
   readonly begin: (to: NodeId) => SnapshotMessage | undefined
   /**
-   * Called when a transfer has ended. If it failed, the core may ask for another one now. `interrupted`: the received
-   * part is kept, so sending the same snapshot again would continue from there.
+   * Called when a transfer has ended. After a failure, the core may then request another. `interrupted` means that the
+   * follower has a partial copy, so resending the same snapshot would resume the transfer.
    */
   readonly onEnded: (message: SnapshotMessage, interrupted: boolean) => void
   /** Called when the snapshot is unreadable or local-only, so that a retry would fail, too. */
   readonly onUnreadable: (snapshot: SnapshotMeta) => void
 }
 
-/** Errors of reading a stored snapshot that are permanent. */
+/** Error codes that mean a stored snapshot is permanently unreadable. */
 const UNREADABLE = ['RAFT_SNAPSHOT_DAMAGED', 'RAFT_SNAPSHOT_MISSING']
-/** The snapshot is only for this node. Another one follows soon. */
+/** The error code for a local-only snapshot, which cannot be sent. A full snapshot will be taken shortly. */
 const OWN = 'RAFT_SNAPSHOT_OWN'
 
 export class SnapshotSends {
   readonly #components: RaftDriverComponents
   readonly #init: SnapshotSendsInit
-  /** In the order of the requests. */
+  /** Followers waiting for a transfer, in FIFO order. */
   readonly #waiting = new Set<NodeId>()
   readonly #running = new Set<NodeId>()
   /** Per follower: consecutive failures, and the timer that reports the last one to the core. */
@@ -44,7 +46,7 @@ export class SnapshotSends {
     this.#init = init
   }
 
-  /** Call this when the core wants a snapshot sent to `to`. It is chosen when its turn comes. */
+  /** Queues a snapshot transfer to `to`. The snapshot is chosen only when the transfer starts. */
   request(to: NodeId): void {
     // A pending failure report is obsolete: the follower has caught up, or the term has changed.
     this.#failed.get(to)?.report.cancel()

@@ -1,14 +1,13 @@
 /**
- * Recovery of a node that has its log, but has lost the state built from it: a database page or its last snapshot is
- * corrupt. It gets a snapshot from the leader, and continues from there without a restart.
+ * Recovers a node whose log is intact but whose applied state is lost, because a database page or its last snapshot is
+ * corrupt. The node gets a snapshot from the leader, and continues without a restart.
  *
- * Meanwhile it keeps voting and acknowledging entries. Raft's safety rests on these promises, and they only concern
- * term, vote and log, which are on disk with their own checksums. The applied state plays no part. But the log has to
- * reach back to the new state, so it is not compacted until then. A leader transfers leadership, because it cannot
- * serve requests.
+ * Meanwhile it keeps voting and acknowledging entries. That is safe, because Raft relies only on the term, vote and
+ * log, which have their own checksums on disk. The log is not compacted during recovery, because it must reach back to
+ * the new snapshot. A leader transfers leadership, because it cannot serve requests.
  *
- * The leader's snapshot first becomes the beginning of the log, and then replaces the state. So after a crash, the
- * node starts from the old snapshot or the new one, or notices the loss again.
+ * The leader's snapshot first becomes the base of the log, and then replaces the state. So after a crash, the node
+ * starts from the old snapshot or the new one, or detects the loss again.
  */
 import { DebrosError, errorMessage } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
@@ -36,7 +35,7 @@ export class StateLoss {
     return this.#isLost
   }
 
-  /** Returns a fatal error if no other member can replace the state. */
+  /** Starts recovery from state loss. Returns a fatal error instead if no other member can replace the state. */
   begin(error: Error, { voters }: ClusterConfig): Error | undefined {
     if (!this.#components.stateMachine.isReplaceable?.(error)) return error
     if (voters.every((voter) => voter === this.#id)) return withoutOthers(error)
@@ -68,14 +67,14 @@ export class StateLoss {
     return { ...message, lacksStateAfter: core.status().snapshot?.index ?? 0 }
   }
 
-  /** A snapshot has arrived, and is durable. */
+  /** Call this when a snapshot from the leader has arrived and is durable. */
   received(snapshot: SnapshotMeta): void {
     if (this.#isLost && snapshot.index > (this.#received?.index ?? 0)) this.#received = snapshot
   }
 
   /**
-   * Returns the snapshot from which to continue, once all entries up to it are committed here. `through`: the last entry that
-   * was handed out to be applied.
+   * Returns the snapshot to recover from, once all entries up to its index are committed locally. `through` is the
+   * index of the last entry passed to the applier.
    */
   take(core: RaftCore, through: number): SnapshotMeta | undefined {
     const snapshot = this.#received
@@ -105,7 +104,7 @@ export class StateShares {
   readonly #components: RaftDriverComponents
   readonly #keeper: SnapshotKeeper
   readonly #settings: RaftSettings
-  /** Followers that are being served, or were until a moment ago. */
+  /** Followers with a snapshot transfer in flight or only just ended. */
   readonly #served = new Set<NodeId>()
 
   constructor(components: RaftDriverComponents, keeper: SnapshotKeeper, settings: RaftSettings) {

@@ -50,12 +50,12 @@ export interface StoredLog {
   readonly entries: readonly Entry[]
 }
 
-/** One durable step. When the callback comes, all of it is on disk; otherwise none of it counts. */
+/** An atomic, durable write to the log. All of it is on disk once the callback runs; an incomplete write has no effect. */
 export interface LogWrite {
   readonly hardState: HardState | undefined
-  /** Install: drop every entry, then record this snapshot as the log's beginning. */
+  /** A snapshot to install: all entries are dropped, and the snapshot becomes the log's base. */
   readonly snapshot: SnapshotMeta | undefined
-  /** Contiguous; stored entries at or after the first one's index are replaced. */
+  /** Contiguous entries, which replace all stored entries from `entries[0].index` on. */
   readonly entries: readonly Entry[]
 }
 
@@ -70,7 +70,7 @@ export interface LogStore {
   compact(snapshot: SnapshotMeta, through: number, done: Callback): void
 }
 
-/** Chunks of the catch-up log, by the index of their first entry. They need not be durable, and no error is final. */
+/** Stores chunks of the catch-up log, keyed by their first index. Chunks need not be durable, and errors are not fatal. */
 export interface CatchUpStore {
   write(first: number, entries: readonly Entry[], done: Callback): void
   read(first: number, done: Callback<readonly Entry[]>): void
@@ -81,9 +81,12 @@ export interface CatchUpStore {
 /** A state machine's consistent state at one index. It can be read once, while applying continues. */
 export interface StateSnapshot {
   chunks(): AsyncIterable<Uint8Array>
-  /** Only this node can restore it, because it refers to other files on its disk. @default false */
+  /**
+   * Whether the snapshot is local-only: it refers to other files on this disk, so no other node can restore it.
+   * @default false
+   */
   readonly isOwn?: boolean
-  /** How many bytes it has stored besides its chunks. @default 0 */
+  /** Bytes written for this snapshot in addition to its chunks. @default 0 */
   readonly writtenBytes?: number
   /** Called before `release` if the chunks are durable. */
   saved?(): void
@@ -100,8 +103,8 @@ export interface SnapshotStore {
   /** Asks to finish the current `save` as fast as possible, because the log is growing fast. */
   hurry?(): void
   /**
-   * Drops every snapshot that is older than this one and not in use, once nobody reads it. Newer ones stay: one may
-   * have been saved or received before the log learned of this one.
+   * Deletes snapshots that are older than `snapshot` and not in `inUse`, once their readers have finished. Newer
+   * snapshots stay, because one may have been saved or received before the log recorded `snapshot`.
    */
   retain(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): void
 }
@@ -113,37 +116,38 @@ export interface StateMachine {
    */
   apply(entries: readonly Entry[], done: Callback<readonly unknown[]>): void
   /**
-   * Never called while an apply is in progress. The snapshot stands for the last applied index. `isForAll`: other members
-   * have to be able to restore it.
+   * Takes a snapshot at the last applied index. Never called while an apply is in progress. If `isForAll` is set, other
+   * members must be able to restore it.
    */
   snapshot(isForAll: boolean, done: Callback<StateSnapshot>): void
   /** Whether local snapshots cost less than full ones. @default false */
   readonly hasOwnSnapshots?: boolean
-  /** Bytes freed since the last local snapshots but still held by them, or written since. @default 0 */
+  /**
+   * Bytes changed since the last local snapshots: newly written, or freed but still pinned by those snapshots. @default
+   * 0
+   */
   readonly staleBytes?: number
   /** Whether only this node can restore a stored snapshot. @default false */
   isOwn?(snapshot: SnapshotMeta): boolean
   /** Replaces the state with the stored snapshot, even after an error. */
   restore(snapshot: SnapshotMeta, done: Callback): void
   /**
-   * Whether the state can be replaced by that of another member after this error of `apply`, `snapshot` or `restore`.
+   * Whether this error from `apply`, `snapshot` or `restore` can be repaired by fetching another member's state.
    * @default never
    */
   isReplaceable?(error: Error): boolean
 }
 
 /**
- * Records how far this node has applied its log, for its next process. Everything applied was committed. So
- * the next process can apply it again without asking other nodes, and never shows an older state than this
- * one did.
+ * Records the applied position for use after a restart. Applied entries are committed, so the restarted node can replay
+ * them without contacting other nodes, and never exposes an older state than before.
  */
 export interface AppliedNote {
-  /** The record of the previous process. Undefined if there is none. */
+  /** The position recorded before the restart, if any. */
   readonly left: LogPosition | undefined
   /**
-   * When it returns, the record survives the end of the process. It need not survive a crash of the system:
-   * an older record, or none, is also correct. Takes microseconds, because writes wait for it. Throws if it
-   * fails.
+   * Records the position synchronously, or throws. The record must survive a process exit, but not an OS crash: an
+   * older or missing record is still correct. It must take only microseconds, because writes wait for it.
    */
   write(position: LogPosition): void
 }
@@ -152,9 +156,8 @@ export interface Transport {
   /** Best effort, in order within each class of messages. Never blocks, and may drop messages. */
   send(message: Message): void
   /**
-   * Streams a stored snapshot. Calls back without an error once the receiver has all of it. The error
-   * `SNAPSHOT_INTERRUPTED` means that the receiver has kept a part, and sending the same snapshot again would
-   * continue from there.
+   * Streams a stored snapshot, and reports success once the receiver has all of it. `SNAPSHOT_INTERRUPTED` means that
+   * the receiver has a partial copy, so resending the same snapshot would resume the transfer.
    */
   sendSnapshot(message: Extract<Message, { type: 'snapshot' }>, done: Callback): void
   /** Sets which nodes may open streams, and their addresses. Called on every change. */
@@ -166,14 +169,17 @@ export interface Transport {
 export interface RaftDriverComponents {
   readonly clock: Clock
   readonly logStore: LogStore
-  /** @default followers only get the entries in memory */
+  /** Disk storage for compacted entries that lagging followers need. @default followers only get the entries in memory */
   readonly catchUpStore?: CatchUpStore
   readonly snapshots: SnapshotStore
   readonly transport: Transport
   readonly stateMachine: StateMachine
-  /** @default nothing is recorded, and every process starts from the snapshot */
+  /**
+   * Records the applied position across restarts. @default nothing is recorded, and every process starts from the
+   * snapshot
+   */
   readonly appliedNote?: AppliedNote
-  /** @default every read waits for all entries */
+  /** Lets reads skip waiting for entries that cannot affect them. @default every read waits for all entries */
   readonly scopes?: Scopes
   readonly prng: Prng
   readonly logger: Logger
@@ -181,7 +187,7 @@ export interface RaftDriverComponents {
 
 export interface RaftDriverInit {
   readonly id: NodeId
-  /** This node's key, as in its member entry. @default no id is ever reused by another node */
+  /** This node's peer id, as listed in the membership. @default node ids are assumed never to be reused */
   readonly peerId?: string
   readonly settings: RaftSettings
   /** Bootstraps a cluster with these members. Ignored if there is a stored log. */
@@ -192,7 +198,7 @@ export interface RaftDriverInit {
   readonly onSnapshot?: (what: 'restored' | 'taken' | 'installed', snapshot: SnapshotMeta) => void
   /** The membership in force changed. */
   readonly onConfigChange?: (config: ClusterConfig) => void
-  /** The driver stopped because of an error. Nothing was or will be acknowledged after it. */
+  /** Called when an error has stopped the driver. Nothing is acknowledged after that error. */
   readonly onFatal: (error: Error) => void
 }
 

@@ -43,7 +43,8 @@ export interface JoinServerInit {
   /** The cluster's secret, which should be long and random. Undefined while this node does not have it. */
   readonly secret: () => string | undefined
   /**
-   * Handles a request whose sender has proven that it knows the secret. The joiner receives its DebrosErrors.
+   * Handles a request whose sender has proven that it knows the secret. Any DebrosError thrown here is returned to the
+   * joining node.
    */
   readonly onJoin: (request: JoinRequest, context: RpcContext) => Promise<JoinResponse>
 }
@@ -155,7 +156,7 @@ class JoinServer {
 
 interface ChallengeTableInit {
   readonly lifetimeMs: number
-  /** The most open challenges in total, and for one address. */
+  /** The maximum number of outstanding challenges, in total and per address. */
   readonly challengesMax: number
   readonly challengesPerHostMax: number
   /** Monotonic milliseconds. @default performance.now */
@@ -170,8 +171,8 @@ interface Challenge {
 }
 
 /**
- * The nonces that were issued and not used yet, bounded to limit the server's memory. Each is valid once, for the peer
- * and the nonce it was issued for.
+ * Nonces that were issued but not yet used, bounded to limit the server's memory. Each is single-use, and bound to the
+ * peer id and joiner nonce of the request that obtained it.
  */
 export class ChallengeTable {
   readonly #init: ChallengeTableInit
@@ -189,7 +190,8 @@ export class ChallengeTable {
   }
 
   /**
-   * Issues a nonce. Returns undefined if too many are open. An address that requests many loses its oldest.
+   * Issues a nonce, or returns undefined if too many are outstanding. If one address requests too many, its oldest
+   * nonce is evicted.
    */
   issue(peerId: string, host: string, joinerNonce: Uint8Array): Uint8Array | undefined {
     this.#dropExpired()
@@ -205,8 +207,8 @@ export class ChallengeTable {
   }
 
   /**
-   * Uses up a nonce. Returns false if it was not issued to this peer for its nonce, or has expired or been
-   * used.
+   * Consumes a nonce. Returns false if it has expired, was already used, or was not issued for this `peerId` and
+   * `joinerNonce`.
    */
   take(peerId: string, joinerNonce: Uint8Array, nonce: Uint8Array): boolean {
     this.#dropExpired()
@@ -235,7 +237,7 @@ interface FailureLimiterInit {
 
 const KEYS_MAX = 10_000
 
-/** Prevents guessing of the secret: a key with too many failures is rejected until its window is over. */
+/** Rate-limits guesses at the secret: a peer or address with too many failures is rejected until its time window ends. */
 export class FailureLimiter {
   readonly #init: FailureLimiterInit
   readonly #now: () => number
@@ -315,8 +317,8 @@ export async function requestJoin(
 }
 
 /**
- * Asks one node for its state while it waits to bootstrap a cluster. Errors as for {@link requestJoin}. The
- * request has `founding`.
+ * Queries the state of a node that is waiting to bootstrap a cluster. The request must set `founding`. Fails with the
+ * same errors as {@link requestJoin}.
  */
 export async function askWaiting(
   components: JoinClientComponents,

@@ -20,31 +20,30 @@ import type { OutboundFrame } from './raft-link.ts'
 
 export type AppendMessage = Extract<Message, { type: 'append' }>
 
-/** The log's own codec. A record has a checksum, and is kept in `entry.record` once it is encoded. */
+/** The codec for Raft log records. Each record is checksummed, and cached in `entry.record` once encoded. */
 export interface EntryCodec {
   encodeEntry(entry: Entry): Uint8Array
   /** Throws if the bytes are not a complete, intact record. */
   decodeEntry(record: Uint8Array): Entry
 }
 
-/** Bytes of a record's field besides the record: tag and length. */
+/** Protobuf overhead per record: the field's tag and length. */
 const FIELD_BYTES = 6
 
 /** Bytes reserved for the fields before the records. */
 const HEADER_BYTES = 64
 
 /**
- * A leader sends the same run of entries to several followers, one after the other. So the entries' part of the frame
- * is encoded separately and kept, and the few fields that differ are put before it: in protobuf, concatenated messages
- * are merged. Caching one run is enough, because all followers that are up to date receive it in the same pass of the
- * driver.
+ * Encodes append messages. A leader sends the same run of entries to several followers, so the entries are encoded once
+ * and cached, and the per-follower fields are prepended (protobuf merges concatenated messages). Caching one run is
+ * enough, because all up-to-date followers are sent it in the same driver pass.
  */
 export class AppendEncoder {
   readonly #codec: EntryCodec
   readonly #group: number
   /**
-   * The run that was encoded last, identified by its first and last entry. The entries between two entries of
-   * a log are always the same.
+   * The most recently encoded run of entries. Its first and last entry suffice as a cache key, because they determine
+   * all entries in between.
    */
   #last: { first: Entry; last: Entry; count: number; records: Uint8Array } | undefined
   #runsEncoded = 0
@@ -54,7 +53,7 @@ export class AppendEncoder {
     this.#group = init.group
   }
 
-  /** Number of encoded runs. There may be more frames. */
+  /** How many runs of entries have been encoded. Several frames may reuse one run. */
   get runsEncoded(): number {
     return this.#runsEncoded
   }
@@ -141,8 +140,8 @@ export function decodeAppend(bytes: Uint8Array, context: StreamContext, codec: E
 }
 
 /**
- * Entries are views of the frame, and stay in the log for long. If the frame is itself a view of a larger
- * buffer, such as the result of a 64 KiB read, that whole buffer would stay in memory, so it is copied.
+ * Copies a frame that is a small view of a larger buffer, such as a 64 KiB read. Decoded entries are long-lived views
+ * of the frame, and would otherwise pin that whole buffer.
  */
 function ownBytes(frame: Uint8Array): Uint8Array {
   return 2 * frame.byteLength < frame.buffer.byteLength ? new Uint8Array(frame) : frame
@@ -201,7 +200,7 @@ function controlFrame(message: ControlMessage, group: number): Partial<ControlFr
   }
 }
 
-/** The message in a frame, or the number of a ping. Throws `WIRE_MALFORMED`. */
+/** Decodes a control frame into a Raft message or a ping's sequence number. Throws `WIRE_MALFORMED`. */
 export function decodeControl(
   bytes: Uint8Array,
   context: StreamContext,
@@ -275,7 +274,7 @@ export function checkGroup(group: number, context: StreamContext): void {
   if (group !== context.group) throw malformed(`group ${group} where ${context.group} is expected`)
 }
 
-/** The most elements that decoders accept in the lists of a configuration. */
+/** Maximum list lengths accepted when decoding a cluster configuration. */
 export const CONFIG_LIMITS = Object.freeze({
   voters: CONFIG_MEMBERS_MAX,
   outgoing: CONFIG_MEMBERS_MAX,
@@ -298,7 +297,10 @@ export function snapshotMetaToWire(snapshot: SnapshotMeta): WireSnapshotMeta {
   }
 }
 
-/** Throws `WIRE_MALFORMED`. A snapshot stands for at least one entry, and its configuration has voters. */
+/**
+ * Validates snapshot metadata: the snapshot must cover at least one entry, and its configuration must have voters.
+ * Throws `WIRE_MALFORMED`.
+ */
 export function snapshotMetaFromWire(wire: WireSnapshotMeta | undefined): SnapshotMeta {
   const meta = checkPresent(wire, 'snapshot')
   const index = checkInteger(meta.index, 'snapshot index')

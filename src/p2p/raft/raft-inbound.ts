@@ -40,7 +40,7 @@ const FRAME_BYTES_MAX: Readonly<Record<Kind, number>> = Object.freeze({
   snapshot: SNAPSHOT_FRAME_BYTES_MAX,
 })
 
-/** The most bytes of pongs that a member may leave unread. */
+/** Limit on buffered pongs that a member has not read yet, in bytes. */
 const UNREAD_BYTES_MAX = 64 * 1024
 
 /** The current streams of one member. */
@@ -50,9 +50,8 @@ interface MemberStreams {
 }
 
 /**
- * Receives what members send to this node. A stream is only accepted with the key of a current member, and
- * with a Hello that names the node id for that key, our cluster and this node. It ends when the member is
- * removed.
+ * Receives Raft traffic from other members. A stream is accepted only if the peer's key belongs to a current member,
+ * and its Hello names that member, our cluster and this node. The stream ends when the member is removed.
  */
 export class RaftInbound {
   readonly #components: RaftInboundComponents
@@ -104,7 +103,7 @@ export class RaftInbound {
     const { host, members } = this.#components
     const peerId = connection.remotePeer.toString()
     if (!members.has(peerId)) {
-      // Members open streams to a joining node before it knows the membership. They will retry.
+      // Do not warn while joining: members open streams to this node before it knows the membership, and will retry.
       const isJoining = members.list().length === 0
       if (!isJoining)
         this.#warnings.warn(

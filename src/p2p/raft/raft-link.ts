@@ -42,7 +42,10 @@ interface LinkSession {
  */
 export class RaftLink {
   readonly member: MemberPeer
-  /** From the member's last Welcome. 0 if its version does not support dedicated connections. */
+  /**
+   * The snapshot window advertised in the member's last Welcome. 0 if the member's version does not support dedicated
+   * snapshot connections.
+   */
   snapshotWindowBytes = 0
 
   readonly #components: RaftLinkComponents
@@ -55,10 +58,10 @@ export class RaftLink {
   readonly #backoff: Backoff
   #session: LinkSession | undefined
   #earlierBytesSent = 0
-  /** Number of the last ping, and its value at the last sign of life in this session. */
+  /** Pings sent so far, and the value of that counter when the member was last heard from in this session. */
   #pingsSent = 0
   #pingsWhenHeard = 0
-  /** Ends the current pause early. */
+  /** Ends the current wait for a reconnect early. */
   #wake: (() => void) | undefined
 
   constructor(components: RaftLinkComponents, init: RaftLinkInit) {
@@ -101,12 +104,15 @@ export class RaftLink {
     this.#queues[kind].push(frame)
   }
 
-  /** Call this when the member has just connected to us. Uses that connection instead of waiting. */
+  /**
+   * Call this when the member has just connected to us, so that the link reuses that connection instead of waiting to
+   * reconnect.
+   */
   peerConnected(): void {
     this.#wake?.()
   }
 
-  /** Call this when bulk data arrives, behind which pongs may be queued. */
+  /** Call this when bulk data arrives. It counts as a sign of life, because pongs may be queued behind it. */
   heardOn(connection: Connection): void {
     if (connection === this.connection) this.#pingsWhenHeard = this.#pingsSent
   }
@@ -124,7 +130,7 @@ export class RaftLink {
     }
   }
 
-  /** Makes one attempt, and runs the session if it succeeds. */
+  /** Makes one connection attempt, and runs the session if it succeeds. */
   async #runOnce(): Promise<void> {
     const { logger } = this.#components
     const ended = Promise.withResolvers<Error | undefined>()
@@ -194,7 +200,7 @@ export class RaftLink {
     }
   }
 
-  /** Resolves with the reason once either stream has ended; both are gone then. */
+  /** Runs a session until either stream ends, then closes both and resolves with the reason. */
   async #useSession(session: LinkSession, ended: Promise<Error | undefined>): Promise<Error | undefined> {
     const { control, append } = session
     control.onBlocked = 'drop'
@@ -224,9 +230,9 @@ export class RaftLink {
   }
 
   /**
-   * TCP takes many minutes to notice a peer that has disappeared. Unanswered pings are counted, and not
-   * timed: if this process itself was stalled, it reads the pongs that have arrived before it counts the
-   * next one. A late pong counts, too, because a slow link is not a dead one.
+   * Pings the member, because TCP takes many minutes to detect a dead peer. Unanswered pings are counted rather than
+   * timed, so that after a local stall, buffered pongs are read before the count grows again. Late pongs are accepted,
+   * because a slow link is not a dead one.
    */
   #ping(session: LinkSession): void {
     if (this.#pingsSent - this.#pingsWhenHeard >= this.#init.timings.pingsUnansweredMax) {
@@ -256,13 +262,13 @@ export class RaftLink {
   }
 }
 
-/** A frame, in one or more pieces. */
+/** A frame, as one or more buffers. */
 export type OutboundFrame = readonly Uint8Array[]
 
 /**
- * The frames of one class for one member. Without a stream, they are kept while one is being opened
- * (`holding`), and dropped otherwise. If too many wait, the newest is dropped, so that the frames sent are
- * always the first ones, without a gap.
+ * Queues one class of frames (control or append) for one member. Without a stream, frames are buffered if one is being
+ * opened (`holding`), and dropped otherwise. On overflow the newest frame is dropped, so the frames sent form a prefix
+ * without gaps.
  */
 export class OutboundQueue {
   readonly #bytesMax: number
@@ -297,12 +303,12 @@ export class OutboundQueue {
     }
   }
 
-  /** Call this when a stream is being opened. Keeps frames until then. */
+  /** Call this when a stream is being opened. Buffers frames until it is open. */
   hold(): void {
     this.#holding = true
   }
 
-  /** Call this when the stream is open. It receives the kept frames, and all later ones. */
+  /** Call this when the stream is open. Flushes the buffered frames to it, and sends later frames directly. */
   attach(stream: FrameStream): void {
     assert(this.#stream === undefined, 'a queue has one stream at a time')
     this.#stream = stream

@@ -19,7 +19,10 @@ export const RAFT_PROTOCOLS = Object.freeze({
   snapshot: '/debros/raft/snapshot/1.0.0',
 })
 
-/** Only one of each is used. The others allow for broken streams that have not been noticed yet. */
+/**
+ * Only one stream per protocol is in use at a time. The higher limit leaves room for broken streams that have not been
+ * detected yet.
+ */
 export const RAFT_STREAM_LIMITS: ProtocolLimits = Object.freeze({ streamsMax: 4 })
 
 /** The cluster, and the two nodes that the stream connects. */

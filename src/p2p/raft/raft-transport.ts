@@ -19,7 +19,7 @@ export interface RaftTransportComponents {
   readonly members: MemberTable
   readonly codec: EntryCodec
   readonly snapshots: SnapshotTransferStore
-  /** Paces snapshots, and notices when a receiver accepts no more data. */
+  /** Used to pace snapshots and to detect stalled receivers. */
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -35,7 +35,7 @@ export interface RaftTransportInit {
   readonly timings?: LinkTimings
 }
 
-/** Counters of a member that do not belong to one of its links or streams. */
+/** Per-member counters that are not tied to a particular link or stream. */
 class MemberCounts {
   /** Messages that were dropped before they became frames. */
   unsendable = 0
@@ -45,7 +45,7 @@ class MemberCounts {
   snapshotsResumed = 0
   /** Bytes that did not have to be sent again thanks to resumed transfers. */
   snapshotBytesResumed = 0
-  /** Bytes that did not have to be sent because the member had the same in its own state. */
+  /** Snapshot bytes skipped by delta transfer, because the member's state already contained those blocks. */
   snapshotBytesKnown = 0
 }
 
@@ -59,11 +59,11 @@ interface MemberTransportStats extends Readonly<Omit<MemberCounts, 'unsendable'>
 
 /** Raft's transport over libp2p. It is started before its first use, and stopped with its node. */
 export class RaftTransport implements Transport {
-  /** Messages for this node, already checked: the sender is a member, and uses its own id. */
+  /** Called with each inbound message, after verifying that the sender is a member and uses its own node id. */
   onMessage: ((message: Message) => void) | undefined
-  /** The member closed the connection: its process probably died. */
+  /** Called when a member closes its connection, which usually means that its process died. */
   onConnectionLost: ((id: string) => void) | undefined
-  /** Bulk data from this member is arriving, so its messages may be late. */
+  /** Called while bulk data from a member is arriving, which may delay that member's other messages. */
   onDataArriving: ((id: string) => void) | undefined
   readonly #components: RaftTransportComponents
   readonly #init: RaftTransportInit
@@ -141,7 +141,8 @@ export class RaftTransport implements Transport {
       return
     }
     try {
-      // Empty appends use this stream, too. One that overtook earlier entries would be rejected because of the gap.
+      // Empty appends also use the append stream. Otherwise they could overtake earlier entries, and the follower would
+      // reject them because of the gap.
       for (const frame of this.#encoder.encode(message)) link.send('append', frame)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
@@ -206,8 +207,9 @@ export class RaftTransport implements Transport {
   }
 
   /**
-   * TCP delivers in order, so on the link's connection heartbeats would wait behind a snapshot's data, and behind each of
-   * its lost packets. Undefined if the transfer has to share that connection nevertheless.
+   * Opens a dedicated connection for a snapshot, to avoid head-of-line blocking: on the link's connection, heartbeats
+   * would wait behind snapshot data and its retransmissions. Returns undefined if the transfer must share the link's
+   * connection anyway.
    */
   async #connectForSnapshot(link: RaftLink, ended: AbortSignal): Promise<Connection | undefined> {
     if (link.snapshotWindowBytes < SNAPSHOT_WINDOW_BYTES) return undefined
@@ -269,7 +271,7 @@ export class RaftTransport implements Transport {
           member,
           identity: this.#identity(member.id),
           timings: this.#timings,
-          // Only the link's pings would notice that the member has vanished.
+          // Abort any snapshot transfer too, because it relies on the link's pings to detect a dead member.
           onDown: () => this.#sending.get(member.id)?.abort(),
         },
       )
@@ -295,7 +297,7 @@ export class RaftTransport implements Transport {
   }
 
   #connectionLost(member: MemberPeer): void {
-    // A cut link would not deliver this notice either.
+    // If traffic from this member is blocked, ignore the close as well: it would not cross a network partition.
     if (!this.#components.host.allows(member.peerId, 'inbound')) return
     this.#components.logger.debug({ member: member.id }, 'a member closed its connection')
     this.onConnectionLost?.(member.id)

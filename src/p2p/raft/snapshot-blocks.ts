@@ -15,7 +15,7 @@ import { malformed } from '../../wire/index.ts'
 
 export const SNAPSHOT_BLOCK_BYTES = 32 * 1024
 const DIGEST_BYTES = 32
-/** A shorter block costs no more to send than to list with its digest. */
+/** Blocks shorter than this are always sent, because listing their digest would cost as much. */
 const DIGESTED_BYTES_MIN = 256
 /** Limits per list, in bytes and blocks. The blocks stay in memory until the receiver responds. */
 const LISTED_BYTES = 4 * 1024 * 1024
@@ -86,12 +86,12 @@ export function isLacking(bits: Uint8Array, i: number): boolean {
 }
 
 interface AssemblyComponents {
-  /** The block lists. Each is sent only after the missing blocks of the previous one. */
+  /** The incoming block lists. The sender sends the next list only after the missing blocks of the previous list. */
   readonly lists: AsyncIterable<Uint8Array>
-  /** The missing blocks, in pieces of any size. */
+  /** The data of the missing blocks, in chunks of any size. */
   readonly arriving: AsyncIterable<Uint8Array>
   readonly known: KnownBlocks
-  /** Responds to a list. `bytes`: the size of all blocks that are lacking. */
+  /** Replies to a block list with the bitmap of missing blocks. `bytes` is their total size. */
   readonly ask: (lacking: Uint8Array, bytes: number) => void
 }
 

@@ -16,8 +16,8 @@ import { CONFIG_LIMITS, checkGroup, type StreamContext, snapshotMetaFromWire } f
 import { assemble } from './snapshot-blocks.ts'
 
 /**
- * Receives snapshots, one at a time. If two leaders send one, the one with the higher term wins. If a leader starts
- * again, its first attempt has failed, and the part that the store has kept is not sent again.
+ * Receives snapshots, one at a time. If two leaders are sending, the higher term wins. A new transfer from the same
+ * leader means that its previous attempt failed, and resumes after the bytes already stored.
  */
 export class SnapshotReceiver {
   readonly #store: SnapshotTransferStore
@@ -81,7 +81,8 @@ export class SnapshotReceiver {
     try {
       const offset = await store.receivedBytes(announced)
       if (canList && offset < sizeBytes) known = await store.known?.()
-      // A transfer that has ended meanwhile must not replace the kept part of another.
+      // These calls throw if the transfer has ended meanwhile, so that it cannot overwrite another transfer's partial
+      // snapshot.
       const chunks = known === undefined ? transfer.askFrom(offset) : transfer.askForList(offset, known)
       logger.info({ ...fields, offset }, 'receiving a snapshot')
       await store.receive(announced, offset, chunks)
@@ -105,7 +106,7 @@ export class SnapshotReceiver {
 interface TransferHeader {
   readonly context: StreamContext
   readonly term: number
-  /** Whether the sender can list the blocks. */
+  /** Whether the sender supports delta transfer by listing block digests. */
   readonly canList: boolean
   readonly announced: SnapshotTransfer
 }
@@ -115,9 +116,9 @@ class Transfer {
   readonly #lists = new ChunkQueue({ onTaken: () => {} })
   readonly #frames: FrameStream
   readonly header: TransferHeader
-  /** Bytes that were asked for, and have not arrived. Undefined until the offset has been sent. */
+  /** Bytes requested but not yet received. Undefined until the sender has been told the start offset. */
   #leftBytes: number | undefined
-  /** The sender may list blocks now. */
+  /** Whether the sender may send its next block list now. */
   #awaitsList = false
   receivedBytes = 0
   #takenBytes = 0

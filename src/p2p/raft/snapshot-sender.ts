@@ -37,21 +37,21 @@ export interface SnapshotSendInit {
   readonly openTimeoutMs: number
   /** How long the receiver may go without progress. */
   readonly stallMs: number
-  /** The receiver has sent the offset from which to continue. */
+  /** Called when the receiver reports the offset from which to resume. */
   readonly onOffset: (offset: number) => void
-  /** The receiver has this many of the next bytes in its own state. */
+  /** Called with the number of bytes skipped because the receiver's state already contains them. */
   readonly onKnown: (bytes: number) => void
   readonly signal: AbortSignal
 }
 
 /**
- * Streams a stored snapshot to a member, continuing an interrupted attempt if the member has kept its part.
- * Resolves once the member has all of it on disk. The data in flight is limited by the window, so that
- * heartbeats are not delayed, and by the pacer. There is no overall time limit: the transfer ends with its
- * connection or the signal, or when the member accepts no more data.
+ * Streams a stored snapshot to a member, resuming an interrupted attempt if the member still has the partial snapshot.
+ * Resolves once the member has all of it on disk. The pacer limits the rate, and a window limits the data in flight so
+ * that heartbeats are not delayed. There is no overall timeout: the transfer fails if the connection closes, the signal
+ * aborts or the member stalls.
  *
- * Errors: `SNAPSHOT_INTERRUPTED` if it failed after the member had sent its offset, so that the member has
- * kept what arrived; otherwise `SNAPSHOT_NOT_SENT`. Both are retryable.
+ * Errors: `SNAPSHOT_INTERRUPTED` if it failed after the member had sent its start offset, in which case the member
+ * keeps what arrived; otherwise `SNAPSHOT_NOT_SENT`. Both are retryable.
  */
 export async function sendSnapshot(
   components: SnapshotSenderComponents,
@@ -147,19 +147,19 @@ interface OutboundTransferInit extends Pick<SnapshotSendInit, 'connection' | 'wi
 }
 
 /**
- * The progress of a transfer, from the bytes sent and the receiver's replies. Waits for the receiver, but not
- * forever.
+ * Tracks a snapshot transfer's progress from the bytes sent and the receiver's replies. Every wait for the receiver has
+ * a timeout.
  */
 class OutboundTransfer {
   readonly #clock: Clock
   readonly #init: OutboundTransferInit
   readonly #window: AdaptiveWindow
   readonly #ended = new AbortController()
-  /** Bytes that the receiver already had. Undefined until it has said so. */
+  /** The resume offset: how many bytes the receiver already had. Undefined until the receiver reports it. */
   #offset: number | undefined
-  /** Later bytes that the receiver had in its own state. */
+  /** Bytes after the resume offset that were skipped because the receiver's state already contained them. */
   #skippedBytes = 0
-  /** The receiver wants to know the blocks before they are sent. */
+  /** Whether the receiver asked for a delta transfer, in which block digests are listed before any data is sent. */
   isListed = false
   /** The receiver's bitmap of missing blocks for the last list. */
   #lacking: Uint8Array | undefined
@@ -196,10 +196,10 @@ class OutboundTransfer {
     return this.#offset ?? 0
   }
 
-  /** Which blocks of the last list to send, see `isLacking`. */
+  /** Waits for the receiver's bitmap of missing blocks for the last list. Read it with `isLacking`. */
   async lacking(): Promise<Uint8Array> {
     await this.#waitFor(() => this.#lacking !== undefined)
-    const lacking = this.#lacking as Uint8Array // it has just arrived
+    const lacking = this.#lacking as Uint8Array // set, because the wait above has ended
     this.#lacking = undefined
     return lacking
   }
@@ -225,7 +225,7 @@ class OutboundTransfer {
     frames.send(SnapshotChunk.encode({ data: piece }))
   }
 
-  /** After the last byte: resolves once the receiver has stored everything. */
+  /** Call this after sending the last byte. Resolves once the receiver has stored everything. */
   async stored(): Promise<void> {
     if (this.#leftBytes !== 0) throw new Error(`the snapshot ends ${this.#leftBytes} bytes early`)
     await this.#waitFor(() => this.#stored)
@@ -286,7 +286,10 @@ class OutboundTransfer {
     }
   }
 
-  /** Before it accepts the first byte, the receiver rereads its partial transfer and its own state. */
+  /**
+   * The stall timeout. It is longer before the first byte is accepted, because the receiver first rereads its partial
+   * snapshot and its current state.
+   */
   get #timeoutMs(): number {
     const isBeginning = this.#consumedBytes + this.#skippedBytes === 0
     const reread = isBeginning ? (this.isListed ? this.#init.sizeBytes : (this.#offset ?? 0)) : 0
@@ -310,7 +313,7 @@ export class BytePacer {
   readonly #clock: Clock
   readonly #bytesPerMs: number
   readonly #burstMs: number
-  /** The time at which there are no tokens left, and none owed. */
+  /** The time at which the bucket's token balance was, or will be, exactly zero. */
   #emptyAt: number
 
   constructor({ clock }: { readonly clock: Clock }, { bytesPerSecond, burstBytes }: BytePacerInit) {

@@ -12,7 +12,7 @@ export interface TopicName {
   readonly topic: string
 }
 
-/** Part of a topic, in the form that subscribers need. */
+/** One page of a durable topic's messages, ready for delivery to subscribers. */
 export interface DurablePage extends Omit<StreamPage, 'records'> {
   readonly messages: readonly DurableMessage[]
   /** The last message that was read. */
@@ -25,9 +25,9 @@ export interface DurableMessage extends TopicMessage {
 
 export class DurablePages {
   readonly #kv: Pick<KvMachine, 'streams' | 'appliedIndex'>
-  /** The log's name in cursors. */
+  /** The name that identifies this Raft log in cursors. */
   readonly log: string
-  /** Subscribers at the same position share one read. */
+  /** Reads in flight, so that subscribers at the same position share one read. */
   readonly #reading = new Map<string, Promise<DurablePage | undefined>>()
 
   constructor(kv: Pick<KvMachine, 'streams' | 'appliedIndex'>, { log }: { readonly log: string }) {
@@ -45,7 +45,7 @@ export class DurablePages {
     return this.#kv.streams.names(namespace).flatMap((name) => topicOf(name) ?? [])
   }
 
-  /** This node has applied everything about topics up to this index. */
+  /** The log index up to which this node has applied all topic changes. */
   get appliedIndex(): number {
     return this.#kv.appliedIndex
   }
@@ -69,7 +69,7 @@ export class DurablePages {
     const { records, ...about } = page
     const last = records.at(-1)
     if (last !== undefined && last.offset < first) {
-      // Messages past retention are removed in batches, and this whole page is awaiting removal.
+      // Skip ahead: this whole page is past retention, and only remains because messages are removed in batches.
       return await this.#read(stream, { index: last.index, offset: first - 1 })
     }
     return {
@@ -85,7 +85,7 @@ export class DurablePages {
   }
 }
 
-/** The oldest message within the limits. Older ones may not have been removed yet. */
+/** The offset of the oldest message within the retention limits. Older messages may still be awaiting removal. */
 export function firstWanted({ first, next, limits }: Pick<StreamPage, 'first' | 'next' | 'limits'>): number {
   return Math.max(first, next - limits.count)
 }
@@ -98,13 +98,13 @@ export function streamName(topic: string): string {
   return `topic:${topic}`
 }
 
-/** Undefined if the stream does not belong to a topic. */
+/** The topic stored in this stream, or undefined if the stream does not belong to a topic. */
 export function topicOf(stream: string): string | undefined {
   const start = streamName('')
   return stream.startsWith(start) ? stream.slice(start.length) : undefined
 }
 
-/** Recent records stay in memory. Their subscribers share one message object, so it is encoded only once. */
+/** Caches one message object per in-memory record. All subscribers share that object, so it is encoded only once. */
 const MESSAGES = new WeakMap<StreamRecord, DurableMessage>()
 
 export function messageOf(record: StreamRecord, log: string): DurableMessage {

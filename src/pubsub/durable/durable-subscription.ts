@@ -30,11 +30,12 @@ export interface DurableSubscriptionInit {
   /** Deliver everything after this position. Undefined: begin with the oldest retained message. */
   readonly from: StreamPosition | undefined
   /**
-   * Set if the subscriber asked for missed messages: it is notified when it has caught up with this index, and if
-   * messages are gone. Other subscribers only learn how many messages they have lost.
+   * The log index at which replay has caught up; set only if the subscriber asked for missed messages. Such a
+   * subscriber is notified on reaching this index, and gets a reset if history is gone. Other subscribers only learn
+   * how many messages they lost.
    */
   readonly liveAt: number | undefined
-  /** Report this first. */
+  /** A reset event to deliver before any other event. */
   readonly reset?: Extract<ReplayEvent, { type: 'reset' }>
   /** Awaited before each delivery. A rejection ends the subscription. */
   readonly authorize?: () => Promise<void>
@@ -49,12 +50,15 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   /** Whether there may be something to read. */
   #mayHaveMore = true
   #unwatch = (): void => {}
-  /** The topic is not durable. If that changes, no earlier messages are missing. */
+  /**
+   * Whether the topic was not durable at the last read. If it becomes durable later, the lack of earlier history is not
+   * reported as a gap.
+   */
   #isAbsent = false
-  /** Undelivered events of the live topic, which is not read again until they are taken. */
+  /** Events from the live topic that await delivery. No more are read until the subscriber has consumed these. */
   #arrived: readonly EventBatch<ReplayEvent>[] = []
   #isListening = false
-  /** Whether a read has events, and waits for their authorization. */
+  /** Whether events have been read but are waiting for authorization before delivery. */
   isHoldingEvents = false
   #end: { readonly error: Error | undefined } | undefined
   readonly #waker = new Waker()
@@ -181,7 +185,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
     this.#live.update(meta)
   }
 
-  /** Drops what the subscriber has not read yet. */
+  /** Ends the subscription with `error`, and drops unread events. */
   revoke(error: Error): void {
     this.#arrived = []
     this.#finish(error)

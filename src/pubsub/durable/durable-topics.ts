@@ -71,7 +71,7 @@ const { keptTopicsMax, keptMessagesMax, keptBytesMax, keptBytesDefault } = PUBSU
 const { historyMessagesMax, historyMessagesDefault, historyBytesMax } = PUBSUB_LIMITS
 
 export interface DurableTopicsComponents {
-  /** The log's name in cursors. */
+  /** The name that identifies this Raft log in cursors. */
   readonly log: string
   readonly consensus: Consensus
   readonly router: Router
@@ -85,7 +85,7 @@ export interface DurableTopicsComponents {
   readonly quotas: Quotas
 }
 
-/** A change of topics. */
+/** A write to durable topics. */
 interface TopicsWrite {
   readonly command: StreamCommand
   /** When its messages were published. @default now */
@@ -106,7 +106,7 @@ type RequestName = { readonly id: string; readonly since: number }
 export class DurableTopics {
   readonly #components: DurableTopicsComponents
   readonly #writer: Proposer<TopicsWrite, KvAnswer>
-  /** For subscribers. */
+  /** The reader through which subscribers fetch stored messages. */
   readonly pages: DurablePages
 
   constructor(components: DurableTopicsComponents) {
@@ -141,7 +141,7 @@ export class DurableTopics {
     await this.#write({ namespace, operations }, options, { payer })
   }
 
-  /** Whether messages would be lost with the new settings. */
+  /** Whether the new retention settings would discard messages. */
   async isLess(name: TopicName, memory: TopicMemory | undefined): Promise<boolean> {
     const page = await this.#components.kv.streams.read(streamOf(name), { limit: 1, bytesMax: 1 })
     if (page === undefined) return false
@@ -169,7 +169,7 @@ export class DurableTopics {
     if (limits === undefined) operations.push(forgetOrigin(name.topic))
     const payer = this.has(name) ? undefined : quotas.check(principalIn(options), name.namespace)
     await this.#write({ namespace: name.namespace, operations }, options, { payer })
-    // After catching up, this node stores the messages published through it.
+    // Wait until this node has applied the change, so that later publishes through it see that the topic is durable.
     await this.catchUp(options)
   }
 
@@ -195,7 +195,7 @@ export class DurableTopics {
         throw new DebrosError('PUBSUB_NOT_KEPT', 'the topic is not durable, so it has no history')
       }
       const first = firstWanted(page)
-      // The topic may have been deleted since, and then created again.
+      // Also filter by log index, because the topic may have been deleted and recreated since the cursor was issued.
       const newest = position?.index ?? Number.POSITIVE_INFINITY
       const wanted = page.records.filter(({ index, offset }) => offset >= first && index <= newest)
       const messages = wanted.map((record) => messageOf(record, this.pages.log))
@@ -248,12 +248,15 @@ export class DurableTopics {
       for (const { command, publishedMs } of writes) await this.#write(command, options, { publishedMs })
       return
     }
-    // The log takes them in the order in which they are proposed, so there is no need to wait for each.
+    // Proposals enter the log in submission order, so they can be pipelined.
     const since = this.#components.consensus.commitIndex
     await Promise.all(writes.map((write) => this.#propose(write, { id: freshRequestId(), since }, limits)))
   }
 
-  /** Call this when the messages of these topics have been restored. */
+  /**
+   * Records each topic's origin, so that cursors from before a restore can be translated. Call this after restoring the
+   * messages.
+   */
   async noteOrigins(
     namespace: string,
     origins: ReadonlyMap<string, TopicOrigin>,
@@ -263,7 +266,7 @@ export class DurableTopics {
     await this.catchUp(options)
     for (const [topic, origin] of origins) {
       const read = () => streams.read(streamOf({ namespace, topic }), { limit: 1, bytesMax: 1 })
-      // A message that somebody has published meanwhile may have shifted the others.
+      // Skip the topic if a concurrent publish may have shifted the offsets of the restored messages.
       if ((await retryDuringRepair(read, limitsOf(options)))?.next !== origin.messages + 1) continue
       await this.#write({ namespace, operations: [noteOrigin(topic, origin)] }, options)
     }
@@ -318,7 +321,7 @@ function appendOf({ topic, data }: TopicPost): StreamOperation {
   return { kind: 'append', stream: streamName(topic), data }
 }
 
-/** Appends the messages that are stored together with a SQL transaction. Throws `PUBSUB_INVALID`. */
+/** Builds the stream appends for a SQL transaction's outbox messages. Throws `PUBSUB_INVALID`. */
 export function appendsOf(messages: readonly TopicPost[]): readonly StreamOperation[] {
   return messages.map(({ topic, data }) => {
     checkTopic(topic)
@@ -326,7 +329,7 @@ export function appendsOf(messages: readonly TopicPost[]): readonly StreamOperat
   })
 }
 
-/** For a topic that is no longer durable when a message for it arrives. */
+/** The retention limits used if a topic is no longer durable by the time a message for it arrives. */
 const FALLBACK: StreamLimits = { count: 1_000, bytes: keptBytesDefault }
 
 /** Throws `PUBSUB_INVALID`. */
@@ -360,7 +363,10 @@ export class TransactionMessages {
     this.#components = components
   }
 
-  /** Rejects with `NOT_AUTHORIZED`, `PUBSUB_NOT_KEPT` or `PUBSUB_INVALID`, and has done nothing then. */
+  /**
+   * Validates and authorizes a transaction's messages. Rejects, without side effects, with `NOT_AUTHORIZED`,
+   * `PUBSUB_NOT_KEPT` or `PUBSUB_INVALID`.
+   */
   async prepare(
     messages: readonly TopicPost[],
     namespace: string,

@@ -1,6 +1,7 @@
 /**
- * A durable topic's cursor is a log index, which is the same on every node, then a dot and the message's offset in the
- * topic, because an entry may hold several messages. It also names its log, see `feeds/core/cursor.ts`.
+ * Cursors of durable topics. A cursor consists of a log index (the same on every node), a dot, and the message's offset
+ * in the topic. The offset is needed because one log entry may hold several messages. A cursor also names its log; see
+ * `feeds/core/cursor.ts`.
  */
 import type { Cursor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -10,7 +11,7 @@ import type { TopicName } from './durable-pages.ts'
 const CURSOR = /^(\d{1,16})(?:\.(\d{1,16}))?(?:-([0-9a-f]{8}))?$/
 
 export interface TopicPosition extends StreamPosition {
-  /** Undefined: any log. */
+  /** The name of the log that the cursor belongs to. Undefined matches any log. */
   readonly log: string | undefined
 }
 
@@ -37,7 +38,7 @@ export interface TopicOrigin {
   /** The log's name and index when the backup was taken. */
   readonly log: string
   readonly through: number
-  /** The topic had every message after this index. */
+  /** At backup time, the topic still retained every message after this log index. */
   readonly since: number
   /** The original offset of the first message, whose offset is now 1. */
   readonly first: number
@@ -68,7 +69,8 @@ export async function restoredPosition(
   const origin = JSON.parse(Buffer.from(record.data).toString()) as TopicOrigin
   const seen = offset - origin.first + 1
   if (log !== origin.log || index > origin.through) return undefined
-  // Messages after the cursor had expired before the backup. An index before the topic's start signals the gap.
+  // Messages after the cursor had already expired at backup time. Return index 0, which precedes the topic's start, so
+  // that the reader sees a gap.
   if (index < origin.since || seen < 0) return { index: 0 }
   // Readers also see a gap if the topic has since been deleted, or has dropped newer messages.
   return seen > origin.messages ? undefined : { index: record.index, offset: seen }

@@ -1,4 +1,4 @@
-/** Checks the arguments of callers, who may not use TypeScript. */
+/** Validates arguments at run time, because callers may not use TypeScript. */
 import type { TopicMemberInit } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { PUBSUB_LIMITS } from './limits.ts'
@@ -7,7 +7,7 @@ export function checkTopic(topic: string): void {
   checkText('a topic', topic, PUBSUB_LIMITS.topicBytesMax)
 }
 
-/** The limit is the same for all topics, because any may become durable. */
+/** Checks a message's type and size. All topics share one size limit, because any topic may become durable. */
 export function checkMessage(data: Uint8Array): void {
   const { messageBytesMax: bytesMax } = PUBSUB_LIMITS
   if (!(data instanceof Uint8Array)) throw pubsubInvalid('a message must be a Uint8Array')
@@ -20,7 +20,7 @@ export function checkMember({ id, meta }: TopicMemberInit): { readonly id: strin
   return { id, meta: checkMeta(meta) }
 }
 
-/** Returns the value as others will receive it. */
+/** Validates presence metadata, and returns it as other subscribers will receive it. */
 export function checkMeta(meta: unknown): unknown {
   if (meta === undefined) return undefined
   const text = jsonOf(meta)

@@ -61,10 +61,10 @@ export class Gossip {
   readonly #finished = new Set<string>()
   /** Streams that are stalled by backpressure. */
   readonly #stalled = new WeakSet<Stream>()
-  /** Called after every change of connections or subscriptions. */
+  /** Callbacks that run after every change to connections or subscriptions. */
   readonly #waiting = new Set<() => void>()
   readonly #gossip: GossipSub & Startable
-  /** Informs gossipsub of peers. */
+  /** The callbacks through which gossipsub learns of peers connecting and disconnecting. */
   #topology: Topology | undefined
   #undo: (() => void)[] = []
 
@@ -158,8 +158,8 @@ export class Gossip {
     try {
       await stream.onDrain({ signal: AbortSignal.timeout(STALL_MS) })
     } catch {
-      // Nobody waits for this stream from now on. If it exceeds `maxOutboundBufferSize`, libp2p resets it, and another
-      // one is opened.
+      // Mark the stream as stalled, so that publishers stop waiting for it to drain. If its buffer exceeds
+      // `maxOutboundBufferSize`, libp2p resets it, and a new stream is opened.
       this.#stalled.add(stream)
       stream.addEventListener('drain', () => this.#stalled.delete(stream), { once: true })
     }
@@ -203,7 +203,7 @@ export class Gossip {
     for (const resolve of [...this.#waiting]) resolve()
   }
 
-  /** The same connection, but it reports the stream that gossipsub opens on it. */
+  /** Wraps a connection to intercept the stream that gossipsub opens on it. */
   #observed(connection: Connection): Connection {
     const { status, direction, remotePeer, remoteAddr } = connection
     const newStream: Connection['newStream'] = async (protocols, options) => {
@@ -221,8 +221,8 @@ export class Gossip {
   }
 
   #opened(peerId: string, stream: Stream): void {
-    // The other side only reads from this stream. If it closes its end, it has given up the stream, but libp2p would
-    // continue to send.
+    // The peer only reads from this stream, so closing its end means that it has abandoned the stream. Abort, because
+    // libp2p would keep sending.
     stream.addEventListener('remoteCloseWrite', () => stream.abort(new Error('the member ended its side')))
     stream.addEventListener('close', () => {
       if (this.#links.get(peerId) !== stream) return
@@ -263,7 +263,8 @@ export class Gossip {
             stream.abort(new Error('only members of the cluster gossip'))
             return
           }
-          // Gossipsub leaves the stream half open, and libp2p limits their number.
+          // Close the stream when it ends: gossipsub would leave it half open, and libp2p limits the number of open
+          // streams.
           const onEnd = (): void => {
             this.#finished.add(peerId)
             void closed(stream)
@@ -273,7 +274,7 @@ export class Gossip {
           handler(stream, this.#observed(connection))
           // The stream may have ended already. Deferred, so that gossipsub receives the data first.
           if (stream.remoteWriteStatus === 'closed') queueMicrotask(onEnd)
-          // Messages on an earlier stream may have been lost.
+          // Report the link again, because messages on the member's previous stream may have been lost.
           setImmediate(() => {
             if (this.#links.has(peerId)) this.#init.onLink(peerId, true)
           })
@@ -311,8 +312,8 @@ async function closed(stream: Stream): Promise<void> {
 }
 
 /**
- * Caches the parsed key. libp2p parses it for every signature, which takes almost as long as signing. Remove this once
- * `Ed25519PrivateKey` of `@libp2p/crypto` caches it.
+ * Returns a signing key that is parsed only once. libp2p parses the key for every signature, which takes almost as long
+ * as signing. Remove this once `Ed25519PrivateKey` of `@libp2p/crypto` caches the parsed key.
  */
 function signingFast(key: PrivateKey): PrivateKey {
   const [d, x] = [key.raw.subarray(0, 32), key.raw.subarray(32)].map((half) =>
@@ -324,7 +325,7 @@ function signingFast(key: PrivateKey): PrivateKey {
 
 type MessageCache = GossipsubOpts['messageCache']
 
-/** Nobody asks for earlier messages, so none are kept. */
+/** A no-op message cache, because members never request earlier messages. */
 const NO_CACHE: Omit<MessageCache, 'msgs' | 'history' | 'msgIdToStrFn'> = {
   size: 0,
   notValidatedCount: 0,
@@ -340,7 +341,7 @@ const NO_CACHE: Omit<MessageCache, 'msgs' | 'history' | 'msgIdToStrFn'> = {
 
 const SETTINGS: Partial<GossipsubOpts> = {
   floodPublish: true,
-  // Gossipsub forwards a message only after it has been reported as valid, which never happens.
+  // Disables forwarding: gossipsub forwards a message only after we report it as valid, which we never do.
   asyncValidation: true,
   // No mesh.
   D: 0,
@@ -362,7 +363,7 @@ const SETTINGS: Partial<GossipsubOpts> = {
   // Handles messages sequentially, to preserve their order.
   awaitRpcHandler: true,
   awaitRpcMessageHandler: true,
-  // Only a faulty member would send a message more than once.
+  // A short deduplication window suffices, because only a faulty member would send a message twice.
   seenTTL: 5_000,
   // Members are not scored. The defaults would penalise more than 10 members with one address.
   scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },

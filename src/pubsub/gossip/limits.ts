@@ -11,7 +11,7 @@ export const BATCH_BYTES = 256 * 1024
  */
 export const STALL_MS = 500
 
-/** How long a newly connected node may take to report which topics it subscribes to. Nobody waits longer for it. */
+/** Timeout for a newly connected node to report which topics it subscribes to. */
 export const MEETING_MS = 2_000
 
 /** How long presence members on an unreachable node are kept, in case it comes back. */

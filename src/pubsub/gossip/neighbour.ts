@@ -1,10 +1,10 @@
-/** Another member of the cluster, as topics see it. */
+/** The pub/sub state for one other cluster member. */
 import { MEETING_MS } from './limits.ts'
 
 export class Neighbour {
   /**
-   * Resolves once both nodes have exchanged their subscriptions, or on timeout, because the peer may be dead. Until then,
-   * the peer could miss messages. It learns later how many.
+   * Resolves once both nodes have exchanged their subscriptions, or after a timeout in case the peer is dead. The peer
+   * may miss messages published before then, and is later told how many.
    */
   readonly met: Promise<void>
   hasMet = false
@@ -31,7 +31,7 @@ export class Neighbour {
     if (this.#heard) this.#end()
   }
 
-  /** Call this when it has reported what it subscribes to. */
+  /** Call this when the other node has reported what it subscribes to. */
   heard(): void {
     this.#heard = true
     if (this.#told) this.#end()

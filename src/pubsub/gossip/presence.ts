@@ -1,13 +1,13 @@
-/** The members of a topic. A member may be present several times: through several subscriptions, on several nodes. */
+/** Tracks a topic's presence members. One member may be present through several subscriptions, on several nodes. */
 import type { TopicEvent, TopicMember } from '../../api/index.ts'
 import type { TopicPresence } from '../../wire/index.ts'
 
 export interface PresentMember extends TopicMember {
-  /** When it joined or was last changed, in milliseconds since the epoch. */
+  /** When the member joined or was last updated, in milliseconds since the epoch. */
   readonly changedMs: number
 }
 
-/** One member for each id, present since its first subscription, with the data of its latest. */
+/** Deduplicates presence members by id, keeping the earliest join time and the most recent data. */
 export function mergeMembers(members: Iterable<PresentMember>): Map<string, PresentMember> {
   const merged = new Map<string, PresentMember>()
   for (const member of members) {
@@ -35,7 +35,7 @@ export class Presence<Place> {
     for (const members of this.#places.values()) yield* members.values()
   }
 
-  /** The first member at this place. */
+  /** The first presence member at this node or subscription. */
   at(place: Place): PresentMember | undefined {
     return this.#places.get(place)?.values().next().value
   }
@@ -61,7 +61,7 @@ export class Presence<Place> {
     })
   }
 
-  /** Replaces all members at this place. */
+  /** Replaces all presence members at this node or subscription. */
   replace(place: Place, members: readonly PresentMember[]): readonly TopicEvent[] {
     const stay = new Set(members.map(({ id }) => id))
     const gone = [...(this.#places.get(place)?.keys() ?? [])].filter((id) => !stay.has(id))

@@ -36,8 +36,9 @@ interface Result {
 const MESSAGE_ID = { msgId: new Uint8Array(0), msgIdStr: '' }
 
 /**
- * If a later gossipsub has different internals, this patch does nothing, which only costs time and memory. Gossipsub
- * verifies the first message itself, to confirm that its result still has the expected shape.
+ * Skips signature verification for messages received directly from their author. Gossipsub still verifies the first
+ * message, so that we can check that its result has the expected shape. If gossipsub's internals change, this patch is
+ * a no-op, which only costs time and memory.
  */
 export function trustConnections(gossip: GossipSub): void {
   const inside = gossip as unknown as Inside
@@ -55,7 +56,7 @@ export function trustConnections(gossip: GossipSub): void {
   }
 }
 
-/** Whether both have the same fields, and the same type of message. */
+/** Whether the two results have the same fields and message type. */
 function isSimilar(verified: Result, trusted: Result): boolean {
   const fields = ({ code, messageId = {}, msg = {} }: Result): string =>
     [code, msg.type, ...[messageId, msg].map((part) => Object.keys(part).sort())].join()

@@ -7,14 +7,14 @@ import { PUBSUB_LIMITS } from './limits.ts'
 /** The memory that an event takes besides its data. */
 const EVENT_BYTES = 64
 
-/** The events waiting for all subscribers of a node. */
+/** The total size of unread events across all subscribers on a node. */
 export interface UnreadTotal {
   bytes: number
 }
 
 export interface SubscriptionInit {
   readonly unread: UnreadTotal
-  /** Also report the members of the topic. */
+  /** Whether to deliver presence events as well as messages. */
   readonly presence: boolean
   readonly onUpdate: (meta: unknown) => void
 }
@@ -35,7 +35,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     this.presence = init.presence
   }
 
-  /** `bytes` must be what {@link eventBytes} returns for these events. If not all of them fit, the first ones are delivered. */
+  /** Queues events, or as many of the first ones as fit. `bytes` must equal {@link eventBytes} of these events. */
   push(events: EventBatch<TopicEvent>, bytes = eventBytes(events)): void {
     if (this.#end !== undefined) return
     if (this.#hasRoom(events.length, bytes)) {
@@ -59,10 +59,10 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     )
   }
 
-  /** `messages` is undefined if it is unknown how many were lost, if any. */
+  /** Queues a `lost` event. `messages` is the number lost, or undefined if that is unknown (possibly zero). */
   lose(messages: number | undefined): void {
     if (this.#end !== undefined) return
-    // This event is always in a batch of its own.
+    // A `lost` event is always alone in its batch, so checking the first event is enough.
     const last = this.#batches.at(-1)?.[0]
     if (last?.type !== 'lost') {
       this.#batches.push([{ type: 'lost', messages }])
@@ -114,7 +114,10 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     else listener()
   }
 
-  /** Queued events are delivered before the error, unless `atOnce` is set because the subscriber has lost access. */
+  /**
+   * Ends the subscription with an error, after delivering the queued events. `atOnce` discards them instead, for a
+   * subscriber that has lost access.
+   */
   fail(error: Error, { atOnce }: { readonly atOnce: boolean }): void {
     if (atOnce) this.#take()
     this.#finish(error)

@@ -9,7 +9,7 @@ const ITEM_BYTES = 32
 interface Batch {
   readonly items: TopicItem[]
   bytes: number
-  /** The number of messages added so far. */
+  /** The sender's cumulative message count, up to and including this batch. */
   messages: number
   changes: number
   readonly sent: PromiseWithResolvers<void>
@@ -18,13 +18,13 @@ interface Batch {
 export interface TopicSenderInit {
   /** Sends a batch to all subscribers of the topic. Encodes it only if there are any. */
   readonly send: (encode: () => Uint8Array) => Promise<void>
-  /** Reports changes of the number of waiting bytes. */
+  /** Called with each increase or decrease in the number of queued bytes. */
   readonly onWaiting: (bytes: number) => void
 }
 
 /**
- * Signing, sending and verifying a message costs far more than its bytes do. So messages published while others are
- * being sent go into the next batch.
+ * Sends a topic's messages in batches, because the fixed cost of signing, sending and verifying far exceeds the
+ * per-byte cost. Messages published while a batch is in flight go into the next batch.
  */
 export class TopicSender {
   readonly run = randomInt(1, 2 ** 47)
@@ -71,7 +71,7 @@ export class TopicSender {
 
   #newBatch(): Batch {
     const batch: Batch = { items: [], bytes: 0, messages: 0, changes: 0, sent: Promise.withResolvers() }
-    // Nobody waits for changes of members, so nobody handles their errors.
+    // Avoid an unhandled rejection: nobody awaits a batch that contains only presence changes.
     batch.sent.promise.catch(() => {})
     this.#batches.push(batch)
     return batch

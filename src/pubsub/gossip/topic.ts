@@ -23,19 +23,19 @@ interface Position {
 export class Topic {
   readonly name: string
   readonly subscriptions = new Set<Subscription>()
-  /** The members at each node. */
+  /** Presence members, grouped by node. */
   readonly presence = new Presence<string>()
-  /** The members at this node. */
+  /** This node's presence members, grouped by subscription. */
   readonly local = new Presence<Subscription>()
   /** By node: resolves once that node forwards its messages on this topic to us. */
   readonly registrations = new Map<string, Promise<void>>()
   /** Resolves when gossipsub knows that we subscribe to the topic. */
   opened: Promise<void> = Promise.resolve()
   isOpen = false
-  /** Subscribers have been promised every message from now on. */
+  /** Whether the topic is live, meaning that its subscribers have been promised every subsequent message. */
   isLive = false
   readonly closing = new AbortController()
-  /** Subscriptions that want to know the members. */
+  /** Subscriptions that receive presence events. */
   readonly #watchers = new Set<Subscription>()
   readonly #positions = new Map<string, Position>()
 
@@ -52,7 +52,7 @@ export class Topic {
     for (const subscription of this.subscriptions) subscription.lose(messages)
   }
 
-  /** Reports the current members, and from now on all changes. */
+  /** Sends the subscription the current presence members, followed by all later presence changes. */
   watch(subscription: Subscription): void {
     for (const member of this.presence.list()) subscription.push([eventOf('join', member)])
     this.#watchers.add(subscription)
@@ -70,7 +70,10 @@ export class Topic {
     }
   }
 
-  /** Returns false if changes of members were lost, so that the node must be asked for its members. */
+  /**
+   * Handles a batch from another node. Returns false if presence changes were lost, in which case the caller must
+   * refetch that node's presence members.
+   */
   receive(from: string, { run, messages, changes, items }: TopicBatch): boolean {
     const known = this.#known(from, run)
     const posts = items.filter(({ post }) => post !== undefined).length
@@ -102,16 +105,20 @@ export class Topic {
     return isComplete
   }
 
-  /** Our position in this run. Undefined if nothing is known about the node. */
+  /**
+   * Our position in the node's message sequence `run`, starting at zero for a new run. Undefined if nothing is known
+   * about the node.
+   */
   #known(from: string, run: number): Pick<Position, 'messages' | 'changes'> | undefined {
     const position = this.#positions.get(from)
     return position === undefined || position.run === run ? position : { messages: 0, changes: 0 }
   }
 
   /**
-   * Call this when the node has confirmed that it sends everything after this position. `wasLive`: subscribers were
-   * already promised all earlier messages. `isSameStream`: messages sent before the response still arrive. Returns false
-   * if presence changes have overtaken the response.
+   * Call this when a node has confirmed that it will send everything after the position in `reply`. Returns false if
+   * newer presence changes arrived before the reply.
+   * - `wasLive`: subscribers were already promised the earlier messages, so a gap is reported as a loss.
+   * - `isSameStream`: messages sent before the reply will still arrive.
    */
   registered(
     from: string,
@@ -133,7 +140,10 @@ export class Topic {
     return isCurrent
   }
 
-  /** Call this when the node is unreachable. Removes its presence members. `hasFinished`: all its messages have arrived. */
+  /**
+   * Call this when a node is unreachable. Removes its presence members. `hasFinished` means that all its messages
+   * arrived before it disconnected.
+   */
   lost(
     from: string,
     { sinceMs, hasFinished }: { readonly sinceMs: number; readonly hasFinished: boolean },
@@ -158,7 +168,7 @@ export class Topic {
   }
 }
 
-/** Decoding returns a Buffer, whose methods differ from those of `Uint8Array`. */
+/** Builds a message whose data is a plain `Uint8Array`. The decoder returns a Buffer, whose methods behave differently. */
 function messageOf({ data, publishedMs }: TopicPost, run: number, number: number): TopicMessage {
   const own = new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
   return { type: 'message', data: own, publishedMs, origin: { run, number } }

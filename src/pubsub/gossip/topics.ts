@@ -62,7 +62,7 @@ export class Topics {
   readonly #topics = new Map<string, Topic>()
   readonly #senders = new Map<string, TopicSender>()
   readonly #neighbours = new Map<string, Neighbour>()
-  /** Topics that other nodes still send us although they have no subscriber here. */
+  /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #unread = { bytes: 0 }
   #unsentBytes = 0
@@ -114,8 +114,8 @@ export class Topics {
   }
 
   /**
-   * Returns a promise for when other nodes receive the messages, or undefined if none subscribes to the topic. Throws
-   * `PUBSUB_BUSY` and `NODE_STOPPED`, and has published none of them then.
+   * Publishes messages. Returns a promise for their delivery to other nodes, or undefined if no other node subscribes.
+   * Throws `PUBSUB_BUSY` or `NODE_STOPPED` without publishing any.
    */
   publish(name: string, messages: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.#stopped) throw stopped()
@@ -211,7 +211,7 @@ export class Topics {
     }
   }
 
-  /** Resolves when all reachable members send us the messages published there. */
+  /** Resolves once every reachable member is forwarding its messages on this topic to us. */
   async #live(topic: Topic): Promise<void> {
     await topic.opened
     for (const [peerId, neighbour] of this.#neighbours) {
@@ -222,7 +222,7 @@ export class Topics {
     topic.isLive = true
   }
 
-  /** If only a member's stream was lost, but not its connection, it gets another one within moments. */
+  /** Waits for a member's stream to reopen if its connection is still up, which normally takes only a moment. */
   async #linkedAgain(peerId: string, { link }: Neighbour): Promise<void> {
     if (link === 0 || this.#gossip.isLinked(peerId)) return
     if (this.#components.host.connection(peerId) === undefined) return
@@ -268,7 +268,7 @@ export class Topics {
     return await this.#components.rpc.call(peer, 'pubsub/follow', TopicFollow.encode(request), options)
   }
 
-  /** Informs a newly connected member which topics this node subscribes to, and retries until it knows. */
+  /** Tells a newly connected member which topics this node subscribes to, retrying until it succeeds. */
   async #introduce(peerId: string): Promise<void> {
     const neighbour = this.#neighbours.get(peerId)
     if (neighbour === undefined) return
@@ -313,7 +313,10 @@ export class Topics {
     return TopicPositions.encode({ positions })
   }
 
-  /** A disconnected member may subscribe to the topic, and ask later how many messages it has missed. */
+  /**
+   * Drops an unused topic's sender, but only if all members are connected. A disconnected member may be a subscriber,
+   * and will need the sender's counters to learn how many messages it missed.
+   */
   #forgetUnused(name: string): void {
     const isComplete = [...this.#neighbours.keys()].every((peerId) => this.#gossip.isLinked(peerId))
     const isUnused = this.#senders.get(name)?.isIdle === true && !this.#gossip.hasSubscribers(name)
@@ -352,7 +355,7 @@ export class Topics {
     if (member !== undefined) this.#join(topic, subscription, { ...member, meta, changedMs: Date.now() })
   }
 
-  /** Informs all nodes of a member's state on this node. */
+  /** Broadcasts the local state of a presence member to all nodes. */
   #announce(topic: Topic, id: string): void {
     const { peerId } = this.#components.host
     const member = topic.local.find(id)
@@ -404,7 +407,10 @@ export class Topics {
     }
   }
 
-  /** Call this when a member cannot be reached. If that lasts, its subscribers are removed from the topics. */
+  /**
+   * Call this when a node becomes unreachable. Removes its presence members from all topics, unless it returns within
+   * {@link ABSENCE_MS}.
+   */
   async #linkLost(peerId: string): Promise<void> {
     const sinceMs = performance.now()
     for (const topic of this.#topics.values()) topic.registrations.delete(peerId)
@@ -433,7 +439,7 @@ export class Topics {
     return [...this.#topics.keys()].filter((name) => name.startsWith(prefix))
   }
 
-  /** The topic's members at all nodes that respond, sorted by id. */
+  /** Collects the topic's presence members from all nodes that respond, sorted by id. */
   async membersOf(name: string): Promise<readonly PresentMember[]> {
     const request = TopicMembersQuery.encode({ topic: name })
     const answers = await this.#askAll('pubsub/members', request, (bytes) =>

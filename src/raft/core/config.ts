@@ -7,13 +7,14 @@ import { assert } from '../../base/index.ts'
 import type { ClusterConfig, Member, NodeId } from './types.ts'
 
 /**
- * Voters and learners together. Far more than useful, and well within the limits of messages about members.
+ * Maximum number of voters and learners combined. Far more than is useful, yet well within the limits of messages that
+ * list members.
  */
 export const MEMBERS_MAX = 64
 
 export const EMPTY_CONFIG: ClusterConfig = { voters: [], outgoing: [], learners: [], members: [] }
 
-/** The first configuration, in which every member has the role it wants. */
+/** The bootstrap configuration. Each member starts as a voter or learner according to its `voter` flag. */
 export function initialConfig(members: readonly Member[]): ClusterConfig {
   const ids = (voter: boolean): NodeId[] => members.filter((m) => m.voter === voter).map((m) => m.id)
   return {
@@ -40,7 +41,8 @@ export function replicas(config: ClusterConfig): NodeId[] {
 
 export type ConfigChange =
   /**
-   * Adds a node as a learner, or changes the address or wanted role of a known one. It votes once promoted.
+   * Adds a node as a learner, which votes only after promotion. For an existing member, updates its address or desired
+   * role.
    */
   | { readonly type: 'add'; readonly member: Member }
   | { readonly type: 'promote'; readonly id: NodeId }
@@ -52,8 +54,8 @@ export type ChangeResult =
   | { readonly ok: false; readonly reason: string }
 
 /**
- * The configuration that follows `current` under `changes`. If the set of voters changes by more
- * than one node the result is joint; otherwise majorities of old and new overlap by themselves.
+ * Computes the configuration that results from applying `changes` to `current`. It is joint if more than one voter
+ * changes. Otherwise the old and new majorities necessarily overlap.
  */
 export function changeConfig(current: ClusterConfig, changes: readonly ConfigChange[]): ChangeResult {
   if (isJoint(current)) return { ok: false, reason: 'a membership change is still under way' }
@@ -75,7 +77,7 @@ export function changeConfig(current: ClusterConfig, changes: readonly ConfigCha
       voters: [...voters].sort(),
       outgoing: differing.length > 1 ? current.voters : [],
       learners: [...learners].sort(),
-      // Members that only the outgoing half still knows stay until the joint configuration is left.
+      // Removed members stay listed until the joint configuration ends, because its outgoing half may refer to them.
       members: sortMembers(
         differing.length > 1
           ? [...members.values(), ...current.members.filter((m) => !members.has(m.id))]
@@ -96,13 +98,14 @@ function applyChange(
   if (change.type !== 'add' && !members.has(id)) return `node ${id} is not in the cluster`
   switch (change.type) {
     case 'add': {
-      // A node that the same change removes still counts: its progress, and in a joint configuration its
-      // vote, are valid until the change is complete.
+      // Also check the keys of nodes that this change removes. Their replication progress, and their votes in a joint
+      // configuration, stay valid until the change completes.
       const taken = [...current.members, ...members.values()]
       const clash = taken.find((m) => m.id !== id && m.peerId === change.member.peerId)
       if (clash !== undefined) return `its key already belongs to node ${clash.id}`
       if (taken.some((m) => m.id === id && m.peerId !== change.member.peerId)) {
-        // It lost its disk, and with it the entries it acknowledged, so it must not count as the same voter.
+        // A new key means that the node lost its disk, including entries it acknowledged, so it must not count as the
+        // same voter.
         return `node ${id} is a member with another key; remove that one first`
       }
       members.set(id, change.member)
@@ -127,7 +130,10 @@ function applyChange(
   }
 }
 
-/** A demoted voter must not be promoted again automatically, unlike new voters that have caught up. */
+/**
+ * Records whether a member should be a voter. This keeps a demoted voter from being promoted automatically, as new
+ * voters are once they catch up.
+ */
 function setWish(members: Map<NodeId, Member>, id: NodeId, voter: boolean): void {
   members.set(id, { ...(members.get(id) as Member), voter })
 }
@@ -182,7 +188,7 @@ export class ConfigHistory {
     this.#versions.push({ index, config })
   }
 
-  /** Forgets configurations whose entries at or after `index` left the log. */
+  /** Drops configurations at or after `index`, following a log truncation. */
   truncateFrom(index: number): void {
     while (this.#versions.length > 1 && this.currentIndex >= index) this.#versions.pop()
     assert(this.currentIndex < index, 'the base configuration is never truncated')
@@ -196,8 +202,8 @@ export class ConfigHistory {
   }
 
   /**
-   * All nodes whose messages count: the members of the configuration in force at `commit` and of any later
-   * one. An uncommitted removal may still be rolled back, by the very leader it removes.
+   * The nodes whose messages are accepted: members of the configuration in force at `commit`, and of all later ones. A
+   * node whose removal is uncommitted is included, because it may be the leader that rolls the removal back.
    */
   membersSince(commit: number): Member[] {
     const members = new Map<NodeId, Member>()

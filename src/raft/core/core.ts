@@ -79,15 +79,15 @@ export interface CoreStatus {
   readonly config: ClusterConfig
   readonly configIndex: number
   readonly transferTarget: NodeId | undefined
-  /** Leader only. */
+  /** The replication progress of each follower. Populated only on the leader. */
   readonly progress: ReadonlyMap<
     NodeId,
     {
       readonly match: number
       readonly state: string
-      /** Since the last check-quorum. */
+      /** Whether the follower has been heard from since the last check-quorum. */
       readonly active: boolean
-      /** Within one to two election timeouts. */
+      /** Whether the follower has been heard from within the last one to two election timeouts. */
       readonly heardLately: boolean
     }
   >
@@ -100,7 +100,7 @@ export class RaftCore {
     this.#state = new CoreState(init)
   }
 
-  /** Call this once per unit of time. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     const state = this.#state
     state.electionElapsed++
@@ -112,7 +112,7 @@ export class RaftCore {
     }
     if (state.electionElapsed >= state.settings.electionTicks) {
       state.electionElapsed = 0
-      // If the target has not taken over within an election timeout, it will not.
+      // Abort any leadership transfer that has not completed within an election timeout.
       state.transferTarget = undefined
       checkQuorum(state)
       // The compiler does not know that the role may just have changed.
@@ -187,13 +187,14 @@ export class RaftCore {
     const state = this.#state
     const isRequest = message.type === 'pre-vote' || message.type === 'vote'
     if (message.term > state.term) {
-      // A leader that campaigns has stepped down, so its bulk data must no longer postpone an election.
+      // A vote request from our leader means that it has stepped down, so bulk data from it must no longer postpone our
+      // election timeout.
       if (isRequest && message.from === state.leader) state.excusedTicks = Number.POSITIVE_INFINITY
       if (message.type === 'pre-vote' && state.hearsLeader)
         state.earlyPreVote = { request: message, ticks: 0 }
       if (isRequest && !message.transfer && state.hearsLeader) return false
       if (message.type === 'pre-vote') return true
-      // A granted pre-vote contains the requested term, which nobody has entered yet.
+      // Do not adopt the term of a granted pre-vote: it is only the proposed term, which nobody has entered yet.
       if (message.type === 'pre-vote-response' && message.granted) return true
       const fromLeader =
         message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot'
@@ -208,8 +209,8 @@ export class RaftCore {
   }
 
   /**
-   * Tells the sender of an earlier term about the current one, so that an outdated leader or candidate
-   * catches up (B7).
+   * Replies to a message from an earlier term with the current term, so that a stale leader or candidate catches up
+   * (B7).
    */
   #answerStale(message: Message): void {
     const state = this.#state
@@ -264,7 +265,8 @@ export class RaftCore {
       progress.ackedRound = message.round
       confirmReads(state)
     }
-    // Heartbeats overtake entries, so this response does not mean that a probe was lost.
+    // Heartbeats can overtake appends, so a large probe may still be in flight. Check with an empty append instead of
+    // resending it.
     if (progress.probeBytes > RESENT_BYTES_MAX) probeInflight(state, message.from, progress)
     else if (progress.state === 'probe') {
       progress.probeSent = false
@@ -280,7 +282,7 @@ export class RaftCore {
     campaignEarlyAfterRestart(this.#state)
   }
 
-  /** See {@link dataArriving}. */
+  /** Call this while bulk data from `id` is arriving, which counts as a sign of life; see {@link dataArriving}. */
   dataArriving(id: NodeId): void {
     dataArriving(this.#state, id)
   }
@@ -375,7 +377,10 @@ export class RaftCore {
     return round
   }
 
-  /** Leader: the other voters and their last acknowledged rounds, highest match index first, then highest round. */
+  /**
+   * Leader: the other voters, each with its last acknowledged heartbeat round. Sorted by match index, then by round,
+   * both descending.
+   */
   get successors(): { readonly id: NodeId; readonly round: number }[] {
     const { progress, config } = this.#state
     return [...progress]
@@ -390,7 +395,7 @@ export class RaftCore {
    */
   transferLeadership(target: NodeId): boolean {
     const state = this.#state
-    const progress = state.progress.get(target) // only a leader has any
+    const progress = state.progress.get(target) // undefined unless this node is the leader
     if (progress === undefined || !isVoter(state.config, target)) return false
     state.transferTarget = target
     state.electionElapsed = 0
@@ -438,9 +443,8 @@ export class RaftCore {
   }
 
   /**
-   * Call this when a transfer that a `snapshot` message asked for has ended, with or without success. Another one may
-   * follow. `interrupted`: the follower has kept a part of it, so sending the same snapshot again would continue from
-   * there.
+   * Call this when a snapshot transfer has ended, successfully or not. The core may then request another. `interrupted`
+   * means that the follower has a partial copy, so resending the same snapshot would resume the transfer.
    */
   snapshotEnded(to: NodeId, interrupted: boolean): void {
     snapshotEnded(this.#state, to, interrupted)
@@ -452,19 +456,22 @@ export class RaftCore {
   }
 
   /**
-   * Leader: entries after this index are needed by followers that have been silent for at most this many whole election
-   * timeouts. Infinite if there are none.
+   * Leader: the index after which followers still need entries, or Infinity if no follower counts. Ignores followers
+   * that have been silent for more than `silentPeriodsMax` full election timeouts.
    */
   neededAfter(silentPeriodsMax: number): number {
     return neededAfter(this.#state, silentPeriodsMax)
   }
 
-  /** Like {@link neededAfter}, without the followers whose next entries are gone already. */
+  /** Like {@link neededAfter}, but ignores followers whose next entries have already been discarded. */
   continuedAfter(silentPeriodsMax: number): number {
     return continuedAfter(this.#state, silentPeriodsMax)
   }
 
-  /** Leader: whether a follower receives a snapshot or lacks `index`. Silence counts as in {@link neededAfter}. */
+  /**
+   * Leader: whether any follower is receiving a snapshot or lacks the entry at `index`. Ignores long-silent followers,
+   * as {@link neededAfter} does.
+   */
   hasFollowerBefore(index: number, silentPeriodsMax: number): boolean {
     return [...this.#state.progress.values()]
       .filter((one) => one.heardLately || (one.responded && one.silentPeriods <= silentPeriodsMax))
@@ -492,7 +499,10 @@ export class RaftCore {
     return wanted
   }
 
-  /** Call this with the spilled entries around the wanted one, or with none if they were dropped. */
+  /**
+   * Sends spilled entries to a follower. Pass a run that includes the entry requested in {@link spilledWanted}, or an
+   * empty list if that entry was dropped.
+   */
   sendSpilled(to: NodeId, entries: readonly Entry[]): void {
     sendSpilled(this.#state, to, entries)
   }
@@ -597,7 +607,10 @@ export class RaftCore {
     return this.#state.log.bytes
   }
 
-  /** The last index to drop so that at most this many entries and bytes remain up to `index`. */
+  /**
+   * The index through which to compact, so that the log retains at most `entries` entries and `bytes` bytes up to
+   * `index`.
+   */
   trailingStart(index: number, entries: number, bytes: number): number {
     return this.#state.log.trailingStart(index, entries, bytes)
   }

@@ -11,15 +11,22 @@ import type { Message, NodeId } from './types.ts'
 
 /** How many early campaigns a follower makes after the leader's connection closes. */
 const HINTED_CAMPAIGNS = 8
-/** Early pre-votes that are retried on the next tick. They are cheap, and other voters may notice the crash late. */
+/**
+ * How many of the early pre-votes after a leader crash are retried on the very next tick. Pre-votes are cheap, and
+ * other voters may notice the crash late.
+ */
 const QUICK_PRE_VOTES = 2
 /**
- * After a crash, the winner of a pre-vote almost certainly wins the election. So it waits this many times longer for
- * the voters to persist their votes. On a busy machine, it would otherwise keep restarting just before they arrive.
+ * After a leader crash, a candidate that won the pre-vote waits this many times longer for votes. It will almost
+ * certainly win, but voters must first persist their votes. On busy machines, a shorter wait would keep restarting the
+ * election just before they arrive.
  */
 const VOTE_PATIENCE = 5
 
-/** Incoming bulk data postpones an election for at most this many timeouts, because its sender may no longer lead. */
+/**
+ * Bulk data from the leader postpones an election by at most this many election timeouts, because the sender may have
+ * lost leadership.
+ */
 const EXCUSED_TIMEOUTS = 10
 
 type VoteRequest = Extract<Message, { type: 'pre-vote' | 'vote' }>
@@ -45,7 +52,7 @@ export function preCampaign(state: CoreState): void {
   countVote(state, state.id, true)
 }
 
-/** Enters a new term and asks for votes. Our own counts once it is on disk, see {@link countOwnVote}. */
+/** Enters a new term and requests votes. Our own vote counts only once it is on disk; see {@link countOwnVote}. */
 export function campaign(state: CoreState, transfer: boolean): void {
   if (!state.canCampaign) return
   state.becomeCandidate()
@@ -57,7 +64,8 @@ function requestVotes(state: CoreState, type: 'pre-vote' | 'vote', term: number,
   for (const to of state.others.filter((id) => isVoter(state.config, id))) {
     const { lastIndex, lastTerm } = state.log
     const request: Message = { type, from: state.id, to, term, lastIndex, lastTerm, transfer }
-    // A node must not ask for votes in a term that it might forget after a crash. send() ensures that.
+    // send() holds the request until the term is on disk: a node must not request votes in a term that it could forget
+    // in a crash.
     state.send(request)
   }
 }
@@ -137,8 +145,9 @@ export function checkQuorum(state: CoreState): void {
 }
 
 /**
- * Counts `id` as alive while its bulk data is arriving, since heartbeats or responses may be queued behind the data. If
- * a heartbeat is overdue, a follower responds anyway, with round 0, which confirms no reads.
+ * Treats `id` as alive while its bulk data is arriving, since heartbeats or responses may be queued behind the data. If
+ * the leader's heartbeat is overdue, a follower sends an unsolicited response. That response has round 0, so it
+ * confirms no reads.
  */
 export function dataArriving(state: CoreState, id: NodeId): void {
   const progress = state.progress.get(id)
@@ -168,8 +177,8 @@ export function leaderConnectionLost(state: CoreState, id: NodeId): void {
 }
 
 /**
- * Another voter may notice a crash slightly earlier, and ask for our pre-vote while we still seem to hear the leader. It
- * gets its response as soon as we notice, too, as if its request had taken longer.
+ * Takes the pre-vote request that we recently ignored because the leader still seemed alive. Its sender may simply have
+ * noticed the crash first. Answering it now is equivalent to the request having been delayed.
  */
 function takeEarlyPreVote(state: CoreState): VoteRequest | undefined {
   const early = state.earlyPreVote
@@ -200,9 +209,9 @@ function reactToPreVote(state: CoreState, { granted }: { readonly granted: boole
 }
 
 /**
- * For a follower that was restarted. If there is a leader, it will send a heartbeat soon. If all nodes were
- * restarted, there is none, and waiting for the timeout would only cost time. PreVote makes an early attempt
- * safe.
+ * Schedules an early campaign on a restarted follower. A live leader will send a heartbeat soon. But after a full
+ * cluster restart there is no leader, and waiting for the election timeout would waste time. PreVote makes the early
+ * attempt safe.
  */
 export function campaignEarlyAfterRestart(state: CoreState): void {
   if (state.role !== 'follower' || state.leader !== undefined) return
@@ -211,8 +220,8 @@ export function campaignEarlyAfterRestart(state: CoreState): void {
 }
 
 /**
- * Other nodes may notice the crash slightly later, and grant no votes until then; or they campaign at the
- * same time, and the votes are split. In both cases, the next attempt need not wait for a whole timeout.
+ * Schedules a quick retry of an early campaign, instead of waiting a full election timeout. The attempt may fail only
+ * because other nodes have not noticed the leader's crash yet, or because of a split vote.
  */
 function campaignAgainSoonIfHinted(state: CoreState): void {
   if (state.hintedCampaigns === 0) return

@@ -25,7 +25,7 @@ export function entryBytes(entry: Entry): number {
 
 export class RaftLog {
   #entries: Entry[] = []
-  /** The entry before the first one kept. */
+  /** Index and term of the entry just before the first retained entry. */
   #baseIndex = 0
   #baseTerm = 0
   #snapshot: SnapshotMeta | undefined
@@ -40,7 +40,7 @@ export class RaftLog {
   /** Highest index handed out to be applied; `applied <= handedOut <= min(commit, stable)`. */
   #handedOut = 0
 
-  /** Highest index on disk here. Goes back when a suffix is replaced. */
+  /** Highest index on this node's disk. Decreases when a suffix of the log is replaced. */
   #stable = 0
   /** First index not yet handed out to be written. */
   #nextToWrite = 1
@@ -83,7 +83,7 @@ export class RaftLog {
     return this.#snapshot
   }
 
-  /** Bytes of the entries kept. */
+  /** Total size of the entries in memory. */
   get bytes(): number {
     return this.#bytes
   }
@@ -108,7 +108,10 @@ export class RaftLog {
     return this.termWithSpilled(index) === term
   }
 
-  /** Defined exactly if a follower can be sent the entries after `index`. */
+  /**
+   * The term at `index`, also consulting entries spilled to disk. Defined if and only if the entries after `index` can
+   * be sent to a follower.
+   */
   termWithSpilled(index: number): number | undefined {
     return this.term(index) ?? this.spilled.term(index)
   }
@@ -118,8 +121,8 @@ export class RaftLog {
   }
 
   /**
-   * Whether a leader's entry with `term` at `index` contradicts committed ones here. For compacted entries,
-   * the term is not known exactly, but it is not higher than that of the first remaining one.
+   * Whether a leader's entry with `term` at `index` conflicts with our committed entries. A compacted entry's exact
+   * term is unknown, but cannot exceed the term of the first retained entry.
    */
   contradicts(index: number, term: number): boolean {
     if (index > this.commit) return false
@@ -152,8 +155,9 @@ export class RaftLog {
   }
 
   /**
-   * A follower's append (Raft figure 2). Existing equal entries stay, so that an old or reordered message
-   * never removes later ones. From the first that differs, entries are replaced. Returns its index if so.
+   * Merges a leader's entries into a follower's log (Raft figure 2). Matching entries are left alone, so a stale or
+   * reordered message never truncates the log. On a conflict, replaces everything from the first conflicting entry on,
+   * and returns that entry's index.
    */
   merge(entries: readonly Entry[]): number | undefined {
     const differs = entries.findIndex((entry) => !this.matches(entry.index, entry.term))
@@ -186,9 +190,8 @@ export class RaftLog {
   }
 
   /**
-   * The best guess where a log that has `term` at or before `index` may still agree with this one:
-   * the last index up to `index` whose term is not above `term`. Skips a whole conflicting term in
-   * one round trip (etcd-io/raft log.go).
+   * Estimates the last position at which another log may match this one: the highest index <= `index` whose term is <=
+   * `term`. This skips a whole conflicting term in one round trip (etcd-io/raft log.go).
    */
   agreementBefore(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = Math.min(index, this.lastIndex); at > this.#baseIndex; at--) {
@@ -248,7 +251,7 @@ export class RaftLog {
     this.applied = index
   }
 
-  /** Describes the state at an index that is applied and still in the log. */
+  /** Snapshot metadata for `index`, which must be applied and still in the log. */
   metaAt(index: number): SnapshotMeta {
     const term = this.term(index)
     assert(term !== undefined && index <= this.applied, `index ${index} can stand for a snapshot`)
@@ -256,7 +259,10 @@ export class RaftLog {
     return { index, term, config: version.config, configIndex: version.index }
   }
 
-  /** The last index to drop so that at most `entries` entries and `bytes` bytes stay up to `index`. */
+  /**
+   * The index through which to compact, so that the log retains at most `entries` entries and `bytes` bytes up to
+   * `index`.
+   */
   trailingStart(index: number, entries: number, bytes: number): number {
     let at = index
     let kept = 0

@@ -22,15 +22,15 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** In `probe`: a message has been sent and not answered yet. */
   probeSent = false
-  /** In `probe`: bytes of the entries from `next` on that may still be on their way. */
+  /** In the `probe` state: the size of the entries from `next` on that may still be in flight. */
   probeBytes = 0
-  /** The entry `next` has to be read from disk. */
+  /** Whether sending is waiting for the entry at `next` to be read from the on-disk catch-up log. */
   awaitsSpilled = false
   /** In `snapshot`: the snapshot that is being sent. */
   sending: SnapshotMeta | undefined
-  /** A snapshot whose transfer was interrupted, and of which the follower has kept a part. */
+  /** The snapshot whose transfer was interrupted, leaving a partial copy on the follower. */
   interrupted: SnapshotMeta | undefined
-  /** Heard from since the last check-quorum, and in the period before that one. */
+  /** Whether the follower was heard from in the current check-quorum period, and in the previous period. */
   recentActive = false
   #wasActive = false
   /** The follower has responded to a heartbeat of this leader. Unlike `recentActive`, this starts as false. */
@@ -39,11 +39,11 @@ export class Progress {
   silentPeriods = 0
   /** Highest heartbeat round that the follower has acknowledged. */
   ackedRound = 0
-  /** The last commit index that was sent to it. */
+  /** The last commit index sent to the follower. */
   sentCommit = 0
-  /** Its commit index is outdated and must be sent, even if there is nothing else to send. */
+  /** Whether the follower must be sent the new commit index, even if there are no entries to send. */
   commitDue = false
-  /** `match` at the last heartbeat, and whether it was the same at the one before. */
+  /** The value of `match` at the last heartbeat. `stalled` means that it had not advanced since the heartbeat before. */
   matchAtHeartbeat = 0
   stalled = false
 
@@ -73,8 +73,8 @@ export class Progress {
   }
 
   /**
-   * Heard from within one to two election timeouts. The time since the last check-quorum is not enough,
-   * because each check resets `recentActive`.
+   * Whether the follower was heard from within the last one to two election timeouts. `recentActive` alone is not
+   * enough, because every check-quorum resets it.
    */
   get heardLately(): boolean {
     return this.recentActive || this.#wasActive
@@ -99,7 +99,7 @@ export class Progress {
     }
   }
 
-  /** The follower has everything up to `index`. Returns whether that is new. */
+  /** Records that the follower has all entries up to `index`. Returns whether `match` advanced. */
   acknowledged(index: number): boolean {
     let freed = 0
     while (freed < this.#inflight.length) {
@@ -121,8 +121,8 @@ export class Progress {
   }
 
   /**
-   * The follower rejected the entries after `rejected`. Its log may agree up to `hint`. Returns false for an
-   * outdated rejection.
+   * Handles a rejected append whose `prevIndex` was `rejected`. `hint` is the highest index at which the logs may
+   * match. Returns false if the rejection is stale.
    */
   rejected(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -138,7 +138,8 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // The snapshot may have arrived without a confirmation. If not, the follower's rejection corrects this.
+    // Assume that the snapshot arrived, even without an acknowledgement. If it did not, the follower rejects the probe,
+    // which corrects `next`.
     this.next = this.reaches + 1
     this.#become('probe')
   }

@@ -14,7 +14,7 @@ import { quorumIndex } from './quorum.ts'
 import type { CoreState, PendingRead } from './state.ts'
 import type { Message, NodeId } from './types.ts'
 
-/** Starts a read of this node. It ends up in the output's `reads` or `readsAborted`. */
+/** Starts a read that originates on this node. The result appears in the output's `reads` or `readsAborted`. */
 export function requestRead(state: CoreState, id: number): void {
   if (state.role === 'leader') {
     enqueue(state, state.id, id)
@@ -58,7 +58,10 @@ export function releaseReadsBeforeCommit(state: CoreState): void {
   for (const { from, id } of waiting) enqueue(state, from, id)
 }
 
-/** Leader, before its output is taken: starts one round for all reads that have arrived since the last. */
+/**
+ * Leader: starts one heartbeat round for all reads that arrived since the previous round. Call this before collecting
+ * the core's output.
+ */
 export function startReadRound(state: CoreState): void {
   if (state.reads.at(-1)?.round !== 0) return
   state.readRound++
@@ -80,7 +83,7 @@ export function startReadRound(state: CoreState): void {
   confirmReads(state)
 }
 
-/** Leader, per tick: asks all voters if the latest round is still incomplete. */
+/** Leader, on each tick: if the latest read round is still unconfirmed, extends it from a minimal quorum to all voters. */
 export function widenReadRound(state: CoreState): void {
   const latest = state.reads.at(-1)
   if (!state.readRoundIsSmall || latest === undefined) return
@@ -101,7 +104,7 @@ export function broadcastHeartbeat(state: CoreState): void {
 }
 
 function sendHeartbeat(state: CoreState, to: NodeId, progress: Progress): void {
-  // Never higher than the follower's match, because later entries may differ from the leader's.
+  // Cap the commit index at the follower's match index, because its later entries may differ from the leader's.
   const { match } = progress
   const commit = Math.min(match, state.log.commit)
   progress.sentCommit = Math.max(progress.sentCommit, commit)
@@ -161,7 +164,10 @@ export function receiveReadIndexResponse(
   }
 }
 
-/** Follower, per tick: a request or its response may have been lost; retrying is harmless. */
+/**
+ * Follower, on each tick: resends overdue read-index requests, in case a request or response was lost. Duplicates are
+ * harmless.
+ */
 export function retryForwardedReads(state: CoreState): void {
   for (const [id, waited] of state.readsForwarded) {
     const ticks = waited + 1

@@ -29,11 +29,14 @@ export function appendEntries(
   state.log.append(entries)
   if (!changesConfig) return
   state.syncProgress()
-  // With a smaller quorum, the responses that reads wait for may already have arrived.
+  // The new configuration may have a smaller quorum, which pending reads may already have reached.
   confirmReads(state)
 }
 
-/** Leader, before its output is taken: sends each follower the entries that it lacks and may receive. */
+/**
+ * Leader: sends each follower its missing entries, as far as flow control allows. Call this before collecting the
+ * core's output.
+ */
 export function replicate(state: CoreState): void {
   for (const [to, progress] of state.progress) {
     while (!progress.paused && progress.next <= state.log.lastIndex) sendAppend(state, to, progress)
@@ -42,8 +45,9 @@ export function replicate(state: CoreState): void {
 }
 
 /**
- * Every append contains the commit index. On a busy cluster, sending it separately would double the number of
- * messages. So it is only sent if there was no append for a while, or a read waits for it.
+ * Whether a follower needs a separate message for the commit index. Normally it is piggybacked on appends, since
+ * separate messages would double a busy cluster's message count. It is sent alone only after a pause in appends, or if
+ * a read is waiting for it.
  */
 export function isCommitToBeTold(state: CoreState, progress: Progress): boolean {
   const isNews = progress.state === 'replicate' && progress.sentCommit < state.log.commit
@@ -70,7 +74,7 @@ export function sendAppend(state: CoreState, to: NodeId, progress: Progress): vo
   sendEntries(state, to, progress, { index: prevIndex, term: prevTerm }, entries)
 }
 
-/** Leader: contiguous entries were read from disk for `to`, which may need others by now. */
+/** Leader: sends `to` the contiguous entries that were read from disk for it, unless it needs different entries by now. */
 export function sendSpilled(state: CoreState, to: NodeId, read: readonly Entry[]): void {
   const progress = state.progress.get(to)
   if (progress?.awaitsSpilled !== true) return
@@ -114,15 +118,15 @@ function sendEntries(
 }
 
 /**
- * No progress for a whole heartbeat: the messages in flight may be lost. Ask the follower for its position
- * with an empty message, rather than send everything again (B22).
+ * Asks a follower for its position with an empty append, rather than resending everything (B22). Used when a heartbeat
+ * interval passes without progress, which suggests that messages in flight were lost.
  */
 export function probeInflight(state: CoreState, to: NodeId, progress: Progress): void {
   const { log } = state
   const prevIndex = progress.next - 1
   const prevTerm = log.termWithSpilled(prevIndex)
   if (prevTerm === undefined) {
-    // The entries it was sent are compacted by now.
+    // The entries sent to this follower have since been compacted.
     progress.becomeProbe()
     sendAppend(state, to, progress)
     return
@@ -153,8 +157,8 @@ function snapshotFor({ log }: CoreState, { interrupted }: Progress): SnapshotMet
 }
 
 /**
- * Leader: the requested transfer can start now. Returns the message for the right snapshot at this point.
- * Undefined if `to` no longer needs one.
+ * Leader: starts a queued snapshot transfer. Chooses the snapshot and returns its message, or undefined if `to` no
+ * longer needs one.
  */
 export function beginSnapshot(state: CoreState, to: NodeId): SnapshotMessage | undefined {
   const progress = state.progress.get(to)
@@ -186,8 +190,8 @@ export function snapshotsInUse({ log, progress }: CoreState): SnapshotMeta[] {
 }
 
 /**
- * Leader: entries after this index are needed by followers that were heard from since the last check-quorum, or in this
- * many periods before it. Infinite if there are none.
+ * Leader: the index after which followers still need entries, or Infinity if no follower counts. Counts only followers
+ * heard from in the current check-quorum period or the `silentPeriodsMax` periods before it.
  */
 export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): number {
   let needed = Number.POSITIVE_INFINITY
@@ -197,23 +201,24 @@ export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): 
   return needed
 }
 
-/** Like {@link neededAfter}, without the followers whose next entries are gone already. */
+/** Like {@link neededAfter}, but ignores followers whose next entries have already been discarded. */
 export function continuedAfter({ log, progress }: CoreState, silentPeriodsMax: number): number {
   const positions = [...progress.values()]
     .filter((one) => one.recentActive || one.silentPeriods <= silentPeriodsMax)
-    // Between the end of a transfer and the follower's response, only `next` remembers the snapshot.
+    // Also consider `next`: between the end of a transfer and the follower's response, no other field reflects the
+    // snapshot's index.
     .flatMap(({ reaches, next }) => [reaches, next - 1])
   return Math.min(...positions.filter((index) => log.termWithSpilled(index) !== undefined))
 }
 
-/** Where the log of a follower that has rejected an append may agree with the leader's. */
+/** The highest index at which a follower's log may match the leader's, based on the hint in its rejection. */
 function agreementOf({ log }: CoreState, { hintIndex, hintTerm }: AppendResponse): number {
   if (hintTerm === 0) return hintIndex
   const { index } = log.agreementBefore(hintIndex, hintTerm)
   return log.spilled.has(index) ? log.spilled.agreementBefore(Math.min(index, hintIndex), hintTerm) : index
 }
 
-/** Leader: messages to `id` may have been lost. */
+/** Leader: falls back to probing `id`, because messages to it may have been lost. */
 export function peerUnreachable(state: CoreState, id: NodeId): void {
   const progress = state.progress.get(id)
   if (progress?.state === 'replicate') progress.becomeProbe()
@@ -228,7 +233,8 @@ export function receiveAppend(state: CoreState, message: Append): void {
     checkHistory(state, index, term)
   }
   const response = { type: 'append-response', from: state.id, to, term: state.term } as const
-  // The leader has everything that is committed here, so the logs agree up to that point, compacted or not.
+  // Skip the match check below our commit index. The leader has every committed entry, so the logs agree there, even
+  // where ours is compacted.
   if (prevIndex >= log.commit && !log.matches(prevIndex, prevTerm)) {
     const hint = log.agreementBefore(prevIndex, prevTerm)
     state.send({ ...response, index: prevIndex, reject: true, hintIndex: hint.index, hintTerm: hint.term })
@@ -241,12 +247,13 @@ export function receiveAppend(state: CoreState, message: Append): void {
     state.messagesAfterPersist = withoutConfirmations(state.messagesAfterPersist, replacedFrom)
   }
   const lastVerified = Math.max(prevIndex + entries.length, log.commit)
-  // After the entries that this message verified, the log may differ from the leader's (B18).
+  // Commit no further than the last entry that this message verified, because later entries may differ from the
+  // leader's (B18).
   log.commitTo(Math.min(message.commit, lastVerified))
   state.sendAfterPersist({ ...response, index: lastVerified, reject: false, hintIndex: 0, hintTerm: 0 })
 }
 
-/** Leaves out messages which say that the entry at `index` is on disk. */
+/** Filters out append responses that acknowledge `index` or a later entry. */
 export function withoutConfirmations(messages: readonly Message[], index: number): Message[] {
   return messages.filter(
     (message) => message.type !== 'append-response' || message.reject || message.index < index,
@@ -254,8 +261,9 @@ export function withoutConfirmations(messages: readonly Message[], index: number
 }
 
 /**
- * Every leader has all committed entries (Raft §5.4.3). One with different entries can only come from a
- * recovery that left this node's log behind. Following it would make replicas differ.
+ * Asserts that the leader's entry does not conflict with our committed entries. Every leader has all committed entries
+ * (Raft §5.4.3), so a conflict can only result from a manual recovery that excluded this node's log. Following that
+ * leader would make replicas diverge.
  */
 function checkHistory({ log }: CoreState, index: number, term: number): void {
   assert(
@@ -317,7 +325,7 @@ function configCommitted(state: CoreState): void {
   }
 }
 
-/** Leader: once the target of a transfer has all entries, it can campaign immediately. */
+/** Leader: tells the target of a leadership transfer to campaign, once it has all entries. */
 export function maybeFinishTransfer(state: CoreState, id: NodeId, progress: Progress): void {
   if (state.transferTarget !== id || progress.match !== state.log.lastIndex) return
   state.send({ type: 'timeout-now', from: state.id, to: id, term: state.term })

@@ -17,14 +17,17 @@ import type {
 
 export interface CoreSettings {
   readonly id: NodeId
-  /** This node's key. Undefined if no id is ever reused by another node. */
+  /** This node's peer id (its key). May be undefined if node ids are never reused. */
   readonly peerId?: string | undefined
-  /** A follower campaigns after this many ticks without a leader, drawn from `[n, 2n)`. */
+  /**
+   * The election timeout `n`, in ticks. A follower campaigns after a random number of ticks in `[n, 2n)` without a
+   * leader.
+   */
   readonly electionTicks: number
   readonly heartbeatTicks: number
   /** Followers that are sent nothing else learn of a new commit index after this many ticks. 0: immediately. */
   readonly commitNoticeTicks: number
-  /** The time between the campaigns of followers after the leader's system closed its connection. */
+  /** Ticks by which followers stagger their campaigns after the leader's connection closes. */
   readonly crashHintTicks: number
   readonly appendBytesMax: number
   readonly inflightMessagesMax: number
@@ -40,7 +43,7 @@ export interface CoreInit {
   readonly snapshot: SnapshotMeta | undefined
   readonly entries: readonly Entry[]
   /**
-   * Known to be committed from before a restart. Ignored if the log does not contain it.
+   * A log position known to have been committed before the restart. Ignored if the log does not contain it.
    * @default only the snapshot is known to be committed
    */
   readonly committed?: LogPosition | undefined
@@ -51,7 +54,7 @@ export interface PendingRead {
   readonly from: NodeId
   readonly id: number
   readonly index: number
-  /** 0 until its round has started. */
+  /** The heartbeat round that confirms this read; 0 until that round has started. */
   round: number
 }
 
@@ -64,7 +67,10 @@ export class CoreState {
   vote: NodeId | undefined
   /** Whether `term` and `vote` differ from what was last returned for writing. */
   hardStateChanged = false
-  /** Numbers of the last write returned, of the last one finished, and of the last with a hard state. */
+  /**
+   * Sequence numbers of the last write issued, the last write persisted, and the last write that included the hard
+   * state.
+   */
   writeSeq = 0
   persistedSeq = 0
   hardStateSeq = 0
@@ -77,7 +83,7 @@ export class CoreState {
   heartbeatElapsed = 0
   commitNoticeElapsed = 0
   randomizedElectionTicks = 0
-  /** Early campaigns left after the leader's system closed its connection; see `crashHintTicks`. */
+  /** How many early campaigns remain after the leader's connection closed; see `crashHintTicks`. */
   hintedCampaigns = 0
   /** The last pre-vote that was ignored because this node heard from a leader, and its age in ticks. */
   earlyPreVote:
@@ -138,9 +144,9 @@ export class CoreState {
   }
 
   /**
-   * Voters may campaign. So may a node whose removal is in its log but not known to be committed: because it
-   * has that entry, it refuses its vote to the others, who may lack it (thesis §4.2.2). Its own vote does not
-   * count then. If it becomes leader, it commits the removal and steps down.
+   * Whether this node may campaign. Voters may, and so may a node whose removal is in its log but not known to be
+   * committed. Such a node denies its vote to peers that lack the removal entry, so it may be the only possible leader
+   * (thesis §4.2.2). Its own vote does not count. If elected, it commits the removal and steps down.
    */
   get canCampaign(): boolean {
     const { configs, commit } = this.log
@@ -163,7 +169,10 @@ export class CoreState {
     return replicas(this.config).filter((id) => id !== this.id)
   }
 
-  /** A voter that heard from a leader this recently does not help to depose it (thesis §4.2.3). */
+  /**
+   * Whether a leader was heard from within the election timeout. If so, this voter does not help to depose it (thesis
+   * §4.2.3).
+   */
   get hearsLeader(): boolean {
     return this.leader !== undefined && this.electionElapsed < this.settings.electionTicks
   }
@@ -172,7 +181,10 @@ export class CoreState {
     return !this.hardStateChanged && this.persistedSeq >= this.hardStateSeq
   }
 
-  /** Sends without waiting until entries are written. But every message requires that the current term is on disk. */
+  /**
+   * Sends a message without waiting for entries to be persisted. It still waits until the current term and vote are on
+   * disk.
+   */
   send(message: Message): void {
     if (this.hardStatePersisted) this.messages.push(message)
     else this.messagesAfterPersist.push(message)
@@ -238,7 +250,7 @@ export class CoreState {
     if (leader === this.leader) return
     this.leader = leader
     if (leader !== undefined) this.hintedCampaigns = 0
-    // The node that answered forwarded reads may no longer lead.
+    // Abort forwarded reads, because the node they were sent to may no longer be the leader.
     for (const id of this.readsForwarded.keys()) this.readsAborted.push(id)
     this.readsForwarded.clear()
   }

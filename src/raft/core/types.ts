@@ -34,7 +34,10 @@ export interface Entry {
   readonly index: number
   readonly term: number
   readonly kind: EntryKind
-  /** A command's bytes. Empty for the other kinds. The bytes never change, but the codec may move them. */
+  /**
+   * The command's bytes; empty for other entry kinds. The content never changes, but the codec may replace the array
+   * with a view into `record`.
+   */
   data: Uint8Array
   /** Set exactly when `kind` is `config`. */
   readonly config: ClusterConfig | undefined
@@ -70,12 +73,12 @@ interface MessageHeader {
 }
 
 export type Message =
-  /** `term` is the term asked for; a pre-vote's sender has not entered it yet. */
+  /** A vote request. `term` is the term being campaigned for, which the sender of a pre-vote has not entered yet. */
   | (MessageHeader & {
       readonly type: 'pre-vote' | 'vote'
       readonly lastIndex: number
       readonly lastTerm: number
-      /** Part of a leadership transfer: asks even nodes that still hear the leader. */
+      /** Set during a leadership transfer, so that even nodes that still hear from the leader will vote. */
       readonly transfer: boolean
     })
   | (MessageHeader & { readonly type: 'pre-vote-response' | 'vote-response'; readonly granted: boolean })
@@ -91,7 +94,7 @@ export type Message =
       /** Accepted: the last index known to match. Rejected: the rejected `prevIndex`. */
       readonly index: number
       readonly reject: boolean
-      /** Rejected: where the logs may still agree (index and the term there). */
+      /** On rejection: the index and term of the last entry at which the logs may still match. */
       readonly hintIndex: number
       readonly hintTerm: number
     })
@@ -104,7 +107,7 @@ export type Message =
       readonly lacksStateAfter?: number | undefined
     })
   /**
-   * From the core, it asks the driver to stream the snapshot. To the core, it reports that all of it has
+   * As core output, asks the driver to stream the snapshot. As core input, reports that a complete snapshot has
    * arrived.
    */
   | (MessageHeader & { readonly type: 'snapshot'; readonly snapshot: SnapshotMeta })
@@ -114,7 +117,7 @@ export type Message =
       readonly type: 'read-index-response'
       readonly id: number
       readonly index: number
-      /** True if the asked node does not lead. */
+      /** True if the responding node is not the leader. */
       readonly reject: boolean
     })
 
@@ -138,7 +141,7 @@ export interface Ready {
   readonly hardState: HardState | undefined
   /** A received snapshot to install: it replaces the whole log. */
   readonly snapshot: SnapshotMeta | undefined
-  /** Replace every stored entry with index >= `entries[0].index`. */
+  /** Entries to persist. They replace every stored entry with index >= `entries[0].index`. */
   readonly entries: readonly Entry[]
   readonly messages: readonly Message[]
   readonly messagesAfterPersist: readonly Message[]

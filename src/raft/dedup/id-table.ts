@@ -1,11 +1,11 @@
 /**
- * Finds positions by the hash of their content. It is a hash table in one typed array, because garbage collection would
- * visit every entry of a Map.
+ * A hash table from content hashes to storage positions. It lives in one typed array, because the garbage collector
+ * would visit every entry of a Map.
  */
 
-/** A power of 2. */
+/** The minimum number of slots. Must be a power of 2. */
 const SLOTS_MIN = 1024
-/** The hash, and the lower 32 bits of the position + 1. If the latter are 0, the slot is free. */
+/** Each slot has two words: the hash, and the low 32 bits of `position + 1`. A second word of 0 marks a free slot. */
 const SLOT_LENGTH = 2
 
 export class IdTable {
@@ -14,7 +14,8 @@ export class IdTable {
   #size = 0
 
   /**
-   * All positions in the table must be within 2^32 of each other. The lower 32 bits of a position are never all ones.
+   * Adds a position. Only its low 32 bits are stored, so all positions must lie within 2^32 of each other. Those bits
+   * must not be all ones, which would encode a free slot.
    */
   add(hash: number, position: number): void {
     this.#size++
@@ -22,7 +23,10 @@ export class IdTable {
     this.#put(hash, markOf(position))
   }
 
-  /** `begin`: no position in the table is lower. */
+  /**
+   * Finds the position with this hash that satisfies `isIt`. `begin` must be a lower bound on all positions in the
+   * table.
+   */
   find(hash: number, begin: number, isIt: (position: number) => boolean): number | undefined {
     const slots = this.#slots
     for (let at = hash & this.#mask; ; at = (at + 1) & this.#mask) {
@@ -41,7 +45,8 @@ export class IdTable {
     const mark = markOf(position)
     let free = hash & mask
     while (slots[free * SLOT_LENGTH + 1] !== mark) free = (free + 1) & mask
-    // A search ends at a free slot, so entries that could no longer be found are moved there.
+    // Backward-shift deletion: probing stops at a free slot, so move entries into the gap if it would make them
+    // unreachable.
     for (let at = (free + 1) & mask; slots[at * SLOT_LENGTH + 1] !== 0; at = (at + 1) & mask) {
       const moved = slots[at * SLOT_LENGTH] as number
       const isFound = ((at - moved) & mask) < ((at - free) & mask)

@@ -16,13 +16,13 @@ export interface RecordedOutcome {
   /** Log index at which the request was applied. */
   readonly index: number
   readonly timeMs: number
-  /** As encoded by the state machine. Undefined if it was too large to keep. */
+  /** The request's result, as encoded by the state machine. Undefined if it was too large to store. */
   readonly outcome: Uint8Array | undefined
 }
 
 export interface EncodedOutcome {
   readonly index: number
-  /** As {@link encodeRecordedOutcome} returns it. */
+  /** The whole record, as returned by {@link encodeRecordedOutcome}. */
   readonly bytes: Uint8Array
   /** The part of `bytes` that the state machine has encoded. Undefined if it was too large to keep. */
   readonly outcome: Uint8Array | undefined
@@ -80,7 +80,7 @@ export function writeOutcome(
   new Uint8Array(view.buffer, view.byteOffset + at + OUTCOME_HEADER_BYTES).set(outcome)
 }
 
-/** The result shares no memory with the source. */
+/** Decodes the outcome at offset `at`. The result shares no memory with `view`. */
 export function readOutcome(view: DataView, at: number): RecordedOutcome {
   const bytes = new Uint8Array(view.buffer, view.byteOffset + at, encodedBytesAt(view, at))
   return {
@@ -120,7 +120,7 @@ export function timeMsAt(view: DataView, at: number): number {
   return getUint64(view, at + TIME_AT)
 }
 
-/** Two halves are faster than a BigInt. */
+/** Writes two 32-bit halves, which is faster than using a BigInt. */
 function putUint64(view: DataView, at: number, value: number): void {
   view.setUint32(at, Math.floor(value / TWO_POW_32))
   view.setUint32(at + 4, value % TWO_POW_32)

@@ -21,7 +21,7 @@ import {
 } from './outcome-codec.ts'
 
 const CHUNK_BYTES = 64 * 1024
-/** Each outcome is within one chunk. */
+/** The maximum size of an outcome, which must fit in a single chunk. */
 export const STORED_OUTCOME_BYTES_MAX = CHUNK_BYTES - OUTCOME_HEADER_BYTES
 
 interface Chunk {
@@ -31,12 +31,12 @@ interface Chunk {
 }
 
 /**
- * Stores outcomes one after the other in a few large buffers. A position counts all bytes ever added, so it does not
- * change when older outcomes are released.
+ * Stores outcomes back to back in a few large buffers. Positions are offsets from the first byte ever added, so they
+ * stay valid when older outcomes are released.
  */
 class OutcomeBytes {
   readonly #chunks: Chunk[]
-  /** The number of chunks released before these. */
+  /** How many chunks have been released from the front of `#chunks`. */
   #released: number
 
   constructor(chunks: Chunk[] = [], released = 0) {
@@ -44,7 +44,7 @@ class OutcomeBytes {
     this.#released = released
   }
 
-  /** The copy does not change when outcomes are added or released here later. */
+  /** Returns a copy whose outcomes are unaffected by later additions to or releases from this store. */
   copy(): OutcomeBytes {
     return new OutcomeBytes([...this.#chunks], this.#released)
   }
@@ -55,7 +55,7 @@ class OutcomeBytes {
     return (this.#released + this.#chunks.length) * CHUNK_BYTES - unused
   }
 
-  /** Returns the position. */
+  /** Appends an outcome and returns its position. */
   add(remembered: RecordedOutcome): number {
     const bytes = encodedBytes(remembered.outcome)
     const { view, used } = this.#chunkFor(bytes)
@@ -117,7 +117,7 @@ class OutcomeBytes {
     return chunk.view
   }
 
-  /** Removes everything from `end`, which must be the end of an outcome. */
+  /** Truncates the store at `end`, which must be the end of an outcome. */
   cut(end: number): void {
     const count = Math.ceil(end / CHUNK_BYTES) - this.#released
     this.#chunks.length = count
@@ -159,12 +159,12 @@ export class OutcomeStore {
   readonly #table = new IdTable()
   /** The end of the last outcome that was dropped. */
   #begin = 0
-  /** The end of the last released outcome. Later ones are still in the table. */
+  /** The end position of the last released outcome. Later outcomes, even dropped ones, are still in the hash table. */
   #released = 0
   #size = 0
-  /** The id to search for. */
+  /** Scratch buffer for the request id being looked up. */
   readonly #id = new DataView(new ArrayBuffer(REQUEST_ID_BYTES))
-  /** Keeps clients from choosing ids with colliding hashes. */
+  /** A random hash seed, so that clients cannot choose ids that collide. */
   readonly #seed = crypto.getRandomValues(new Int32Array(1))[0] as number
 
   get size(): number {
@@ -177,7 +177,7 @@ export class OutcomeStore {
     this.#size++
   }
 
-  /** Returns false if there is one with the same id. */
+  /** Adds an encoded outcome. Returns false if its request id is already stored. */
   addEncoded(bytes: Uint8Array): boolean {
     for (let i = 0; i < REQUEST_ID_BYTES; i++) this.#id.setUint8(i, bytes[i] as number)
     const hash = this.#hashOf(this.#id, 0)
@@ -226,7 +226,7 @@ export class OutcomeStore {
     this.#size--
   }
 
-  /** Until the next `release`, `rewind` can return to the current state. */
+  /** Returns a savepoint for `rewind`, valid until the next `release`. */
   mark(): StoreMark {
     this.release()
     return { begin: this.#begin, end: this.#bytes.end, size: this.#size }

@@ -20,7 +20,10 @@ export interface AppliedFile extends AppliedNote {
 
 interface AppliedFileInit {
   readonly path: string
-  /** A record from another cluster is ignored: after a manual recovery, entries that were committed may no longer be. */
+  /**
+   * The current cluster id. A record with a different id is ignored, because a manual recovery (which changes the id)
+   * may undo commits.
+   */
   readonly clusterId: string
 }
 
@@ -53,12 +56,12 @@ export function openAppliedFile({ path, clusterId }: AppliedFileInit): AppliedFi
   }
 }
 
-/** Undefined if the note is corrupt, or belongs to another cluster. */
+/** Decodes the recorded applied position. Undefined if the record is corrupt or belongs to another cluster. */
 export function readNote(bytes: Uint8Array, clusterId: string): LogPosition | undefined {
   try {
     const stored = decodeAppliedNote(bytes)
     return stored.clusterId === clusterId ? stored.position : undefined
   } catch {
-    return undefined // the leader will say what is committed
+    return undefined // safe to ignore, because the leader will send the commit index
   }
 }

@@ -9,7 +9,10 @@ export function putUint64(view: DataView, offset: number, value: number): void {
   view.setUint32(offset + 4, value % TWO_POW_32)
 }
 
-/** Undefined if the number is too large to be exact in JavaScript. We never write such numbers. */
+/**
+ * Reads a big-endian 64-bit integer. Returns undefined if it is not a safe JavaScript integer; we never write such
+ * values.
+ */
 export function getUint64(view: DataView, offset: number): number | undefined {
   const value = view.getUint32(offset) * TWO_POW_32 + view.getUint32(offset + 4)
   return Number.isSafeInteger(value) ? value : undefined

@@ -89,7 +89,10 @@ export function encodeClusterConfig(config: ClusterConfig): Uint8Array {
   })
 }
 
-/** Throws an `Error` that names the wrong field. The caller adds where the bytes came from. */
+/**
+ * Decodes a configuration, or throws an `Error` that names the invalid field. The caller adds the source of the bytes
+ * to the message.
+ */
 export function decodeClusterConfig(bytes: Uint8Array): ClusterConfig {
   const fields = readObject(decodeJson(bytes), 'configuration', [
     'version',
@@ -139,8 +142,8 @@ export function decodeSnapshotMeta(bytes: Uint8Array): SnapshotMeta {
 }
 
 /**
- * Every batch of the log store rewrites this record. So a batch lost in the middle of the store's own journal cannot
- * bring back an old vote, and loading the log detects entries lost at its end.
+ * The hard state and last index, rewritten by every batch of the log store. As a result, losing a batch in the middle
+ * of the store's journal cannot resurrect an old vote, and entries lost from the log's tail are detected on load.
  */
 export interface LogState {
   readonly hardState: HardState | undefined
@@ -176,7 +179,7 @@ export function decodeLogState(bytes: Uint8Array): LogState {
   })
 }
 
-/** The header has the version in place of the index. */
+/** Encodes the log version in the record header's index field. */
 export function encodeLogVersion(version: number): Uint8Array {
   return sealRecord('log', 0, version, new Uint8Array(0))
 }
@@ -211,7 +214,7 @@ export interface NodeIdentity {
   readonly nodeId: string
   /** Undefined until the node has bootstrapped or joined a cluster. */
   readonly clusterId: string | undefined
-  /** Layout of the data directory. */
+  /** The version of the data directory's layout. */
   readonly formatVersion: number
 }
 
@@ -238,7 +241,7 @@ export interface FoundingRecord {
   readonly clusterId: string
   /** Peer id of the node that bootstraps the cluster. */
   readonly founder: string
-  /** `host:port` of that node at the time of its request. Other nodes may know it by another address. */
+  /** The bootstrapping node's `host:port` at the time of its request. Other nodes may know it by another address. */
   readonly address: string
 }
 

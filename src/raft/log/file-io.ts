@@ -4,9 +4,9 @@ import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ifExists } from '../../base/index.ts'
 
-/** The most space that is freed in one step. */
+/** When deleting a large file, the maximum bytes freed per truncation. */
 const FREE_STEP_BYTES = 8 * 1024 * 1024
-/** The pause between two such steps, in which the log can sync. */
+/** The pause between truncations of a file being deleted, which lets the log fsync. */
 const FREE_PAUSE_MS = 5
 
 /** Reads up to `length` bytes. Returns fewer only at the end of the file. */
@@ -27,8 +27,8 @@ export async function readInto(file: FileHandle, position: number, target: Uint8
 }
 
 /**
- * Deletes a file, if it exists. A large one is renamed and freed in steps, because freeing all its space at once would
- * block every sync on the disk.
+ * Deletes a file, if it exists. A large file is renamed and truncated in steps, because freeing all its space in one go
+ * would block every fsync on the disk.
  */
 export async function removeFile(path: string, temporaryPath: string): Promise<void> {
   if ((await sizeOf(path)) <= FREE_STEP_BYTES) return await rm(path, { force: true })
@@ -36,7 +36,7 @@ export async function removeFile(path: string, temporaryPath: string): Promise<v
   const file = await open(temporaryPath, 'r+')
   try {
     const { size, nlink } = await file.stat()
-    // If the file has another name, for example in a copy made of hard links, there is no space to free.
+    // Do not truncate a file that has other hard links, such as from a hard-link copy: its data is still in use.
     for (let left = nlink > 1 ? 0 : size - FREE_STEP_BYTES; left > 0; left -= FREE_STEP_BYTES) {
       await file.truncate(left)
       await sleep(FREE_PAUSE_MS)

@@ -20,7 +20,7 @@ export interface LogDirectory {
   readonly records: OrderedStore
   /** Undefined if there is no log. Errors: `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`. */
   readLog(): Promise<StoredLog | undefined>
-  /** Replaces the log and changes records. After a crash, either all of this has happened or nothing. */
+  /** Atomically replaces the log and applies `changes` to the records, even across a crash. */
   replaceLog(log: StoredLog, changes: readonly StoreOperation[]): Promise<void>
 }
 
@@ -69,7 +69,7 @@ export class SegmentDirectory implements LogDirectory {
     if (log !== undefined) await new SegmentLog({ files: this.#files }, { groupId, version }).adopt(log)
   }
 
-  /** Makes the prepared version the log, and changes records. */
+  /** Switches to the log version written by {@link prepareLog}, and applies `changes` to the records. */
   async commitLog(changes: readonly StoreOperation[]): Promise<void> {
     const { version } = this.#next
     const value = encodeLogVersion(version)
@@ -79,7 +79,7 @@ export class SegmentDirectory implements LogDirectory {
     await this.#removeOthers()
   }
 
-  /** Returns the log for loading and writing. `reached` is an index that it is known to have reached. */
+  /** Returns the log for loading and writing. `reached` is a known lower bound on its last index. */
   openLog(reached = 0): SegmentLog {
     return new SegmentLog({ files: this.#files }, { ...this.#name, reached })
   }

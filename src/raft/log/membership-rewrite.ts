@@ -1,13 +1,15 @@
 /**
- * Manual recovery of a cluster that lost its majority for good: replaces every membership in a stored log with another
- * one. Terms, indexes and commands stay. So the logs of servers that get the same membership still agree where they
- * agreed before. An ordinary election then decides about uncommitted entries, under a configuration in which the
- * survivors have a majority. An appended configuration, or a snapshot with it, would give survivors different logs at
- * the same index and term. The cluster gets a new id, derived from the old one and the members, so that nodes left
- * behind cannot outvote it, and survivors with different members form different clusters.
+ * Manual recovery of a cluster that has permanently lost its majority. Replaces every configuration in a stored log,
+ * leaving terms, indexes and commands unchanged. Survivors given the same membership therefore have logs that still
+ * match wherever they matched before. They now form a majority, so an ordinary election settles uncommitted entries.
+ * Appending the configuration, or putting it in a new snapshot, would instead leave survivors with different logs at
+ * the same index and term.
  *
- * The log and the records next to it change in one step. Snapshot files are not part of that and are rewritten first,
- * because nothing depends on the membership in their headers.
+ * The cluster gets a new id, derived from the old id and the members. Excluded nodes thus cannot outvote the survivors,
+ * and survivors given different memberships form different clusters.
+ *
+ * The log and the node's records change atomically. Snapshot files are rewritten beforehand, which is safe because
+ * nothing depends on the membership in their headers.
  */
 
 import { open, readdir } from 'node:fs/promises'
@@ -28,7 +30,7 @@ export interface LogContents {
   readonly snapshot: SnapshotMeta | undefined
   readonly lastIndex: number
   readonly lastTerm: number
-  /** All configurations, newest first. The first one is in force. Empty if the log is. */
+  /** All configurations, starting with the newest, which is in force. Empty if the log is empty. */
   readonly configs: readonly ClusterConfig[]
 }
 
@@ -50,13 +52,13 @@ export async function inspectLog(directory: LogDirectory): Promise<LogContents |
 
 export interface MembershipRewrite {
   readonly nodeId: string
-  /** Replaces every configuration. */
+  /** The configuration that replaces every configuration in the log. */
   readonly config: ClusterConfig
-  /** Its `clusterId` becomes the data directory's. */
+  /** The recovery to record. The data directory adopts its `clusterId`. */
   readonly recovery: RecoveryRecord
 }
 
-/** Makes the whole change or none of it. Repeating it changes nothing. Errors as for {@link inspectLog}. */
+/** Replaces the membership in the stored log. Atomic and idempotent. Errors as for {@link inspectLog}. */
 export async function rewriteMembership(
   directory: LogDirectory,
   { nodeId, config, recovery }: MembershipRewrite,
@@ -82,9 +84,8 @@ function withMembership({ hardState, snapshot, entries }: StoredLog, config: Clu
 }
 
 /**
- * Replaces the membership in the header of every snapshot in `dir`. Each file is replaced as a whole, so that a crash
- * leaves either the old or the new one. Corrupt snapshots and other files stay, because nothing can be restored from
- * them.
+ * Replaces the membership in the header of every snapshot in `dir`. Each file is replaced atomically. Corrupt snapshots
+ * and other files are left alone, because nothing can be restored from them.
  */
 export async function rewriteSnapshotMembership(dir: string, config: ClusterConfig): Promise<void> {
   for (const name of await namesIn(dir)) {
@@ -99,7 +100,7 @@ async function namesIn(dir: string): Promise<string[]> {
   return names.filter((name) => name.endsWith('.snap'))
 }
 
-/** Undefined unless the file begins like a snapshot. */
+/** Reads a snapshot file's metadata. Undefined if the file has no valid snapshot header. */
 async function readMeta(path: string): Promise<SnapshotMeta | undefined> {
   const file = await open(path, 'r')
   try {
@@ -121,7 +122,7 @@ async function rewriteSnapshot(path: string, meta: SnapshotMeta, renamed: Snapsh
   const file = await SnapshotFile.open(path, meta)
   try {
     if (!(await isIntact(file))) return
-    // If this is interrupted, the next start removes files with such a name.
+    // After a crash, the next startup removes this temporary file.
     const temporaryPath = `${path}.membership.tmp`
     await writeSnapshotFile({ path, temporaryPath }, withHeader(renamed, file.chunks('transfer')))
   } finally {

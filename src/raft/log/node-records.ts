@@ -27,7 +27,7 @@ const CLASS_FOUNDING = 3
 /** Records that belong to the node instead of a group are stored under this id. */
 const NODE_GROUP = 0xffff_ffff
 
-/** The key of the number of the log's current version, see log-directory.ts. */
+/** The key that stores the log's current version number; see log-directory.ts. */
 export function logKey(groupId: number): Uint8Array {
   return classKey(groupId, CLASS_VERSION)
 }
@@ -57,14 +57,17 @@ export function classKey(groupId: number, recordClass: number): Uint8Array {
   return key
 }
 
-/** 1: log and records in LevelDB, up to 5bd3c95. 2: in files of their own. */
+/**
+ * The data directory format. Version 1 (up to commit 5bd3c95) stored the log and records in LevelDB; version 2 uses
+ * dedicated files.
+ */
 export const DATA_FORMAT_VERSION = 2
 
 type Owner = Pick<NodeIdentity, 'nodeId' | 'clusterId'>
 
 /**
- * Undefined if the store is new. Errors: `RAFT_LOG_DAMAGED` if the record is corrupt, `DATA_DIR_UNREADABLE` if a newer
- * version wrote it.
+ * Reads the node's identity; undefined if the store is new. Errors: `RAFT_LOG_DAMAGED` if the record is corrupt,
+ * `DATA_DIR_UNREADABLE` if a newer version wrote it.
  */
 export function readIdentity(store: OrderedStore): Promise<NodeIdentity | undefined> {
   const decode = (bytes: Uint8Array) => checkFormat(decodeIdentity(bytes), store.location)
@@ -86,7 +89,7 @@ export async function writeIdentity(store: OrderedStore, identity: Owner): Promi
   await store.batch([putIdentity(identity)])
 }
 
-/** Always in the current format. */
+/** The operation that stores the identity, always with the current format version. */
 export function putIdentity(identity: Owner): StoreOperation {
   return putRecord(identityKey(), encodeIdentity({ ...identity, formatVersion: DATA_FORMAT_VERSION }))
 }
@@ -117,12 +120,15 @@ function unreadable(cause: unknown, path: string): Error {
   return toError(cause)
 }
 
-/** Undefined if this node has not consented to a bootstrap. Error: `RAFT_LOG_DAMAGED`. */
+/** Reads the cluster bootstrap that this node has consented to, if any. Error: `RAFT_LOG_DAMAGED`. */
 export function readFounding(store: OrderedStore): Promise<FoundingRecord | undefined> {
   return readRecord(store, foundingKey(), decodeFounding, corrupt('a founding'))
 }
 
-/** Durable, because a node that forgot its consent in a restart could give a second one. Undefined withdraws it. */
+/**
+ * Persists this node's consent to a cluster bootstrap, so that it cannot consent to a second one after a restart. Pass
+ * undefined to withdraw consent.
+ */
 export function writeFounding(store: OrderedStore, record: FoundingRecord | undefined): Promise<void> {
   const key = foundingKey()
   return store.batch([
@@ -130,7 +136,7 @@ export function writeFounding(store: OrderedStore, record: FoundingRecord | unde
   ])
 }
 
-/** Undefined if there has never been a recovery. Error: `RAFT_LOG_DAMAGED`. */
+/** Reads the record of the last manual recovery, if any. Error: `RAFT_LOG_DAMAGED`. */
 export function readRecovery(store: OrderedStore): Promise<RecoveryRecord | undefined> {
   return readRecord(store, recoveryKey(), decodeRecovery, corrupt('the last recovery'))
 }
@@ -140,7 +146,7 @@ export function finishRecovery(store: OrderedStore, recovery: RecoveryRecord): P
   return store.batch([putRecord(recoveryKey(), encodeRecovery({ ...recovery, finished: true }))])
 }
 
-/** Undefined if there is no such record. `explain` converts an error of `decode`. */
+/** Reads and decodes a record; undefined if it does not exist. `explain` maps a decoding error to the error to throw. */
 async function readRecord<T>(
   store: OrderedStore,
   key: Uint8Array,

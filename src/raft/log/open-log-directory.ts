@@ -36,7 +36,10 @@ export async function openLogDirectory(
   })
 }
 
-/** Opens it for reading only, and does not convert the data of older versions. Errors as above. */
+/**
+ * Opens the log directory for reading only, without converting data from older versions. Errors as for {@link
+ * openLogDirectory}.
+ */
 export async function inspectLogDirectory(
   path: string,
   init: LogDirectoryInit,
@@ -69,13 +72,13 @@ async function withLock<T extends LogDirectory>(
 
 export interface PeekedLog {
   readonly entries: readonly Entry[]
-  /** Through this index, entries are known to be committed, or would be at the node's next start. */
+  /** The highest index that is known to be committed, or that would be committed on the node's next startup. */
   readonly committed: number
 }
 
 /**
  * Reads the log of a stopped node. It takes no lock and changes no file, so the disk may be read-only. Rejects if the
- * log is missing, corrupt, or shorter than the note at `appliedPath` says.
+ * log is missing, corrupt, or ends before the applied index recorded at `appliedPath`.
  */
 export async function peekLog(path: string, appliedPath: string, groupId: number): Promise<PeekedLog> {
   const directory = new SegmentDirectory({ files: withoutWrites(path) }, { groupId })
@@ -96,7 +99,7 @@ export async function peekLog(path: string, appliedPath: string, groupId: number
   return { entries, committed: Math.max(snapshot?.index ?? 0, last?.index ?? 0) }
 }
 
-/** Loading a log also cleans up after a crash. Those changes are dropped. */
+/** Log files that ignore all writes, because loading a log would otherwise modify them to clean up after a crash. */
 function withoutWrites(location: string): LogFiles {
   const skip = async (): Promise<void> => {}
   const fileOf = (bytes: Buffer): LogFile => ({

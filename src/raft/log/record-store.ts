@@ -32,7 +32,7 @@ export function putRecord(key: Uint8Array, value: Uint8Array): StoreOperation {
   return { type: 'put', key, value }
 }
 
-/** By key. A key has one character per byte, so that strings compare like the bytes. */
+/** Record values by key. Keys are strings with one character per byte, so they sort in byte order. */
 type Records = ReadonlyMap<string, Uint8Array>
 
 /**
@@ -101,7 +101,7 @@ function apply(records: Map<string, Uint8Array>, operation: StoreOperation): voi
   }
 }
 
-/** Each record consists of the lengths of key and value, 4 bytes each, then both. */
+/** Encodes each record as key length (4 bytes), value length (4 bytes), key, value. */
 function encodeRecords(records: Records): Uint8Array {
   const parts = [...records].flatMap(([key, value]) => {
     const lengths = new Uint8Array(8)

@@ -68,8 +68,8 @@ export function recordPayload(record: Uint8Array): Uint8Array {
 }
 
 /**
- * Checks the checksum and the header. Throws `RAFT_RECORD_DAMAGED`, which names `what` and the index: `index` if the
- * caller knows which record it asked for, else the one that the header claims.
+ * Verifies a record's checksum and header, or throws `RAFT_RECORD_DAMAGED`. The error names `what` and the expected
+ * `index`, which defaults to the index in the header.
  */
 export function openRecord(bytes: Uint8Array, what: string, index?: number): OpenedRecord {
   const view = viewOf(bytes)

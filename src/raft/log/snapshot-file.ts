@@ -1,4 +1,4 @@
-/** One snapshot file: written durably, here or from a transfer, and read only after all of it has been verified. */
+/** A single snapshot file, taken locally or received. It is written durably, and verified in full before use. */
 
 import { constants } from 'node:fs'
 import { type FileHandle, open, rename, rm } from 'node:fs/promises'
@@ -19,7 +19,10 @@ import {
 } from './snapshot-format.ts'
 import { SNAPSHOT_CHUNK_BYTES, type SnapshotTransfer, type TransferSink } from './snapshots.ts'
 
-/** The file is synced after this many bytes, so that its last sync does not delay the log's for long. */
+/**
+ * Snapshot files are fsynced each time this many bytes are written, so that a large final fsync does not stall the
+ * log's fsyncs.
+ */
 const SYNC_STEP_BYTES = 1024 * 1024
 /** Bytes per read. Their checksum takes a fraction of a millisecond. */
 const READ_BYTES = 512 * 1024
@@ -54,7 +57,7 @@ export async function writeSnapshotFile(
     await rename(temporaryPath, path)
     await syncDirectory(dirname(path))
   } catch (error) {
-    // The next start removes it if this fails. The first error is the one to report.
+    // Ignore cleanup errors, so that the original error is reported. The next startup removes any leftover file.
     await rm(temporaryPath, { force: true }).catch(() => {})
     throw error
   }
@@ -65,7 +68,7 @@ async function openToWrite(temporaryPath: string, sparePath: string | undefined)
   await rename(sparePath, temporaryPath)
   const spare = await open(temporaryPath, 'r+')
   if ((await spare.stat()).nlink === 1) return spare
-  // The file has another name, for example in a copy made of hard links, so its content must not change.
+  // The spare file has other hard links, such as from a hard-link copy, so it must not be overwritten.
   await spare.close()
   await rm(temporaryPath)
   return await open(temporaryPath, 'wx+', 0o600)
@@ -123,8 +126,8 @@ export class SnapshotFile {
   }
 
   /**
-   * The bytes in pieces. The receiver verifies a transfer, which may begin at `offset`. A payload ends with
-   * `RAFT_SNAPSHOT_DAMAGED` if it differs from what was written.
+   * Yields the snapshot in chunks. The `transfer` form may start at `offset`, and is verified by the receiver. The
+   * `payload` form is verified here, and throws `RAFT_SNAPSHOT_DAMAGED` at the end on a checksum mismatch.
    */
   async *chunks(form: SnapshotForm, offset = 0): AsyncGenerator<Uint8Array, void> {
     assert(form === 'transfer' || offset === 0, 'a payload is checked as a whole')
@@ -142,7 +145,7 @@ export class SnapshotFile {
     if (form === 'payload') await this.#check(sum)
   }
 
-  /** Reads the whole file once. Throws `RAFT_SNAPSHOT_DAMAGED` if it differs from what was written. */
+  /** Reads the whole file once. Throws `RAFT_SNAPSHOT_DAMAGED` on a length or checksum mismatch. */
   async verify(): Promise<void> {
     const end = this.#formEnd('payload')
     const sum = new PayloadSum()
@@ -175,29 +178,30 @@ export class SnapshotFile {
   }
 }
 
-/** The size of the pieces that are compared and written. */
+/** How many bytes are buffered and compared with the old file at a time. */
 const PIECE_BYTES = 1024 * 1024
-/** If a byte differs, the whole block of this size is written. */
+/** The write granularity: a block is rewritten in full if any byte differs from the old file. */
 const BLOCK_BYTES = 16 * 1024
 
 /**
- * Writes a file over an older one. Two successive snapshots differ in few places. Equal parts are not written, and the
- * rest takes no new space, so syncs (and those of the log behind them) do not wait for the file system's journal.
+ * Overwrites an older snapshot file in place, skipping unchanged blocks; successive snapshots differ in few places.
+ * Overwriting allocates no space, so fsyncs (and the log's fsyncs queued behind them) do not wait for the file system's
+ * journal.
  *
- * Equal parts are found by reading the old file: reading is cheap compared to writing, and needs no record of changes
- * that could be wrong. It relies on the older file having been synced completely without an error, because after a
- * failed write the system may show something other than what is on disk. A chain of differences instead would
- * complicate transfers, restores and deletions, and a start would read all of it.
+ * Unchanged blocks are found by reading the old file, which is cheaper than writing and needs no error-prone change
+ * tracking. The old file must have been fully fsynced without error, because after a failed write the page cache may
+ * differ from the disk. The alternative, a chain of deltas, would complicate transfers, restores and deletions, and
+ * startup would have to read the whole chain.
  */
 export class OverwritingWriter {
   readonly #file: FileHandle
   readonly #oldBytes: number
   readonly #stepBytes: number
   readonly #piece = new Uint8Array(PIECE_BYTES)
-  /** The old content at the same place. */
+  /** The old file's content at the offset of the buffered chunk. */
   readonly #old: Uint8Array
   #filled = 0
-  /** The position of the piece. */
+  /** The file offset of the buffered chunk. */
   #position = 0
   #unsyncedBytes = 0
   writtenBytes = 0
@@ -268,18 +272,21 @@ function* differences(bytes: Uint8Array, old: Uint8Array): Generator<{ from: num
   if (from !== undefined) yield { from, to: bytes.byteLength }
 }
 
-/** Read anywhere, write at the end. */
+/** Random-access reads and append-only writes. */
 const OPEN_FLAGS = constants.O_RDWR | constants.O_APPEND
 
 const PARTIAL_NAME = /^(\d+)-(\d+)\.(\d+)-([0-9a-f]{8})\.part$/
 
-/** The name contains the whole announcement except the configuration, which is in the file's header. */
+/**
+ * The file name for a partial transfer. It encodes everything that the sender announced except the configuration, which
+ * is in the file's header.
+ */
 export function partialName({ snapshot, sizeBytes, checksum }: SnapshotTransfer): string {
   const sum = checksum.toString(16).padStart(8, '0')
   return `${snapshot.index}-${snapshot.term}.${sizeBytes}-${sum}.part`
 }
 
-/** The snapshot that the file is a part of. Undefined for other files. */
+/** Parses the snapshot's index and term from the file name of a partial transfer. Undefined for other files. */
 export function parsePartialName(
   name: string,
 ): { readonly index: number; readonly term: number } | undefined {
@@ -293,7 +300,7 @@ export async function partialBytes(path: string, transfer: SnapshotTransfer): Pr
   try {
     file = await open(path, 'r')
   } catch {
-    return 0 // an unreadable part is received again
+    return 0 // if the partial file is unreadable, the transfer starts over
   }
   try {
     return await bytesBehindHeader(file, transfer)
@@ -312,8 +319,8 @@ interface PartialFileInit {
 }
 
 /**
- * A partial transfer, as a file next to the snapshots: the beginning of the future snapshot file, with the
- * announcement in its name. Once complete, it only has to be renamed.
+ * A partially received snapshot, stored next to the complete ones. The file is a prefix of the final snapshot file, and
+ * its name identifies the transfer. Once complete, it only has to be renamed.
  */
 export class PartialFile implements TransferSink {
   readonly #file: FileHandle
@@ -361,7 +368,7 @@ export class PartialFile implements TransferSink {
 
   /** Syncs after every {@link SYNC_STEP_BYTES}. */
   async append(chunk: Uint8Array): Promise<void> {
-    await this.#file.writeFile(chunk) // continues where the last one ended, and retries short writes
+    await this.#file.writeFile(chunk) // appends, and retries short writes
     this.#unsyncedBytes += chunk.byteLength
     if (this.#unsyncedBytes < SYNC_STEP_BYTES) return
     await this.#file.datasync()
@@ -370,7 +377,7 @@ export class PartialFile implements TransferSink {
 
   async complete(): Promise<void> {
     const { path, finalPath } = this.#init
-    // This includes what an earlier attempt, or another process, has written.
+    // This fsync also covers data written by an earlier attempt or process.
     await this.#file.sync()
     await this.#file.close()
     await rename(path, finalPath)

@@ -1,7 +1,9 @@
 /**
- * Snapshots as files in one directory, `<index>-<term>.snap`. At most one file ends in `.part`: a partial transfer (see
- * snapshot-file.ts). At most one ends in `.spare`: a large snapshot that is no longer needed, except to write the
- * next one over it (see `OverwritingWriter`), unless that is small because it refers to other files on this disk.
+ * Stores snapshots as `<index>-<term>.snap` files in one directory. There is also at most one of each of these:
+ * - `.part`: a partial transfer (see snapshot-file.ts).
+ * - `.spare`: a large obsolete snapshot for the next one to overwrite (see `OverwritingWriter`).
+ *
+ * No spare is needed if the next snapshot will be small because it only refers to other files on this disk.
  */
 import { mkdir, readdir, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -47,7 +49,7 @@ import {
 } from './snapshots.ts'
 
 export interface SnapshotFilesInit {
-  /** `start` creates it if necessary. */
+  /** The snapshot directory, which `start` creates if necessary. */
   readonly dir: string
   /** Largest transfer `receive` accepts, in bytes. @default 1 TiB */
   readonly maxBytes?: number
@@ -68,9 +70,9 @@ const SNAPSHOT_NAME = /^(\d+)-(\d+)\.snap$/
 const TEMPORARY_SUFFIX = '.tmp'
 const PARTIAL_SUFFIX = '.part'
 const SPARE_SUFFIX = '.spare'
-/** Smaller files are not worth keeping as a spare. */
+/** The minimum size at which an obsolete snapshot is kept as a spare file for the next one to overwrite. */
 const SPARE_BYTES_MIN = 4 * 1024 * 1024
-/** Saving a snapshot takes up to a quarter of the time. The rest is left for other writes. */
+/** Throttles snapshot saving to a 25% duty cycle, leaving the rest of the time for other writes. */
 const SAVING_PACE = { parts: 4, usingIsWork: true }
 
 class SnapshotDirectory implements Snapshots {
@@ -82,8 +84,8 @@ class SnapshotDirectory implements Snapshots {
   /** The newest snapshot passed to `retain` or `reap`. */
   #retained: SnapshotMeta | undefined
   /**
-   * Snapshots that have been read completely since they were stored, with their sizes. They need not be read again
-   * before they are sent.
+   * The sizes of snapshots that have been fully verified since they were stored, by name. They need no further
+   * verification before sending.
    */
   readonly #verified = new Map<string, number>()
   /** Number of open readers, by file name. */
@@ -95,11 +97,11 @@ class SnapshotDirectory implements Snapshots {
   #reaping: Promise<unknown> = Promise.resolve()
   #lifetime = new AbortController()
   #temporaries = 0
-  /** Write the current snapshot without pauses. */
+  /** Whether to write the current snapshot without throttling. */
   #isUrgent = false
   /** Name of the file that the next snapshot will be written over. */
   #spare: string | undefined
-  /** The next snapshot may be large. */
+  /** Whether to keep a spare file to overwrite, because the next snapshot may be large. */
   #needsSpare = true
 
   constructor(
@@ -175,7 +177,7 @@ class SnapshotDirectory implements Snapshots {
   ): Promise<void> {
     const name = nameOf(transfer.snapshot)
     const partial = partialName(transfer)
-    await this.#dropSpare() // three large files would take too much space
+    await this.#dropSpare() // the current snapshot, this transfer and a spare would take too much space
     const file = await PartialFile.open({
       path: join(this.#dir, partial),
       transfer,
@@ -202,8 +204,8 @@ class SnapshotDirectory implements Snapshots {
   }
 
   /**
-   * Deletes every snapshot that `snapshot` makes superfluous, unless it is in use. Newer ones stay: they have just been
-   * received or saved, and the log is about to begin with them.
+   * Deletes all snapshots superseded by `snapshot`, except those in use. Newer snapshots stay, because they were just
+   * received or saved and are about to become the log's base.
    */
   retain(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): void {
     this.#inBackground(async () => {
@@ -255,8 +257,9 @@ class SnapshotDirectory implements Snapshots {
   }
 
   /**
-   * Verifies the file, and opens it again for each read of its chunks, so that no handle stays open. Before sending, it
-   * is verified only once: the receiver checks what it gets, and a retry should not read the whole file again.
+   * Verifies a snapshot and returns a reader, which reopens the file for each read so that no handle stays open. For
+   * sending, a file is verified only the first time: the receiver checks it anyway, and retries should not reread it
+   * all.
    */
   async #openVerified(snapshot: SnapshotMeta, form: SnapshotForm): Promise<SnapshotReader> {
     const name = nameOf(snapshot)
@@ -320,7 +323,10 @@ class SnapshotDirectory implements Snapshots {
     }
   }
 
-  /** Removes a snapshot, or part of one, that is no longer needed. A large snapshot becomes the spare. */
+  /**
+   * Removes an obsolete snapshot or partial transfer. A large snapshot may instead be kept as the spare file for the
+   * next one to overwrite.
+   */
   async #discard(name: string): Promise<void> {
     const path = join(this.#dir, name)
     const isLarge = parseName(name) !== undefined && (await sizeOf(path)) >= SPARE_BYTES_MIN
@@ -329,7 +335,8 @@ class SnapshotDirectory implements Snapshots {
     const spare = `${name}${SPARE_SUFFIX}`
     await rename(path, join(this.#dir, spare))
     this.#verified.delete(name)
-    // The old name must not reappear after a crash once the file has other content.
+    // Make the rename durable before the file is overwritten. Otherwise a crash could leave new content under the old
+    // snapshot's name.
     await syncDirectory(this.#dir)
     if (this.#spare === undefined) this.#spare = spare
     else await this.#delete(spare)
@@ -346,14 +353,17 @@ class SnapshotDirectory implements Snapshots {
     await removeFile(join(this.#dir, name), this.#temporaryPath(name))
   }
 
-  /** Numbered, because the same snapshot may be saved or deleted twice at a time. */
+  /**
+   * A unique temporary path. It includes a counter because the same snapshot may be saved or deleted twice
+   * concurrently.
+   */
   #temporaryPath(name: string): string {
     return join(this.#dir, `${name}.${++this.#temporaries}${TEMPORARY_SUFFIX}`)
   }
 
   #inBackground(run: () => Promise<void>): void {
     this.#track(run()).catch((error: unknown) => {
-      // This only costs disk space, and the next `retain` tries again.
+      // A failed deletion only costs disk space, and the next `retain` retries it.
       this.#logger.warn(
         { dir: this.#dir, error: errorMessage(error) },
         'could not delete old snapshots; will retry after the next snapshot',
@@ -388,7 +398,7 @@ function parseName(name: string): SnapshotName | undefined {
   return match === null ? undefined : { index: Number(match[1]), term: Number(match[2]) }
 }
 
-/** The only partial transfer worth keeping: the newest, unless there is an equally new snapshot. */
+/** The only partial transfer worth keeping: the newest one, provided that it is newer than every complete snapshot. */
 function newestPartial(names: readonly string[]): string | undefined {
   const newestSnapshot = Math.max(0, ...names.map((name) => parseName(name)?.index ?? 0))
   const partials = names.flatMap((name) => {

@@ -22,7 +22,10 @@ import type { SnapshotTransfer } from './snapshots.ts'
 const MAGIC = new TextEncoder().encode('DBSNAP01')
 export const SNAPSHOT_PREAMBLE_BYTES = MAGIC.byteLength + 4
 export const SNAPSHOT_TRAILER_BYTES = 12
-/** Far more than any membership needs, but limits the memory that a corrupt length can ask for. */
+/**
+ * Maximum size of the metadata record. Far more than any membership needs, but it bounds the allocation caused by a
+ * corrupt length field.
+ */
 const META_BYTES_MAX = 16 * 1024 * 1024
 
 export function encodeSnapshotHeader(meta: SnapshotMeta): Uint8Array {
@@ -42,7 +45,7 @@ export async function* withHeader(
   yield* body
 }
 
-/** Length of the meta record that follows these first bytes. Undefined if they do not begin a snapshot. */
+/** Reads the metadata record's length from a file's first bytes. Undefined if they are not a snapshot preamble. */
 export function readSnapshotPreamble(bytes: Uint8Array): number | undefined {
   if (bytes.byteLength < SNAPSHOT_PREAMBLE_BYTES) return undefined
   if (Buffer.compare(bytes.subarray(0, MAGIC.byteLength), MAGIC) !== 0) return undefined
@@ -99,7 +102,10 @@ export function checksumIn(trailer: Uint8Array): number {
   return viewOf(trailer).getUint32(8)
 }
 
-/** Checks a transfer (payload and trailer) against its announcement as it arrives, in pieces of any size. */
+/**
+ * Verifies an incoming transfer (payload and trailer) against its announced size and checksum. Accepts chunks of any
+ * size.
+ */
 export class TransferCheck {
   readonly #sum = new PayloadSum()
   readonly #trailer = new Uint8Array(SNAPSHOT_TRAILER_BYTES)

@@ -36,7 +36,7 @@ interface PartialSnapshot {
   readonly chunks: readonly Uint8Array[]
 }
 
-/** Survives a restart: pass it to the next store to simulate one. */
+/** An in-memory disk for snapshots. Pass it to a new store to simulate a restart. */
 export class MemorySnapshotDisk {
   readonly snapshots = new Map<string, StoredSnapshot>()
   /** The received part of a transfer that is in progress or was interrupted. A test may remove or change it. */
@@ -136,7 +136,7 @@ class MemorySnapshots implements Snapshots {
   #sink(transfer: SnapshotTransfer, offset: number): TransferSink {
     const kept = cut(this.#disk.partial?.chunks ?? [], offset)
     const chunks = [...kept]
-    // A new object, so that earlier writers can no longer change it.
+    // Use a new object, so that writers from earlier attempts cannot modify this partial transfer.
     const partial = { transfer, chunks }
     this.#disk.partial = partial
     const forget = () => {
@@ -171,7 +171,7 @@ class MemorySnapshots implements Snapshots {
     return metas.sort(bySnapshotAge)
   }
 
-  /** Returns how many were dropped. */
+  /** Drops unused snapshots older than `snapshot`, and returns how many were dropped. */
   #drop(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): number {
     const before = this.#disk.snapshots.size
     if (snapshot.index >= (this.#retained?.index ?? 0)) this.#retained = snapshot

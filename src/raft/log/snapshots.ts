@@ -7,8 +7,8 @@ import type { SnapshotStore } from '../types.ts'
 import type { TransferCheck } from './snapshot-format.ts'
 
 /**
- * The sender's announcement of a transfer. An attempt may only continue an earlier one if all of this is equal, because
- * two leaders may hold different bytes for the same index and term.
+ * The sender's description of a transfer. An interrupted transfer can be resumed only if all fields match, because two
+ * leaders may hold different bytes for the same index and term.
  */
 export interface SnapshotTransfer {
   readonly snapshot: SnapshotMeta
@@ -28,11 +28,12 @@ export interface SnapshotReader {
   readonly sizeBytes: number
   /** CRC-32 of the payload. */
   readonly checksum: number
-  /** Pieces of at most 64 KiB, beginning at `offset`. @default 0 */
+  /** Yields chunks of at most 64 KiB, beginning at `offset`. @default 0 */
   chunks(offset?: number): AsyncIterable<Uint8Array>
   /**
-   * The same bytes in blocks of at most 32 KiB, cut so that equal parts of two states become equal blocks.
-   * @default they are sent as a whole
+   * Yields the same bytes as `chunks`, in blocks of at most 32 KiB for delta transfer. Boundaries are chosen so that
+   * data common to two states produces identical blocks.
+   * @default the whole snapshot is sent
    */
   blocks?(offset: number): AsyncIterable<Uint8Array>
 }
@@ -40,7 +41,7 @@ export interface SnapshotReader {
 /** A block of a snapshot that another member has. */
 export interface ListedBlock {
   readonly length: number
-  /** SHA-256 of the block, filled up with zeros to 32 KiB. Undefined for short blocks. */
+  /** SHA-256 of the block, zero-padded to 32 KiB before hashing. Undefined for short blocks. */
   readonly digest: Uint8Array | undefined
 }
 
@@ -63,38 +64,41 @@ export interface KnownBlocks {
  */
 export interface Snapshots extends SnapshotStore {
   start(): Promise<void>
-  /** Ends saving and receiving with `RAFT_STOPPED`, and waits for these and for deletions. */
+  /** Aborts saves and incoming transfers with `RAFT_STOPPED`, then waits for them and for pending deletions to end. */
   stop(): Promise<void>
-  /** Rejects with `RAFT_SNAPSHOT_MISSING` or, after reading all of it, `RAFT_SNAPSHOT_DAMAGED`. */
+  /**
+   * Opens a snapshot for sending. Rejects with `RAFT_SNAPSHOT_MISSING`, or with `RAFT_SNAPSHOT_DAMAGED` if verifying
+   * its full content fails.
+   */
   open(snapshot: SnapshotMeta): Promise<SnapshotReader>
   openForRestore(snapshot: SnapshotMeta): Promise<SnapshotReader>
   /** All complete snapshots, oldest first. */
   list(): Promise<readonly SnapshotName[]>
   /** Like `retain`, but waits for the deletions. Resolves with their number. */
   reap(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): Promise<number>
-  /** How many bytes of this very transfer an earlier attempt has left. 0 if there are none. */
+  /** How many bytes an earlier attempt at this exact transfer has stored, or 0. */
   receivedBytes(transfer: SnapshotTransfer): Promise<number>
   /**
-   * Receives a transfer from `offset` on, which is at most {@link receivedBytes}. Drops kept bytes after `offset`. When
-   * it resolves, the snapshot is durable and verified.
+   * Receives a transfer starting at `offset`, which must not exceed {@link receivedBytes}. Stored bytes after `offset`
+   * are dropped. Resolves once the snapshot is durable and verified.
    *
-   * If `chunks` throws, or the store is stopped, it rejects with that error and keeps the received part, in place of
-   * the part of any other transfer. If the bytes differ from the announcement (`RAFT_SNAPSHOT_REJECTED`), or the disk
-   * fails, it keeps nothing. It also refuses to start with this code, and changes nothing, if there are fewer than
-   * `offset` bytes or another transfer is in progress.
+   * If `chunks` throws or the store is stopped, rejects with that error and keeps the partial transfer, replacing any
+   * other. If the bytes do not match what was announced (`RAFT_SNAPSHOT_REJECTED`) or the disk fails, keeps nothing. If
+   * fewer than `offset` bytes are stored or another transfer is in progress, rejects with `RAFT_SNAPSHOT_REJECTED` and
+   * changes nothing.
    */
   receive(transfer: SnapshotTransfer, offset: number, chunks: AsyncIterable<Uint8Array>): Promise<void>
 }
 
-/** The largest piece that `chunks` yields, so that a stream shared with other traffic stays responsive. */
+/** The maximum chunk size, small enough that a stream shared with other traffic stays responsive. */
 export const SNAPSHOT_CHUNK_BYTES = 64 * 1024
 
-/** Protects the disk from a peer that announces nonsense. @default for `maxBytes` */
+/** Protects the disk from a peer that announces an absurd snapshot size. @default for `maxBytes` */
 export const SNAPSHOT_BYTES_MAX = 1024 ** 4
 
 /** Collects the bytes of one transfer until they are a complete snapshot. */
 export interface TransferSink {
-  /** The part that an earlier attempt received and that this one continues. Read once, before the first `append`. */
+  /** The bytes stored by the earlier attempt that is being resumed. Read once, before the first `append`. */
   kept(): AsyncIterable<Uint8Array>
   append(chunk: Uint8Array): Promise<void>
   /** Call this when everything has arrived. Makes it a durable snapshot. */
@@ -107,16 +111,16 @@ export interface TransferSink {
 
 interface ReceiveInit {
   readonly check: TransferCheck
-  /** Continues after the part that the sink has kept. */
+  /** The incoming data, starting after the bytes that the sink already has. */
   readonly chunks: AsyncIterable<Uint8Array>
-  /** Whether the transfer has become useless. */
+  /** Whether a local snapshot has made this transfer obsolete. */
   readonly superseded: () => boolean
   readonly signal: AbortSignal
 }
 
 /**
- * Moves the chunks into the sink, and verifies them together with the part that the sink has kept. If the source fails
- * or the signal is aborted, the received part is kept for another attempt, because there is no sign that it is wrong.
+ * Writes the chunks to the sink, and verifies them together with any bytes from an earlier attempt. If the source fails
+ * or the signal aborts, the partial data is kept for resuming, since nothing suggests that it is corrupt.
  */
 export async function receiveTransfer(sink: TransferSink, init: ReceiveInit): Promise<void> {
   const { check, chunks, superseded, signal } = init
@@ -135,7 +139,7 @@ export async function receiveTransfer(sink: TransferSink, init: ReceiveInit): Pr
   } catch (error) {
     const interrupted = broken || (signal.aborted && error === signal.reason)
     const useful = interrupted && check.receivedBytes > 0 && !superseded()
-    // The next start removes it if this fails. The first error is the one to report.
+    // Ignore cleanup errors, so that the original error is reported. The next startup removes any leftover file.
     await (useful ? sink.leave() : sink.discard()).catch(() => {})
     throw error
   }
@@ -146,7 +150,7 @@ export function supersedes(here: SnapshotMeta, partial: Pick<SnapshotMeta, 'inde
   return partial.index <= here.index
 }
 
-/** Passes the chunks on, and reports if their source throws, but not if their reader does. */
+/** Forwards the chunks. Calls `onThrow` if the source throws, but not if the consumer does. */
 async function* reportSourceErrors(
   chunks: AsyncIterable<Uint8Array>,
   onThrow: () => void,

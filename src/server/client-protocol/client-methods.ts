@@ -43,7 +43,7 @@ import { uploadMethod } from './uploads.ts'
 /** Placeholder for a node that does not respond, or runs an older version. Missing fields are not sent. */
 const UNREGISTERED = {} as NodeRegistration
 
-/** Defaults for findings that older members do not report. */
+/** Defaults for the health-check fields that members on older versions do not report. */
 const NO_FINDINGS = {
   leftOut: [],
   certificates: [],
@@ -79,7 +79,7 @@ const CLUSTER_METHODS: ClientMethods = {
   'cluster/status': async ({ services: { cluster, id }, peerId, version }, _bytes, call) => {
     call.check('read', { kind: 'namespace', namespace: call.namespace })
     const { clusterId, members, sqlite } = await cluster.status()
-    // The sizes of other namespaces would reveal their activity.
+    // List only namespaces that the caller may read, because the sizes of the others would reveal their activity.
     const readable = sqlite.namespaces.filter(({ name }) =>
       call.may('read', { kind: 'database', namespace: name }),
     )
@@ -123,7 +123,7 @@ const CLUSTER_METHODS: ClientMethods = {
     try {
       return ClientPeer.encode({ peerId: await services.peers.connect(address, optionsOf(call)) })
     } catch (error) {
-      // The client would take these codes to mean that this node has failed, and would fail over.
+      // Translate peer errors. Otherwise the client would conclude that this node has failed, and would fail over.
       if (!(error instanceof DebrosError) || !/^PEER_(?:UNREACHABLE|CALL_)/.test(error.code)) throw error
       const message = `the node cannot connect to ${address}: ${errorMessage(error.cause ?? error)}`
       throw new DebrosError('PEER_CONNECT_FAILED', message, { cause: error })
@@ -147,7 +147,7 @@ export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
     'sql/rows': readRows,
     // Like `sql/rows`, on behalf of a restricted caller named in the request.
     'sql/rows-limited': readRows,
-    // A stream, because a download may take longer than a call.
+    // The response is streamed, because a download may outlast the call timeout.
     'sql/file': async ({ services }, bytes, call) => {
       const { statements, reading } = readSql(bytes, call)
       const file = await services.database.readFile(fileRequestFromWire(statements[0]), reading)
@@ -200,7 +200,7 @@ async function readRows(
     return { rows: next.value, release: call.hold(rowsBytes(next.value.values)) }
   }
   try {
-    // If this fails, the response is an error, and not a stream.
+    // Fetch the first rows now, so that an early failure produces an error response instead of a stream.
     return encodedParts(await take(), take, () => parts.return?.())
   } catch (error) {
     await parts.return?.()
@@ -208,7 +208,7 @@ async function readRows(
   }
 }
 
-/** Rows whose memory is counted until they are released. */
+/** Rows that count against the memory limit until they are released. */
 interface HeldRows {
   readonly rows: SqlRows
   readonly release: () => void

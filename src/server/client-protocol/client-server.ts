@@ -18,12 +18,15 @@ export const CLIENT_PROTOCOL = '/debros/client/1.0.0'
 
 /** Streams per connection. A client uses one; the rest allow for dead streams that have not been detected yet. */
 const STREAMS_MAX = 4
-/** How many rejected clients may wait for their error. Further ones are disconnected without one. */
+/**
+ * How many rejected clients may stay connected to receive their error. Any more are disconnected without an error
+ * response.
+ */
 const REFUSED_MAX = 64
 
 /**
- * Extra connections, as a fraction of the limit, so that one fair share at the limit cannot lock out the others. This
- * is half of what `clientsMax` leaves free.
+ * Headroom above the connection limit, as a fraction of it, so that one caller holding all regular slots cannot lock
+ * out the others. It uses half of the connections that `clientsMax` leaves free.
  */
 const RESERVE = 1 / 8
 
@@ -41,7 +44,10 @@ interface ClientServerInit {
   readonly trustedGateways?: readonly string[]
 }
 
-/** This error code makes clients fail over to another node, even clients of earlier versions. */
+/**
+ * The error for too many connections. It uses `PEER_UNREACHABLE` because that makes even older clients fail over to
+ * another node.
+ */
 function tooMany(max: number, how = '(raise node.max_connections)'): DebrosError {
   const message = `the node has too many clients: the limit is ${max} ${how}`
   return new DebrosError('PEER_UNREACHABLE', message, { retryable: true })
@@ -54,7 +60,7 @@ function connectionSlots(max: number): SharedLimit {
 }
 
 export class ClientServer {
-  /** Clients dial the node's listen addresses. */
+  /** This server has no URL of its own: clients dial the node's listen addresses. */
   readonly url = undefined
   readonly #components: ClientServerComponents
   readonly #version: string
@@ -90,7 +96,7 @@ export class ClientServer {
       this.#accept(stream, callerAddress(connection))
     const relay = (stream: Stream, connection: Connection): Promise<void> =>
       this.#acceptRelayed(stream, callerAddress(connection)).catch((error) => stream.abort(toError(error)))
-    // Clients present a credential; certificates are for nodes.
+    // Accept peers without a certificate too: only nodes have certificates, while clients present a credential.
     await this.#components.host.handle(RELAY_PROTOCOL, relay, { streamsMax: 1 }, relay)
     await this.#components.host.handle(CLIENT_PROTOCOL, accept, { streamsMax: STREAMS_MAX }, accept)
     this.#timer = setInterval(() => {
@@ -104,7 +110,10 @@ export class ClientServer {
     return localTunnel((stream) => this.#accept(stream, address, gatewayNamespace))
   }
 
-  /** Anybody can pose as a standalone gateway, and could spoof client addresses to evade the per-address limits. */
+  /**
+   * Accepts a client relayed by a standalone gateway. The claimed client address is used only if the gateway is
+   * trusted. Otherwise anybody could pose as a gateway and spoof addresses to evade the per-address limits.
+   */
   async #acceptRelayed(stream: Stream, gateway: string): Promise<void> {
     const { address: claimed, gatewayNamespace } = await readRelayHeader(stream)
     const isCredible = this.#isTrustedGateway(gateway) && isIP(claimed) !== 0
@@ -155,7 +164,7 @@ export class ClientServer {
     return tooMany(connectionsPerHostMax, 'from this address (raise node.max_clients_per_address)')
   }
 
-  /** The parts that the I/O worker with this number needs. */
+  /** The shared state that I/O worker number `thread` needs. */
   forThread(thread: number) {
     const counts = this.#counts.table
     return {

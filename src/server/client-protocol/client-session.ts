@@ -33,7 +33,7 @@ interface ClientSessionInit {
   /** If set, every call fails with this error, and the connection closes soon. @default the client is served */
   readonly refusal?: DebrosError | undefined
   readonly load: NodeLoad
-  /** Takes a slot in the caller's fair share of the connections, or throws. Returns a function that frees it. */
+  /** Acquires a connection slot, charged to the caller's fair share, or throws. Returns a function that releases it. */
   readonly takeSlot: (holder: Holder | undefined) => () => void
   readonly onClosed: (error: Error | undefined) => void
 }
@@ -171,7 +171,7 @@ export class ClientSession {
     }
   }
 
-  /** Sets the promise of the principal. Later calls await it, even while the greeting is still arriving. */
+  /** Sets the principal as a promise, so that later calls can await it even while the greeting is still arriving. */
   #setPrincipal(principal: Promise<Principal>): void {
     this.#principal = principal
     this.#needsRecheck = false
@@ -211,8 +211,9 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      // Anonymous callers and operators reach all namespaces, but a gateway confines every caller to one.
-      // A local address proves nothing there: it may be that of a proxy.
+      // Require an API key or token through a gateway. A gateway confines each caller to one namespace, whereas
+      // anonymous callers and operators can reach all. Even a local address is not trusted, since it may belong to a
+      // proxy.
       if (
         this.#init.gatewayNamespace !== undefined &&
         credential.kind !== 'key' &&
@@ -230,11 +231,17 @@ export class ClientSession {
   }
 }
 
-/** Grace period before a revoked caller's calls fail, so that one that revokes its own key still gets the response. */
+/** Grace period before a revoked caller's calls fail, so that a caller revoking its own API key still gets the response. */
 const REVOCATION_GRACE_MS = 250
-/** Includes `upload`, which carries a local replica's large requests. If an upload is a write, its outcome is unknown. */
+/**
+ * Methods whose calls are interrupted when the client presents a token with different claims. Includes `upload`, which
+ * carries a local replica's large requests; if an interrupted upload is a write, its outcome is unknown.
+ */
 const SUBSCRIPTIONS = new Set([...Object.keys(FEED_METHODS), 'pubsub/subscribe', 'upload'])
-/** All released clients resubscribe after this error, and so switch to their newest token. */
+/**
+ * Ends subscriptions opened with a superseded token. Every released client version then resubscribes with its newest
+ * token.
+ */
 const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented a token with other claims', {
   retryable: true,
   outcome: 'unknown',
@@ -244,7 +251,7 @@ interface SessionCallersInit {
   /** Ends the calls that `matches` selects. */
   readonly refuse: (error: DebrosError, matches: (call: IncomingCall) => boolean) => void
   readonly isCalling: (matches: (call: IncomingCall) => boolean) => boolean
-  /** The last credential has to be checked again before the next call. */
+  /** Called when the latest credential must be reverified before the next call. */
   readonly onUnverified: () => void
 }
 
@@ -257,7 +264,7 @@ class SessionCallers {
   /** All callers that may have calls in progress, each with a function that stops watching its credential. */
   readonly #watched = new Map<Principal, () => void>()
   readonly #timers = new Set<NodeJS.Timeout>()
-  /** The caller that presented a credential last. */
+  /** The caller that most recently presented a credential. */
   #current: Principal | undefined
   /** Why new calls are rejected. */
   refusal: DebrosError | undefined
@@ -283,7 +290,7 @@ class SessionCallers {
     this.#watch(principal, identity)
   }
 
-  /** Call this before the call is handled. */
+  /** Associates a call with its principal, and watches that principal's credential. Call this before handling the call. */
   note(call: IncomingCall, principal: Principal, identity: Pick<IdentityService, 'watch'>): void {
     // A newer credential may have been accepted while this call's credential was being verified.
     if (SUBSCRIPTIONS.has(call.method) && !mayContinue(principal, this.#current ?? principal))
@@ -308,7 +315,7 @@ class SessionCallers {
     const timer = setTimeout(() => {
       this.#timers.delete(timer)
       this.#watched.delete(principal)
-      // A write in progress may have been applied.
+      // The outcome is unknown, because a write in flight may already have been applied.
       const error =
         transient === undefined
           ? new DebrosError('AUTH_INVALID', message, { outcome: 'unknown' })

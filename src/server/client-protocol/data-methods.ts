@@ -46,7 +46,7 @@ export const DATA_METHODS: Readonly<Record<string, DataMethod>> = {
   'sql/run-limited': runSql,
   'batch/run': async ({ services }, bytes, call) => {
     const response = encodeBatchResponse(await services.batches.run(decodeBatchCall(bytes), optionsOf(call)))
-    call.hold(response.length)() // checks that there is room
+    call.hold(response.length)() // reserves and immediately releases, just to check the memory limit
     return response
   },
   'batch/describe': async ({ services }, bytes, call) => {
@@ -74,7 +74,8 @@ const LEVELS = {
 
 async function runSql({ services }: DataComponents, bytes: Uint8Array, call: DataCall): Promise<Uint8Array> {
   const { results, raftIndex } = await answerSql(services, bytes, call)
-  // Only checks the memory limit. From here on, the encoded response is counted instead.
+  // Reserve and immediately release, just to check the memory limit. From here on, the encoded response is counted
+  // instead.
   call.hold(resultBytes(results))()
   return DatabaseResponse.encode({ results: results.map(sqlResultToWire), raftIndex: raftIndex ?? 0 })
 }

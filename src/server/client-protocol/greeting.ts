@@ -9,7 +9,7 @@ export const GREETING = 'hello'
 
 export interface Presented {
   readonly credential: Credential
-  /** The client may log in without a credential. */
+  /** Whether the client may stay connected without a credential, in order to log in. */
   readonly wantsLogin: boolean
 }
 

@@ -52,7 +52,8 @@ export const LOGIN_METHODS: ClientMethods = {
   'login/verify': async ({ services, host: address, gatewayNamespace }, bytes, call) => {
     const wire = decodeFrame('signature', () => ClientWalletProof.decode(bytes))
     const isViaGateway = gatewayNamespace !== undefined
-    // Only the gateway knows which sites are allowed. `logIn` signs the bare nonce.
+    // Reject logins that name a site, because only the gateway knows which sites are allowed. The client's `logIn` is
+    // unaffected, since it signs the bare nonce.
     if (isViaGateway && (wire.message ?? wire.site ?? siteInNonce(wire.nonce)) !== undefined)
       throw new DebrosError('LOGIN_MESSAGE_INVALID', 'send a login that names a site to /v1/auth/verify')
     const { namespace } = call
@@ -76,7 +77,7 @@ export const LOGIN_METHODS: ClientMethods = {
     ClientTokenKeys.encode({ keys: await services.login.tokenKeys() }),
 }
 
-/** For clients that presented a credential. The services check their rights. */
+/** Wallet methods that require a credential. The services check the caller's rights. */
 export const WALLET_METHODS: ClientMethods = {
   'login/logout-all': async ({ services }, _bytes, call) => {
     await services.login.logoutAll(optionsOf(call))
@@ -116,7 +117,7 @@ export const WALLET_METHODS: ClientMethods = {
     found(await services.apps.remove(appRequest(bytes).id, optionsOf(call))),
 }
 
-/** The service checks the name of the chain. */
+/** Casts `chain` without validation, because the service validates it. */
 function withChain<Wire extends { readonly chain?: string }>(wire: Wire): Wire & { chain?: WalletChain } {
   return wire as Wire & { chain?: WalletChain }
 }
@@ -125,12 +126,15 @@ function appRequest(bytes: Uint8Array): ClientAppRequest {
   return decodeFrame('app', () => ClientAppRequest.decode(bytes))
 }
 
-/** The response: whether the app existed. */
+/** Encodes the response that says whether the app existed. */
 function found(isFound: boolean): Uint8Array {
   return Uint8Array.of(isFound ? 1 : 0)
 }
 
-/** Omits the connection's principal: the signature identifies the wallet, since a gateway calls for many wallets. */
+/**
+ * The call's options without the connection's principal. A gateway calls on behalf of many wallets, so the signature
+ * identifies the wallet instead.
+ */
 function limitsOf({ namespace, signal, timeoutMs }: ClientCall) {
   return { namespace, signal, timeoutMs }
 }

@@ -1,15 +1,21 @@
 /**
- * Limits for clients, so that they cannot use up the connections, memory and time that members need. Clients on this
- * machine may use all client connections.
+ * Limits that keep clients from exhausting the connections, memory and time that cluster members need. Clients on this
+ * machine are exempt from the per-address connection limit.
  */
 export const CLIENT_LIMITS = Object.freeze({
-  /** Fewer than `HOST_DEFAULTS.strangersMax`, so that nodes can still join. */
+  /**
+   * Maximum client connections. Below `HOST_DEFAULTS.strangersMax`, the limit for all non-members, so that new nodes
+   * can still join.
+   */
   connectionsMax: 5_000,
-  /** High, because offices, mobile networks and clients behind a local proxy each share one address. */
+  /**
+   * Maximum connections per address. It is high because many clients can share an address in an office, on a mobile
+   * network or behind a local proxy.
+   */
   connectionsPerHostMax: 300,
   /** Calls in progress per connection. */
   callsMax: 1_024,
-  /** Room for a write with 32 MiB of parameters. */
+  /** Maximum request size, large enough for a write with 32 MiB of parameters. */
   requestBytesMax: 33 * 1024 * 1024,
   /** Bytes of requests being received or handled, per connection and in total. */
   requestsBytesMax: 64 * 1024 * 1024,
@@ -30,7 +36,7 @@ export const CLIENT_LIMITS = Object.freeze({
   readerPauseMs: 1_800_000,
   /** A connection without calls is closed after this time. The client opens another one when it needs it. */
   idleMs: 600_000,
-  /** The original network's storage protocol: request size, concurrent requests, and size of a key listing. */
+  /** Limits for the original network's storage protocol: request size, concurrent requests, and size of a key listing. */
   storageRequestBytesMax: 1536 * 1024,
   storageRequestsMax: 64,
   storageReplyBytesMax: 16 * 1024 * 1024,
@@ -43,7 +49,7 @@ export const CHECK_INTERVAL_MS = 1_000
 
 export type ClientLimits = { readonly [K in keyof typeof CLIENT_LIMITS]: number }
 
-/** Clients may take four fifths of the connections for peers that are not members, so that nodes can still join. */
+/** The client connection limit: 80% of the limit for all non-member peers, so that new nodes can still join. */
 export function clientsMax(strangersMax: number): number {
   return Math.max(1, Math.floor(strangersMax * 0.8))
 }

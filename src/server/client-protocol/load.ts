@@ -4,7 +4,7 @@ import type { SharedCounts } from '../../base/system/index.ts'
 import { addLoads, type CallLoad, NO_LOAD } from '../../wire/rpc/index.ts'
 import type { ClientLimits } from './limits.ts'
 
-/** `stopping`: 1 once the main thread rejects new calls. */
+/** The counters shared between threads. `stopping` is a flag, set to 1 once the main thread rejects new calls. */
 export const COUNTED = ['calls', 'requestBytes', 'responseBytes', 'stopping'] as const
 
 /** The fraction of the node's limits guaranteed to each connection, so that large calls cannot starve small ones. */
@@ -55,7 +55,10 @@ export class SessionLoad {
     this.#node.add(change)
   }
 
-  /** Why a request of this size is rejected. Undefined if it is accepted. `isKnown`: the credential was verified. */
+  /**
+   * The error with which to reject a request of this size, or undefined to accept it. `isKnown` means that the client's
+   * credential has been verified.
+   */
   refusal(sizeBytes: number, isKnown: boolean): DebrosError | undefined {
     const limits = this.#limits
     if (sizeBytes > limits.requestBytesMax) {
@@ -84,7 +87,10 @@ export class SessionLoad {
     )
   }
 
-  /** See `ClientCall`. A single result may exceed the connection's share. */
+  /**
+   * Reserves memory for a response; see `ClientCall`. A result may exceed the per-connection limit if no other response
+   * is pending.
+   */
   hold(bytes: number): () => void {
     const { allResponsesBytesMax } = this.#limits
     if (bytes > allResponsesBytesMax) {

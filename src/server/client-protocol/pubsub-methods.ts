@@ -45,10 +45,10 @@ const readOne = (bytes: Uint8Array): ClientPublishAll => {
   return { topic, data: [data] }
 }
 
-/** Up to this size, copying costs less than another write. */
+/** Chunks are coalesced up to this size, below which copying costs less than an extra write. */
 const JOINED_BYTES = 16 * 1024
 
-/** A subscription with or without `from`. */
+/** A subscription, with or without history replay (`from`). */
 type AnySubscription = TopicSubscription<ReplayEvent> | TopicSubscription
 
 type Subscriptions = Map<
@@ -56,7 +56,7 @@ type Subscriptions = Map<
   { readonly topic: string; readonly owner: string | undefined; readonly subscription: AnySubscription }
 >
 
-/** Each node's subscriptions that can be updated, by namespace and the id that the client chose. */
+/** The updatable subscriptions of each node, keyed by namespace and client-chosen id. */
 const SUBSCRIPTIONS = new WeakMap<NodeServices, Subscriptions>()
 
 export const PUBSUB_METHODS: ClientMethods = {
@@ -101,7 +101,7 @@ export const PUBSUB_METHODS: ClientMethods = {
       : services.pubsub.subscribe(topic, { ...options, from }))
     if (member !== undefined) subscriptions.set(id, { topic, owner: ownerName(call.principal), subscription })
     const onEnd = (): void => {
-      // Another subscription may have the same id.
+      // Delete the entry only if it is still ours, because another subscription may have reused the id.
       if (subscriptions.get(id)?.subscription === subscription) subscriptions.delete(id)
     }
     return eventsOf(subscription, { signal: call.signal, onEnd })
@@ -174,7 +174,7 @@ async function* eventsOf(
   }
 }
 
-/** Events are encoded once for all clients. */
+/** Caches encoded event batches, so that each is encoded once for all clients. */
 const ENCODED = new WeakMap<EventBatch<ReplayEvent>, Uint8Array>()
 
 function encoded(events: EventBatch<ReplayEvent>): Uint8Array {

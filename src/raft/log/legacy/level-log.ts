@@ -20,7 +20,10 @@ type LogKey =
   | { readonly kind: 'snapshot' }
   | { readonly kind: 'entry'; readonly index: number }
 
-/** Undefined if there is nothing. Throws `RAFT_LOG_DAMAGED`. `records` are those of one group, by key. */
+/**
+ * Rebuilds a log from one Raft group's records, sorted by key. Returns undefined if there are none. Throws
+ * `RAFT_LOG_DAMAGED`.
+ */
 export function readLevelLog(records: readonly StoreRecord[], location: string): StoredLog | undefined {
   if (records.length === 0) return undefined
   const { state, snapshot, entries } = decodeRecords(records, location)
@@ -35,7 +38,7 @@ export function readLevelLog(records: readonly StoreRecord[], location: string):
     const index = Math.max(lastEntryIndex, snapshotIndex) + 1
     throw damagedLog(location, index, `entries ${index} to ${lastIndex} are missing`)
   }
-  // The log ends before its snapshot, so it starts again there.
+  // All entries precede the snapshot, so drop them and continue the log from the snapshot.
   if (lastEntryIndex < snapshotIndex) return { hardState, snapshot, entries: [] }
   checkStart(entries, snapshot, location)
   return { hardState, snapshot, entries }
@@ -102,7 +105,7 @@ function checkStart(entries: readonly Entry[], snapshot: SnapshotMeta | undefine
   }
 }
 
-/** Parses a key of the group. Undefined if it is not one of ours. */
+/** Parses a key in the Raft group's range. Undefined if the key is not recognized. */
 function parseLogKey(key: Uint8Array): LogKey | undefined {
   const view = viewOf(key)
   if (key.byteLength === 5) {

@@ -25,7 +25,10 @@ import { type OrderedStore, putRecord, type StoreOperation } from '../record-sto
 import { readLevelLog } from './level-log.ts'
 import type { LevelStore } from './level-store.ts'
 
-/** The identities that LevelDB holds while a new directory is created, and after everything was moved. */
+/**
+ * Placeholder identities stored in LevelDB: one while a new directory is being created, the other once migration is
+ * complete.
+ */
 const NEW = { nodeId: '(new)', clusterId: undefined }
 const MOVED = { nodeId: '(moved)', clusterId: undefined }
 
@@ -78,7 +81,7 @@ export async function moveFromLevel(
   return true
 }
 
-/** Completes the last step if it was interrupted. Called at every later start. */
+/** Finishes emptying LevelDB if the migration was interrupted at that step. Called on every later startup. */
 export async function finishMove(level: LevelStore): Promise<void> {
   const identity = await readIdentity(level)
   if (identity?.nodeId === MOVED.nodeId) return

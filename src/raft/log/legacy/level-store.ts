@@ -32,7 +32,7 @@ export interface LevelDatabase {
     close(): Promise<void>
   }
   keys(options: LevelRange): { all(): Promise<Uint8Array[]> }
-  /** Frees the space of deleted keys in this range. On its own, LevelDB does that only when it merges their tables. */
+  /** Frees the space of deleted keys in this range, without waiting for LevelDB's background compaction. */
   compactRange?(start: Uint8Array, end: Uint8Array): Promise<void>
 }
 
@@ -52,7 +52,10 @@ export function createLevelStore(path: string): LevelStore {
   return levelStoreOver({ database }, { location: path })
 }
 
-/** The same over any database. The first `open` creates it, because abstract-level opens databases on construction. */
+/**
+ * A store over any abstract-level database. The database is constructed on the first `open`, because abstract-level
+ * opens databases on construction.
+ */
 export function levelStoreOver(
   { database }: { readonly database: () => LevelDatabase },
   { location }: { readonly location: string },
@@ -70,7 +73,7 @@ export function levelStoreOver(
       made ??= database()
       await made.open().catch((error: unknown) => Promise.reject(openError(location, error)))
     },
-    // If the disk fails here, the next write fails as well and reports it.
+    // Errors are ignored: if the disk is failing, the next write will report it.
     reclaim: async () =>
       await db()
         .compactRange?.(new Uint8Array(1), KEYS_END)
@@ -116,7 +119,7 @@ async function runScan(db: LevelDatabase, from: Uint8Array, to: Uint8Array): Pro
 }
 
 function openError(path: string, error: unknown): RaftStorageError {
-  // abstract-level only reports "failed to open", and has the reason with its code as the cause.
+  // abstract-level's own error only says "failed to open". The actual reason and error code are in `cause`.
   const reason = error instanceof Error && error.cause instanceof Error ? error.cause : error
   if (hasErrorCode(reason, 'LEVEL_LOCKED')) {
     return new RaftStorageError(

@@ -31,18 +31,18 @@ const SNAPSHOT = 4
 const TEXT = new TextDecoder()
 
 export interface LogBatch {
-  /** After this write, like `first` and `last`. */
+  /** The hard state after this write. `first` and `last` also describe the log after the write. */
   readonly hardState: HardState | undefined
   readonly first: number
   readonly last: number
-  /** Undefined if it is the same as before. */
+  /** The log's snapshot, or undefined if it is unchanged. */
   readonly snapshot: SnapshotMeta | undefined
   readonly writesBefore: number
-  /** These entries replace the stored ones from the first one's index on. */
+  /** The new entries. They replace all stored entries from `entries[0].index` on. */
   readonly entries: readonly Entry[]
 }
 
-/** Returns parts, so that entries are copied only once, into the frame. */
+/** Encodes a batch as a list of buffers, so that entries are copied only once, into the frame. */
 export function encodeBatch(batch: LogBatch): Uint8Array[] {
   const { hardState, snapshot, entries } = batch
   const vote = Buffer.from(hardState?.vote ?? '')

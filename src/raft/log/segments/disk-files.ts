@@ -9,27 +9,27 @@ import { readInto } from '../file-io.ts'
 import { BLOCK_BYTES, type LogFile, type LogFiles, TEMPORARY_ENDING } from './files.ts'
 
 /**
- * With the flag O_DSYNC, a write on Linux returns when the data is on disk, "as though each write(2) was followed by a call to
- * fdatasync(2)" (man page open(2)). On other systems, we make that call.
+ * Whether writes are durable without a separate sync. On Linux, O_DSYNC acts "as though each write(2) was followed by a
+ * call to fdatasync(2)" (man page open(2)). On other systems, we call fdatasync explicitly.
  */
 const WRITES_THROUGH = process.platform === 'linux'
 const FILE_FLAGS = flags.O_RDWR | (WRITES_THROUGH ? flags.O_DSYNC : 0)
 const NEW_FILE_FLAGS = flags.O_WRONLY | flags.O_CREAT | flags.O_TRUNC
 
-/** New files are synced in steps of this size, so that writes to the log do not wait for long. */
+/** New files are fsynced in steps of this size, so that no single large fsync stalls log writes. */
 const SYNC_BYTES = 1024 * 1024
 
-/** TypeScript only declares it for browsers. */
+/** Declared here because TypeScript only declares `WebAssembly` for browsers. */
 declare const WebAssembly: {
   readonly Memory: new (pages: { readonly initial: number }) => { readonly buffer: ArrayBuffer }
 }
 
 /**
- * Linux (6.18) caches a large write as one unit, and marks all of it dirty when any part is overwritten. So files are
- * zero-filled with O_DIRECT. Where that is unsupported, zeros are written in pieces the size of the log's writes,
- * which costs as much as those writes.
+ * The buffer for zero-filling files with O_DIRECT. It must be aligned, so it is a WebAssembly page (64 KiB).
  *
- * O_DIRECT needs aligned memory, which a WebAssembly page (64 KiB) provides.
+ * O_DIRECT is used because Linux (6.18) caches a large write as one unit, and marks all of it dirty when any part is
+ * overwritten. Without O_DIRECT, zeros are written in chunks the size of a log write, which costs as much as writing
+ * the log itself.
  */
 let zeros: Uint8Array | undefined
 function alignedZeros(): Uint8Array {

@@ -23,16 +23,16 @@ export interface LogFile {
   close(): Promise<void>
 }
 
-/** A directory. Changes of names are on disk when the promise resolves. */
+/** A directory of log files. Changes to directory entries are durable once the call resolves. */
 export interface LogFiles {
-  /** For display. */
+  /** The directory's name, for display in messages. */
   readonly location: string
-  /** The names that are on disk. This includes those that a killed process has created, but not synced. */
+  /** Lists the file names, including files that a killed process created but did not fsync. */
   names(): Promise<readonly string[]>
   open(name: string): Promise<LogFile>
   /**
-   * Creates a file of zeros. They are written to disk, so that later writes need no new space. Replaces an existing
-   * file. `writeBytes` is the usual size of these writes.
+   * Creates a zero-filled file, replacing any existing one. The zeros are physically written, so that later writes
+   * allocate no space. `writeBytes` is the typical size of those later writes.
    */
   create(name: string, size: number, writeBytes: number): Promise<LogFile>
   /** Replaces a small file. After a crash, it has either the old content or the new. */

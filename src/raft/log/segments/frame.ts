@@ -27,14 +27,14 @@ import { BLOCK_BYTES, SECTOR_BYTES } from './files.ts'
 const TAG_BYTES = 12
 const DATA_BYTES = SECTOR_BYTES - TAG_BYTES
 const HEADER_BYTES = 12
-/** Most of an unused file is compared in pieces of this size. */
+/** A block of zeros, for skipping quickly over the unused parts of a file. */
 const ZEROS = Buffer.alloc(64 * 1024)
 
 /** Identifies a write. All numbers are below 2^32. */
 export interface FrameName {
   /** The log's number, which is unique in its directory. */
   readonly log: number
-  /** The file's number, from 1. A file gets a higher one when it is used again. */
+  /** The file's number, from 1. A recycled file gets a new, higher number. */
   readonly file: number
   /** The number of the write in its file, from 1. */
   readonly write: number
@@ -46,7 +46,7 @@ export function frameBytes(contentBytes: number): number {
   return Math.ceil((sectors * SECTOR_BYTES) / BLOCK_BYTES) * BLOCK_BYTES
 }
 
-/** `position` is where it will be written in the file. */
+/** Builds a frame, with checksum and sector tags, to be written at file offset `position`. */
 export function sealFrame(content: readonly Uint8Array[], name: FrameName, position: number): Uint8Array {
   let bytes = HEADER_BYTES
   for (const part of content) bytes += part.byteLength
@@ -110,7 +110,7 @@ function mixed(value: number): number {
 
 export type FoundFrame =
   | { readonly kind: 'whole'; readonly content: Uint8Array; readonly end: number }
-  /** Nothing has been written here since the file got its number. */
+  /** Nothing has been written at this position since the file was created or recycled. */
   | { readonly kind: 'none' }
   /** The write was interrupted, and nothing was written after it. */
   | { readonly kind: 'torn' }
@@ -118,7 +118,7 @@ export type FoundFrame =
 
 const MEMORY_BYTES = 64 * 1024
 
-/** Memory for the contents of frames. One buffer for each of thousands would slow down the garbage collector. */
+/** A slab allocator for frame contents. Allocating thousands of separate buffers would slow down the garbage collector. */
 export class ContentMemory {
   #free: Uint8Array = new Uint8Array(0)
 
@@ -214,7 +214,8 @@ function judge(file: Uint8Array, view: DataView, position: number, name: FrameNa
     else if (!isOlder(file, view, at, name)) strange ??= at
   }
   if (strange !== undefined) {
-    // If the write never started, everything after its first block is unused and will be overwritten.
+    // If the write never started, tolerate garbage beyond its first block: that space is unused and will be
+    // overwritten.
     if (begun || strange < position + BLOCK_BYTES) return damagedAt(strange)
   }
   return { kind: begun ? 'torn' : 'none' }

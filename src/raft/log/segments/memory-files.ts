@@ -3,7 +3,7 @@ import { assert } from '../../../base/index.ts'
 import type { Callback } from '../../types.ts'
 import type { LogFile, LogFiles } from './files.ts'
 
-/** Outlives the node that uses it. Pass it to the next node to simulate a restart on the same disk. */
+/** An in-memory disk that outlives its node. Pass it to a new node to simulate a restart. */
 export class MemoryDisk {
   readonly files = new Map<string, Uint8Array>()
   #crashes = 0
@@ -12,7 +12,7 @@ export class MemoryDisk {
     return this.#crashes
   }
 
-  /** Drops operations in progress, and never calls back the current users of the disk. */
+  /** Simulates a crash: operations in flight are dropped, and the disk's current users never get another callback. */
   crash(): void {
     this.#crashes++
   }

@@ -16,7 +16,7 @@ import type { Outline } from './outline.ts'
 export interface Segment {
   readonly number: number
   readonly size: number
-  /** The highest index of the log's entries in this file. Lower than the log's first index if it has none. */
+  /** The index of the last log entry in this file. Below the log's first index if the file has no live entries. */
   last: number
 }
 
@@ -25,7 +25,7 @@ export function cutSegments(segments: readonly Segment[], index: number): void {
   for (const segment of segments) segment.last = Math.min(segment.last, index - 1)
 }
 
-/** Where the log continues. */
+/** The position of the log's next write. */
 export interface Tail {
   readonly segment: Segment
   readonly position: number
@@ -43,14 +43,15 @@ export interface ReadLog {
   readonly torn: boolean
 }
 
-/** The last two files may contain writes of a killed process that the system has not written to disk yet. */
+/** How many of the newest files to fsync on load. They may hold writes that a killed process left in the page cache. */
 const SYNCED_SEGMENTS = 2
 
 /**
- * Undefined if there is no complete write. Errors: `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`.
+ * Reads a log from its segment files; undefined if they hold no complete write. Errors: `RAFT_LOG_DAMAGED`,
+ * `RAFT_STORAGE_FAILED`.
  *
- * It starts with the newest file, because that says where the log begins. Files before that are kept for reuse, and
- * would take as long to read as the log.
+ * The newest file is read first, because it records where the log begins. Files before that point are only kept for
+ * recycling, and are skipped because they would take as long to read as the log itself.
  */
 export async function readSegments(
   files: LogFiles,
@@ -118,7 +119,7 @@ function contentOf(bytes: Uint8Array, log: number, number: number): SegmentConte
   }
 }
 
-/** Whether the log has no entries in earlier files. `contents` starts with the newest file. */
+/** Whether the files read so far contain all of the log's entries. `contents` is ordered newest first. */
 function hasWholeLog(contents: readonly SegmentContent[]): boolean {
   const newest = contents.find(({ writes }) => writes.length > 0)?.writes.at(-1)
   const oldest = contents.at(-1)?.writes[0]
@@ -137,13 +138,13 @@ class LogReader {
   #snapshot: SnapshotMeta | undefined
   #first = 1
   #last = 0
-  /** Contiguous, up to `#last`. */
+  /** The entries read so far: contiguous, and ending at index `#last`. */
   #entries: Entry[] = []
   #tail: Tail | undefined
-  /** The state after the last complete write. */
+  /** Whether the last complete write is followed by a torn write, or by corruption (`#damaged`). */
   #torn = false
   #damaged: RaftStorageError | undefined
-  /** Corruption before the current file. It matters if the log still needs entries from there. */
+  /** Corruption found in an earlier file. It is an error only if the log still needs entries from there. */
   #passed: RaftStorageError | undefined
 
   constructor(location: string) {
@@ -169,7 +170,8 @@ class LogReader {
   }
 
   /**
-   * The first write in a file contains the number of writes in the previous file. Anything beyond that was interrupted.
+   * Handles a file's first write, which records how many writes the previous file has. Any data beyond that count was a
+   * torn write.
    */
   #begin({ number }: Segment, { writesBefore }: LogBatch): void {
     const before = this.#tail?.segment.number === number - 1 ? this.#tail.writes : 0
@@ -186,7 +188,7 @@ class LogReader {
   #add(batch: LogBatch, segment: Segment): void {
     const start = startOf(batch)
     if (start <= this.#last) cutSegments(this.#segments, start)
-    // After a snapshot was installed, the next entries need not follow the earlier ones.
+    // Installing a snapshot may leave a gap before the next entries. In that case, drop all earlier entries.
     const kept = start > this.#last + 1 ? 0 : start - (this.#entries[0]?.index ?? start)
     if (kept < this.#entries.length) this.#entries.length = Math.max(0, kept)
     for (const entry of batch.entries) this.#entries.push(entry)

@@ -26,12 +26,12 @@ export interface OpenSegment {
 export class SegmentFiles {
   readonly #files: LogFiles
   readonly #init: SegmentFilesInit
-  /** Oldest first, without the next one. */
+  /** The segments, oldest first, excluding the preallocated `#next`. */
   #segments: Segment[] = []
   #next: OpenSegment | undefined
-  /** Never rejects. */
+  /** The background maintenance in flight. Never rejects. */
   #work: Promise<void> | undefined
-  /** The last background maintenance failed. It resumes once `next` has succeeded. */
+  /** Whether the last background maintenance failed. If so, maintenance is suspended until `next` succeeds. */
   #failed = false
   #retiredThrough = 0
 
@@ -45,8 +45,8 @@ export class SegmentFiles {
   }
 
   /**
-   * For erasing data: the present files get no more writes, and are deleted instead of reused once the log has dropped
-   * their entries. The returned function says whether all are gone.
+   * Retires all current files so that their data gets erased. They receive no more writes, and are deleted rather than
+   * recycled once their entries are compacted. The returned function reports whether all are gone.
    */
   retire(): () => boolean {
     this.#retiredThrough = this.#nextNumber - 1
@@ -57,7 +57,7 @@ export class SegmentFiles {
     return number <= this.#retiredThrough
   }
 
-  /** Takes over existing files. If `torn`, those after `last` may contain part of a write. */
+  /** Takes over existing segment files. If `torn` is set, files numbered above `last` may contain a partial write. */
   async adopt(segments: readonly Segment[], last: number, torn: boolean): Promise<void> {
     this.#segments = segments.filter(({ number }) => number <= last)
     const [next, ...others] = segments.filter(({ number }) => number > last)
@@ -72,7 +72,8 @@ export class SegmentFiles {
     await this.#work
     let next = this.#next
     this.#next = undefined
-    // The file after the retired ones may be a reused one, with old entries.
+    // Discard the preallocated file if it is too small, or directly follows the retired files: it may then be a
+    // recycled file that still holds entries to be erased.
     if (
       next !== undefined &&
       (next.segment.size < bytes || this.isRetired({ number: next.segment.number - 1 }))
@@ -86,7 +87,7 @@ export class SegmentFiles {
     return next
   }
 
-  /** Starts background work if there is any. `first` is the log's first entry. */
+  /** Deletes or preallocates files in the background, if needed. `first` is the log's first index. */
   maintain(first: number, { position, writes }: Pick<Tail, 'position' | 'writes'>): void {
     const last = this.#segments.at(-1)
     if (last === undefined || this.#work !== undefined || this.#failed) return
@@ -107,7 +108,7 @@ export class SegmentFiles {
     this.#next = undefined
   }
 
-  /** `writeBytes` is the usual size of a write if the next file is to be created. */
+  /** Deletes surplus files. If `writeBytes`, the typical write size, is given, also prepares the next file. */
   async #maintain(first: number, writeBytes: number | undefined): Promise<void> {
     const dropped = this.#surplus(first)
     await this.#remove(dropped)

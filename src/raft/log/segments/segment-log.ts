@@ -43,8 +43,8 @@ const ADOPTED_ENTRIES = 1000
 const ADOPTED_BYTES = 1024 * 1024
 
 /**
- * Load it before writing to it. A call that breaks the rules of Raft throws an `AssertionError`, and so does any call
- * after a failed one.
+ * A log store on segment files, which must be loaded before it is written. A call that violates Raft's invariants
+ * throws an `AssertionError`, as does any call after a failure.
  */
 export class SegmentLog implements LogStore {
   readonly #files: LogFiles
@@ -96,7 +96,7 @@ export class SegmentLog implements LogStore {
     return this.#segments.retire()
   }
 
-  /** Creates the log as a copy of another one, instead of loading it, and closes it. */
+  /** Initializes a new log with the contents of another, then closes it. Used instead of `load`. */
   async adopt({ hardState, snapshot, entries }: StoredLog): Promise<void> {
     assert(!this.#loaded, 'only a new log takes over another')
     this.#loaded = true
@@ -129,7 +129,7 @@ export class SegmentLog implements LogStore {
     await this.#vote.close()
   }
 
-  /** Marks a call as in progress. The returned function ends that, and calls back. */
+  /** Marks the store as busy. The returned callback clears that flag and calls `done`. */
   #begin<T>(done: Callback<T>): Callback<T> {
     assert(!this.#busy, 'calls to the log store are made one at a time')
     assert(!this.#failed, 'nothing is asked of a log store that has failed')
@@ -171,7 +171,10 @@ export class SegmentLog implements LogStore {
     this.#current = { segment, file, position, writes }
   }
 
-  /** Calls back when the change is on disk and, if term or vote have changed, their second copy as well. */
+  /**
+   * Appends a change, and calls back once it is on disk. If the term or vote changed, also waits for their second copy
+   * in the vote file.
+   */
   #append(next: Outline, entries: readonly Entry[], done: Callback): void {
     const current = this.#current
     const content = this.#encode(next, entries, current === undefined)

@@ -1,9 +1,9 @@
 /**
- * The second copy of term and vote. It is written after the log and before any message that depends on it, whenever
- * term or vote change or the log continues in another file. It also identifies the log write that it belongs to, so
- * that the loss of this write is noticed.
+ * A redundant copy of the term and vote. It is updated whenever either changes or the log rolls over to a new file:
+ * after the log write, and before any dependent message is sent. It also identifies that log write, so that losing the
+ * write can be detected.
  *
- * Two slots are written alternately, so that an interrupted write leaves the previous copy intact.
+ * Two slots are written alternately, so that a torn write leaves the previous copy intact.
  */
 import { viewOf } from '../../../base/index.ts'
 import type { HardState } from '../../core/types.ts'
@@ -12,12 +12,12 @@ import { decodeLogState, encodeLogState } from '../codec.ts'
 import { BLOCK_BYTES, type LogFile, type LogFiles, readWhole } from './files.ts'
 import { findFrame, sealFrame, writeAt } from './frame.ts'
 
-/** No file of the log reaches this number. */
+/** The file number used in the vote file's frames. No log segment ever reaches it. */
 const FILE_NUMBER = 0xffff_ffff
 
 export interface VoteRecord {
   readonly hardState: HardState | undefined
-  /** The log write that it belongs to: the numbers of the file and of the write. */
+  /** The segment number and write number of the log write that this record accompanies. */
   readonly segment: number
   readonly write: number
 }
@@ -25,7 +25,7 @@ export interface VoteRecord {
 export interface ReadVote {
   readonly exists: boolean
   readonly newest: VoteRecord | undefined
-  /** False if a copy is corrupt or missing, so that the newest one may be lost. */
+  /** Whether both slots are intact. If one is corrupt or missing, the newest vote record may be lost. */
   readonly whole: boolean
 }
 
