@@ -1,4 +1,7 @@
-/** A live query as a series of whole results. `debros/drizzle` and `debros/react` share it, so neither imports the other. */
+/**
+ * Presents a live query as a series of complete results. `debros/drizzle` and `debros/react` share this module, so
+ * neither imports the other.
+ */
 import {
   applyLiveChange,
   type Feed,
@@ -29,7 +32,7 @@ export interface LivePlan {
 /** A select or relational query of `debros/drizzle`. */
 export type DrizzleSelect<Result> = { toSQL(): unknown; execute(): Promise<Result> }
 
-/** `findFirst` has no array as its result. */
+/** The row type of a Drizzle result, which is an array of rows or, for `findFirst`, a single row. */
 export type DrizzleRow<Result> = Result extends readonly (infer Row)[] ? Row : NonNullable<Result>
 
 export function livePlanOf(query: object): LivePlan {

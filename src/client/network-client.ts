@@ -54,9 +54,12 @@ import { copyError, RemoteCopies } from './services/remote-sync.ts'
 import type { NetworkCallOptions, ServiceContext } from './services/service-call.ts'
 
 export interface HealthStatus {
-  /** `degraded`: a node responds, but a check has failed. */
+  /** The overall status. `degraded` means that a node responds, but a check has failed. */
   readonly status: 'healthy' | 'degraded' | 'unhealthy'
-  /** `ok`, `not permitted` if the credential does not allow this check, or a description of the problem. */
+  /**
+   * The result of each check: `ok`, `not permitted` if the credential does not allow the check, or a description of the
+   * problem.
+   */
   readonly checks: {
     readonly connection: string
     readonly database: string
@@ -125,7 +128,10 @@ export interface ClientServices extends Pick<NodeServices, 'peers'> {
   readonly login: LoginService
   readonly storage: StorageService
   readonly pubsub: PubSubService
-  /** `ownCounts` and `wholeText` are always on. The staleness of reads cannot be bounded. */
+  /**
+   * The SQL service. The options `ownCounts` and `wholeText` are always on, and the staleness of reads cannot be
+   * bounded.
+   */
   readonly database: Pick<
     DatabaseService,
     'execute' | 'query' | 'request' | 'changes' | 'live' | 'writeFromDevice'
@@ -148,7 +154,7 @@ class StreamClient implements NetworkClient {
   readonly #config: ResolvedClientConfig
   readonly #connectMsMin: number | undefined
   readonly #context: ServiceContext
-  /** Always the same object, because React's hooks resubscribe when it changes. */
+  /** Cached so that `database()` always returns the same object: React's hooks resubscribe when its identity changes. */
   #database: NetworkDatabase | undefined
   /** The last credential that a node has accepted, or the configured one. */
   #credential: ClientCredential
@@ -161,14 +167,14 @@ class StreamClient implements NetworkClient {
   /** The last greeting that a node has accepted. */
   #accepted: Uint8Array
   #link: ClusterLink | undefined
-  /** For logins, while the client has no credential. */
+  /** The link used for login calls while the client has no credential. */
   #loginLink: ClusterLink | undefined
   #hasCredential: boolean
   #services: ClientServices | undefined
-  /** Undefined if the application renews the credential itself. */
+  /** Fetches and renews access tokens. Undefined if the application renews the credential itself. */
   #tokens: TokenSource | undefined
   readonly #getAccessToken: ClientConfig['getAccessToken']
-  /** Counts the calls of `logOut`, so that work that began before one does not continue after it. */
+  /** Number of logouts. Async work compares it before and after waiting, so that it does not continue past a logout. */
   #logouts = 0
   /** Aborted by `logOut` and `disconnect`, to cancel waits that closing the connection would not end. */
   #ending = new AbortController()
@@ -222,7 +228,10 @@ class StreamClient implements NetworkClient {
     }
   }
 
-  /** The first token waits for the first call. Later ones are presented immediately. */
+  /**
+   * Switches to a new access token. The client's first credential is only sent with the first call; later tokens are
+   * presented immediately.
+   */
   async #present(accessToken: string): Promise<void> {
     if (this.#greeting !== this.#anonymous || this.#visitor !== undefined) {
       await this.renew({ accessToken })
@@ -233,7 +242,10 @@ class StreamClient implements NetworkClient {
     this.#actFor({ accessToken })
   }
 
-  /** A feed holds the rows of the end user who opened it, so it cannot continue for anybody else. */
+  /**
+   * Records the credential's end user. A feed holds the rows of the user who opened it, so feeds end when the user
+   * changes.
+   */
   #actFor(credential: ClientCredential): void {
     const before = this.#endUser
     this.#endUser = personOf(credential)
@@ -381,7 +393,7 @@ class StreamClient implements NetworkClient {
     const rest = () => (timeoutMs === undefined ? options : { ...options, timeoutMs: left().timeoutMs })
     const { nonce } = await logins.challenge({ wallet: address }, options)
     const signature = await waitWithin(left(), Promise.resolve(sign(nonce))).catch((error: unknown) => {
-      throw signal.aborted ? signal.reason : error // as in all calls of the client
+      throw signal.aborted ? signal.reason : error // like all client calls, reject with the abort reason
     })
     const login = await logins.verify({ wallet: address, nonce, signature }, rest())
     const { apiKey, accessToken } = login
@@ -420,7 +432,7 @@ class StreamClient implements NetworkClient {
     await this.#end()
   }
 
-  /** Closes the connections, and all that is open on them. */
+  /** Closes the connections, and ends everything that is using them. */
   async #end(): Promise<void> {
     const [link, loginLink] = [this.#link, this.#loginLink]
     this.#tokens?.stop()
@@ -478,7 +490,7 @@ class StreamClient implements NetworkClient {
       link.forgetOthers()
       this.#hasCredential = hasCredential(credential)
     } catch (error) {
-      if (this.#greeting !== greeting) throw error // a later call has replaced it
+      if (this.#greeting !== greeting) throw error // a later call has replaced the credential
       this.#greeting = this.#accepted
       link.present({ timeoutMs }).catch(() => {}) // the next calls would report the same error
       throw error

@@ -1,6 +1,7 @@
 /**
- * Gives a file a URL. An object URL has the app's origin, so an SVG that is opened in a tab could read the user's tokens.
- * But `<img>` only shows SVG that is declared as such. So it gets a data URL, whose origin is opaque.
+ * Creates a URL for a file. An object URL has the app's origin, so an SVG opened in a tab could read the user's tokens.
+ * The SVG cannot be given a harmless MIME type, because `<img>` would not show it. So SVG gets a data URL, whose origin
+ * is opaque.
  */
 import { type RowFile, safeMediaType } from '../api/index.ts'
 

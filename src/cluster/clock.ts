@@ -12,7 +12,7 @@ export const systemClock: Clock = {
     const timer = setTimeout(run, delayMs)
     return { cancel: () => clearTimeout(timer) }
   },
-  // Runs after the sockets that are readable now, so that their messages take part in the next pass.
+  // Runs after the event loop has polled the sockets, so that the driver's next pass includes their messages.
   defer: (run) => {
     setImmediate(run)
   },

@@ -29,7 +29,7 @@ export interface HandoverHooks {
 export class Consensus {
   readonly #driver: RaftDriver
   readonly #handover: HandoverHooks | undefined
-  /** The hold that calls currently wait for, see {@link holdFor}. */
+  /** Identifies the {@link holdFor} task behind which calls are currently queued, if any. */
   #hold: object | undefined
   #wasLeader: boolean | undefined
   readonly #held = new Set<() => void>()
@@ -47,7 +47,10 @@ export class Consensus {
     return this.#driver.role === 'leader'
   }
 
-  /** Leader: whether the member responded within the last one to two election timeouts; true for this node itself. */
+  /**
+   * On the leader, whether the member has responded within the last one to two election timeouts. Always true for this
+   * node itself.
+   */
   hears(id: NodeId): boolean {
     const { id: self, progress } = this.#driver.status()
     return id === self || progress.get(id)?.heardLately === true
@@ -79,7 +82,7 @@ export class Consensus {
     return this.#driver.leader
   }
 
-  /** The leader with what is needed to call it. Undefined if this node knows none. */
+  /** The current leader, including its address. Undefined if this node knows no leader. */
   get leader(): Member | undefined {
     const { leader, config } = this.#driver
     return config.members.find(({ id }) => id === leader)
@@ -90,8 +93,9 @@ export class Consensus {
   }
 
   /**
-   * Queues proposals and read indexes, in order, until `first` has finished. Calls on the `Consensus` passed to `first`
-   * bypass the queue. A later hold replaces this one. Once used, this must be called on every role change.
+   * Holds proposals and read index requests in a FIFO queue until `first` has finished. Calls on the `Consensus` passed
+   * to `first` bypass the queue. Calling this again replaces the current hold. After its first use, it must be called
+   * on every role change.
    */
   async holdFor(first: (consensus: Consensus) => Promise<void>): Promise<void> {
     this.#wasLeader = this.isLeader
@@ -104,7 +108,7 @@ export class Consensus {
   }
 
   readonly #inTurn: typeof withinLimits = (limits, outcome, start) => {
-    // The driver reports a new role a little after it has taken it.
+    // The driver reports a role change slightly late, so a new leader must queue calls even before `holdFor` is called.
     const isHoldDue = this.#wasLeader === false && this.isLeader
     if (this.#hold === undefined && !isHoldDue) return withinLimits(limits, outcome, start)
     let call = (): void => {}
@@ -128,19 +132,19 @@ export class Consensus {
   }
 
   /**
-   * Resolves with the index once a read here sees everything committed before the call. With a `scope`, that only holds
-   * for reads of the scope, and the index may not be applied yet.
+   * Resolves with the read index once local reads see everything committed before the call. With a `scope`, the
+   * guarantee covers only reads in that scope, and the index itself may not be applied yet.
    */
   readIndex(limits: CallLimits, scope?: ReadScope): Promise<number> {
     return this.#inTurn(limits, 'not-applied', (resolve) => this.#driver.readIndex(resolve, scope))
   }
 
-  /** See {@link RaftDriver.resumed}. */
+  /** Whether the state machine has recovered from a restart or a received snapshot. See {@link RaftDriver.resumed}. */
   get resumed(): boolean {
     return this.#driver.resumed
   }
 
-  /** See {@link RaftDriver.readable}. */
+  /** Whether the state machine can be read immediately. See {@link RaftDriver.readable}. */
   get readable(): boolean {
     return this.#driver.readable
   }
@@ -150,17 +154,17 @@ export class Consensus {
     return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve, scope))
   }
 
-  /** See {@link RaftDriver.inherited}. */
+  /** Whether this node leads, and has applied everything that earlier leaders had committed. */
   get inherited(): boolean {
     return this.#driver.inherited
   }
 
-  /** See {@link RaftDriver.leaseMs}. */
+  /** Time left on the leader lease for `weak` reads. See {@link RaftDriver.leaseMs}. */
   get leaseMs(): number {
     return this.#driver.leaseMs
   }
 
-  /** See {@link RaftDriver.settingsApplied}. */
+  /** Whether all log entries that can change the cluster's settings are applied. See {@link RaftDriver.settingsApplied}. */
   get settingsApplied(): boolean {
     return this.#driver.settingsApplied
   }
@@ -178,7 +182,7 @@ export class Consensus {
     return withinLimits(limits, 'unknown', (resolve) => this.#driver.takeSnapshot(trailingEntries, resolve))
   }
 
-  /** See {@link RaftDriver.servesCatchUp}. */
+  /** Whether a lagging member's catch-up depends on this leader. See {@link RaftDriver.servesCatchUp}. */
   get servesCatchUp(): boolean {
     return this.#driver.servesCatchUp
   }
@@ -187,7 +191,7 @@ export class Consensus {
     return this.#driver.snapshotsInUse
   }
 
-  /** Resolves once this node no longer leads. Rejects with `RAFT_TRANSFER_FAILED`, or as above. */
+  /** Resolves once this node no longer leads. Rejects with `RAFT_TRANSFER_FAILED`, or on timeout or abort. */
   async transferLeadership(to: Successors, limits: CallLimits): Promise<void> {
     await this.#handover?.prepare()
     try {

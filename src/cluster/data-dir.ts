@@ -53,17 +53,17 @@ export interface DataDir {
   readonly log: SegmentDirectory
   readonly kvDatabase: () => KvDatabase
   readonly snapshots: Snapshots
-  /** The caller closes it. Throws `RAFT_STORAGE_FAILED`. */
+  /** Opens the file that records the applied index. The caller must close it. Throws `RAFT_STORAGE_FAILED`. */
   readonly openAppliedNote: (clusterId: string) => AppliedFile
   /** Where other nodes were last seen. */
   readonly seenNodes: PeerBookStore
   /** The ages of deduplicated requests, see `outcome-expiry.ts`. */
   readonly requestAges: PeerBookStore
-  /** See `node/legacy/older-settings.ts`. */
+  /** The settings for replaying entries below feature level 5, see `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
   /** This node's copy of the secret for joining. */
   readonly clusterSecret: PeerBookStore
-  /** For display, like `location`. */
+  /** Where snapshots are stored, for display. */
   readonly snapshotsLocation: string
   readIdentity(): Promise<NodeIdentity | undefined>
   /** Binds the directory to a node and, once known, its cluster. Errors: `DATA_DIR_MISMATCH`. */
@@ -71,7 +71,7 @@ export interface DataDir {
   /** This node's consent to a bootstrap, see bootstrap.ts. */
   readBootstrap(): Promise<FoundingRecord | undefined>
   writeBootstrap(record: FoundingRecord | undefined): Promise<void>
-  /** The latency of a small synced write in milliseconds; 0 in memory. */
+  /** Measures the latency of a small write with fsync, in milliseconds. 0 for an in-memory directory. */
   measureDisk(): Promise<number>
   /** Bytes on disk. */
   size(): Promise<number>
@@ -128,7 +128,7 @@ async function openDirectory(
     )
   }
   await adjustBallast(path).catch(() => {}) // opening the log reports what is wrong with the directory
-  // Opened first because of its lock: only the process that holds it may read the rest.
+  // Open the log first, because its lock guards the whole data directory against other processes.
   const raft = await openLogDirectory(join(path, 'raft'), { groupId: GROUP })
   if (raft.isConverted) {
     logger.info(
@@ -216,7 +216,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
 
 const DISK_WRITES = 5
 
-/** Returns the median, because others may use the disk at the same time. */
+/** Measures fsync latency. Returns the median of several writes, because other processes may be using the disk. */
 async function measureDisk(path: string): Promise<number> {
   const file = await open(path, 'w', 0o600)
   try {
@@ -234,7 +234,7 @@ async function measureDisk(path: string): Promise<number> {
   }
 }
 
-/** Replaced atomically and durably. */
+/** A text file that each write replaces atomically and durably. */
 function textFile(path: string): PeerBookStore {
   return {
     read: () => ifExists(readFile(path, 'utf8')),
@@ -271,7 +271,7 @@ async function directorySize(path: string): Promise<number> {
   return bytes
 }
 
-/** Includes subdirectories. A recursive `readdir` would fail if one of them disappeared meanwhile. */
+/** Lists files recursively. Avoids `readdir`'s recursive mode, which fails if a subdirectory disappears meanwhile. */
 async function* filesIn(path: string): AsyncGenerator<string> {
   for (const entry of (await ifExists(readdir(path, { withFileTypes: true }))) ?? []) {
     const inner = join(path, entry.name)

@@ -15,8 +15,9 @@ export const DEFAULT_SHEDDING = Object.freeze({
 })
 
 /**
- * Slots per node for requests under fair sharing, see admission.ts. A request takes one slot, plus one per
- * {@link BYTES_PER_PLACE}. No share gets more than half, so none can exhaust a member's forwarding limit.
+ * Admission slots per node for requests that are subject to fair sharing, see admission.ts. A request takes one slot,
+ * plus one per {@link BYTES_PER_PLACE}. No fair share gets more than half of the slots, so none can exhaust a member's
+ * forwarding limit.
  */
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024
@@ -36,8 +37,8 @@ export const SNAPSHOT_TIMEOUT_MS = 300_000
 /** How long `/nodes` waits for a member. */
 export const NODE_INFO_TIMEOUT_MS = 2_000
 
-/** The most memory that queued writes may take. Further ones wait for room. */
+/** The memory limit for queued writes. Beyond it, new writes get backpressure. */
 export const WRITE_QUEUE_BYTES_MAX = 64 * 1024 * 1024
 
-/** How long a stopping node keeps writing what is queued. */
+/** How long a stopping node may spend draining its write queue. */
 export const WRITE_QUEUE_DRAIN_MS = 10_000

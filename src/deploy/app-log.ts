@@ -1,4 +1,7 @@
-/** The recent output of an app on this node. It stays in memory, for deploy keys and the namespace's administrators. */
+/**
+ * An app's recent output on this node. It is held only in memory, and is readable with a deploy key or by the
+ * namespace's administrators.
+ */
 import type { Readable } from 'node:stream'
 import { inspect } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
@@ -8,13 +11,16 @@ const LINE_CHARS_MAX = 2_000
 const PAGE_CHARS = 128 * 1024
 /** Throttles an app's output, so that it cannot slow down the Raft thread. */
 const CHARS_PER_MS = 1_000
-/** Masking shorter values, such as `1`, would garble every line. */
+/** The shortest secret that is masked in logs. Masking shorter values, such as `1`, would garble every line. */
 const SECRET_CHARS_MIN = 6
 
 export class AppLog {
   readonly #node: string
   #lines: AppLogLine[] = []
-  /** The number of the last line. It starts from the clock, so that cursors from before a restart are smaller. */
+  /**
+   * The sequence number of the last line. It is seeded from the clock, so that it exceeds any cursor from before a
+   * restart.
+   */
   #last = Date.now() * 1_000
 
   constructor(node: string) {
@@ -38,7 +44,10 @@ export class AppLog {
   }
 }
 
-/** Also masks escaped values, their lines, the versions of a generated secret, and the password of a URL. */
+/**
+ * Returns a function that masks secrets in text. It also masks their escaped forms, their individual lines, each
+ * version of a generated secret, and the password in a URL.
+ */
 export function maskerOf(secrets: readonly string[]): (text: string) => string {
   const parts = secrets
     .flatMap((value) => [value, ...value.split(/\r?\n|(?:^|,)\d+:/), URL.parse(value)?.password ?? ''])

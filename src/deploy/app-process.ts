@@ -1,4 +1,4 @@
-/** The node's side of one process with server code. */
+/** The node's handle to a child process that runs an app's server code. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
@@ -22,7 +22,7 @@ export interface AppProcessInit {
   readonly start: Omit<StartApp, 'type' | 'directory'>
   readonly bundle: AsyncIterable<Uint8Array>
   readonly log: AppLog
-  /** Kills the process. */
+  /** Aborting this signal kills the process. */
   readonly signal: AbortSignal
 }
 
@@ -57,7 +57,7 @@ export class AppProcess {
     const inherited = { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR }
     const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
       cwd: directory,
-      // The single executable ignores Node's flags, but not this variable.
+      // Pass Node's flags through the environment, because the single executable ignores them on the command line.
       env: {
         ...inherited,
         TZ: 'UTC',
@@ -66,7 +66,7 @@ export class AppProcess {
         NODE_OPTIONS: nodeOptions(directory, script, start),
       },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      detached: true, // so that Ctrl-C reaches only the node, which first finishes its requests
+      detached: true, // so that Ctrl-C reaches only the node, which drains requests first
     })
     const aborting = addAbortListener(signal, () => void this.kill())
     this.#child = child
@@ -106,7 +106,7 @@ export class AppProcess {
     await this.ended
   }
 
-  /** Resolves with the code's error, if any. Rejects if the process ends. */
+  /** Runs a scheduled event in the app. Resolves with the server code's error, if any. Rejects if the process exits. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
     const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
@@ -132,7 +132,10 @@ export class AppProcess {
   }
 }
 
-/** Node's permission model keeps honest code away from the data directory. It is no sandbox. */
+/**
+ * The Node flags for an app's process. The permission model keeps well-behaved code out of the data directory, but is
+ * not a sandbox.
+ */
 function nodeOptions(
   directory: string,
   script: string | undefined,
@@ -147,11 +150,11 @@ function nodeOptions(
     ...[directory, ...program].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
     `--allow-fs-write=${JSON.stringify(directory)}`,
     '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',
-    // Otherwise V8 would let garbage exceed the limit.
+    // Cap the heap, or V8 would let uncollected garbage exceed the app's memory limit.
     `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=8`,
   ].join(' ')
 }
 
 function removeDirectory(directory: string): Promise<void> {
-  return rm(directory, { recursive: true, force: true }).catch(() => {}) // it is in the system's temporary directory
+  return rm(directory, { recursive: true, force: true }).catch(() => {}) // a leftover temporary directory is harmless
 }

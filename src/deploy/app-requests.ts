@@ -26,7 +26,7 @@ const HOP_BY_HOP = new Set([
   'upgrade',
   'expect',
 ])
-/** Headers that code may trust, so a caller must not set them. */
+/** Headers that an app's server code may trust, so callers must not be able to set them. */
 const TRUSTED = /^(?:x-forwarded-|x-debros-|forwarded$|x-real-ip$)/
 
 export interface AppExchange {
@@ -84,7 +84,8 @@ async function forward(
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  // The server allows half-closed connections, so nothing else notices a caller that leaves a quiet stream.
+  // The server allows half-closed connections, so only the socket's `end` event reveals that a caller has left an idle
+  // stream.
   const onLeft = (): unknown => response.destroy()
   const { socket, method = 'GET' } = request
   socket.once('end', onLeft)
@@ -93,7 +94,8 @@ async function forward(
     request.unpipe().resume()
   })
   const hasBody = (headers['content-length'] ?? request.headers['transfer-encoding']) !== undefined
-  // undici destroys a body that the code does not read, which must not close the caller's connection.
+  // undici destroys a request body that the app does not read. The PassThrough keeps that from closing the caller's
+  // connection.
   const body = hasBody ? request.pipe(new PassThrough()) : null
   process.connections.dispatch(
     { method, path: url + request.url, headers, body, idempotent: false },
@@ -121,12 +123,12 @@ function relayTo(
       phase = 'responding'
       const length = given['content-length']
       const headers = without(given, (name) => name === 'content-length')
-      // Last, because Node rejects a non-ASCII Content-Disposition that follows it.
+      // Set Content-Length last, because Node rejects a non-ASCII Content-Disposition that comes after it.
       if (length !== undefined) headers['content-length'] = String(length)
       response.writeHead(status, headers)
-      // These may state a length without having a body, which undici reports as an error.
+      // End 204 and 304 responses now: they may have a Content-Length but no body, which undici reports as an error.
       if (status === 204 || status === 304) response.end()
-      else if (length === undefined) response.write('', 'latin1') // sends the head, because a stream may begin with silence
+      else if (length === undefined) response.write('', 'latin1') // flushes the headers, as a stream may start idle
     },
     onResponseData(upstream, chunk) {
       if (response.write(chunk)) return
@@ -143,7 +145,8 @@ function relayTo(
         log.add(`debros: a response is invalid or incomplete: ${errorMessage(error)}`)
         return void response.destroy()
       }
-      // Sockets close before the end of a process is reported. The caller's next request must wait for the new one.
+      // A dying process's sockets close before its exit is reported. Wait for the exit, so that the caller's next
+      // request goes to the new process.
       await unlessLate(ended, DYING_MS)
       if (phase === 'unsent') respondPlain(response, 503, 'the app is restarting')
       else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
@@ -151,7 +154,10 @@ function relayTo(
   }
 }
 
-/** Undefined for a token that the cluster does not recognise: the app may use its own tokens. */
+/**
+ * Identifies the caller from a token. Returns undefined if the cluster does not recognise the token, which may be one
+ * of the app's own.
+ */
 async function callerOf({ node: { identity }, site: { namespace } }: HostedApp, text: string, ip: string) {
   try {
     const principal = await identity.authenticate({ kind: 'token', text }, proxiedAddress(ip))

@@ -7,7 +7,7 @@ import { callMembers } from './members.ts'
 import type { Lockable } from './records.ts'
 
 const MINUTE_MS = 60_000
-/** Let's Encrypt allows five failed validations per hour. */
+/** Backoff after failed orders. Let's Encrypt allows five failed validations per hour. */
 const RETRY_MINUTES = [1, 5, 15, 45, 60]
 const ORDER_MS = 5 * MINUTE_MS
 
@@ -44,10 +44,11 @@ export async function renewCertificate(
 ): Promise<void> {
   const state = certificateOf(app, host)
   const { issued, failures = 0, retryMs = 0 } = state
-  // A certificate of a staging CA is replaced, but not every minute if nodes disagree about the CA.
+  // A certificate from another CA, such as a staging one, is due for replacement now. `retryMs` still applies, or nodes
+  // that disagree about the CA would replace it every minute.
   if (Date.now() < Math.max(retryMs, issued?.directoryUrl === directoryUrl ? issued.renewMs : 0)) return
   const { logger } = app.node
-  // The attempt counts in advance, so that nodes which keep crashing back off, too.
+  // Record the attempt as failed up front, so that nodes which keep crashing back off too.
   const delayMs = (RETRY_MINUTES[Math.min(failures, RETRY_MINUTES.length - 1)] ?? 0) * MINUTE_MS
   const attempt = { ...state, failures: failures + 1, retryMs: Date.now() + delayMs }
   await app.records.withLock<CertificateState>(`certificate ${host}`, attempt, async (lock) => {
@@ -58,7 +59,7 @@ export async function renewCertificate(
       const hasOtherCa = issued !== undefined && issued.directoryUrl !== directoryUrl
       return { issued: next, retryMs: Date.now() + (hasOtherCa ? 48 * 60 : 1) * MINUTE_MS }
     } catch (error) {
-      // The library loses the cause if there was no response.
+      // If the CA did not respond, the ACME library throws a TypeError that hides the cause.
       const problem =
         error instanceof TypeError ? `no valid response from ${directoryUrl}` : errorMessage(error)
       logger.error(
@@ -84,11 +85,12 @@ async function order(
   if (account.value === undefined) await records.swap('acme account', account.version, accountKey)
   const key = await newKey()
   const [, csr] = await acme.crypto.createCsr({ altNames: [host] }, key)
-  // The library's retries would outlive the lock, and hide a rate limit behind a timeout.
+  // Disable the ACME library's retries: they would outlive the lock, and hide a rate limit behind a timeout.
   Object.assign(acme.axios.defaults, { timeout: MINUTE_MS, acmeSettings: { retryMaxAttempts: 0 } })
   const client = new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 })
-  // After finding an existing account, the library sends an empty update, which strict CAs reject. It knows the
-  // account's URL by then. After any other failure it does not, so `auto` registers again and reports the error.
+  // Errors are ignored here. For an existing account, the library sends an empty update, which strict CAs reject, but
+  // by then it has the account's URL. After any other failure it lacks the URL, so `auto` registers again and reports
+  // the error.
   await client.createAccount({ termsOfServiceAgreed: true }).catch(() => {})
   const cert = await client.auto({
     csr,

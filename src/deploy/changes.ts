@@ -54,7 +54,10 @@ export async function switchTo(
   return { url: site.url, current: state.current, skipped }
 }
 
-/** The first change in a restored cluster adopts the restored state, stopped, so that later backups have it. */
+/**
+ * The app's state, merged with any state restored from a backup. The first change in a restored cluster thereby adopts
+ * the restored version, without starting it, so that later backups include it.
+ */
 function withRestored(app: HostedApp): AppState {
   const [{ state }, restored] = [app, restoredOf(app)]
   const generation = Math.max(state.generation, restored?.generation ?? 0)
@@ -97,7 +100,7 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
     throw deployFailed('some files have not arrived; deploy again')
   const secrets = { ...state.secrets }
   for (const name of manifest.generatedSecrets) secrets[name] ??= rotated(undefined)
-  // A retry must not use up the versions to which one can roll back.
+  // An identical deployment adds no version, so that retries do not evict versions from the rollback history.
   if (isDeepStrictEqual(content, currentManifestOf(state))) return { ...state, secrets }
   const number = (state.versions.at(-1)?.number ?? 0) + 1
   const version = { number, timeMs: Date.now(), manifest: content, replaced: state.current }
@@ -113,7 +116,10 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   }
 }
 
-/** Defaults to the version that the current one replaced, thereby skipping versions that were rolled back. */
+/**
+ * The state after a rollback to version `to`. The default is the version that the current one replaced, which skips
+ * versions that were already rolled back.
+ */
 export function rolledBack(state: AppState, to: number | undefined): AppState {
   const current = to ?? state.versions.find(({ number }) => number === state.current)?.replaced
   if (state.versions.some(({ number }) => number === current)) return { ...state, current }
@@ -122,7 +128,10 @@ export function rolledBack(state: AppState, to: number | undefined): AppState {
   )
 }
 
-/** This cluster's secrets stay, except for generated ones that could not decrypt the restored data. */
+/**
+ * The state after activating the restored deployment. This cluster's secrets take precedence, except for generated
+ * secrets that could not decrypt the restored data.
+ */
 export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
   const restored = restoredOf(app)
   const content = restored && versionsToRestore(restored)[0]?.manifest
@@ -161,7 +170,10 @@ export function withSecret(
   }
 }
 
-/** `2:new,1:old`, as Better Auth reads it. Old versions stay, to decrypt what was stored under them. */
+/**
+ * Prepends a new version to a generated secret, in Better Auth's format `2:new,1:old`. Old versions are retained to
+ * decrypt existing data.
+ */
 function rotated(old: string | undefined): string {
   const version = Number(/^(\d+):/.exec(old ?? '')?.[1] ?? 0) + 1
   return [`${version}:${randomBytes(32).toString('hex')}`, old ?? []].flat().join()

@@ -25,7 +25,7 @@ export class AppContents {
       yield (await this.#chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
   }
 
-  /** The manifest was validated when it was deployed. */
+  /** Reads a manifest without validating it, because it was validated when it was deployed. */
   async manifest(content: Content): Promise<Manifest> {
     const key = content.chunks.join()
     const manifest: Manifest =

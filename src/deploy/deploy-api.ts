@@ -85,7 +85,7 @@ export async function serveDeployCall(
       throw deployFailed('there is no such call')
     const body = await bodyOf(request)
     await app.catchUp()
-    // In a restored cluster, revoked keys must not become valid again.
+    // Check the restored key generation too, so that a restore does not make revoked keys valid again.
     if (generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
     send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above

@@ -50,7 +50,7 @@ export class HostedApp {
     return this.node.namespaceChanges.deletedMs(this.site.namespace) !== undefined
   }
 
-  /** Issuing a key would reopen a deleted namespace. */
+  /** Issues an API key for the app. Throws if the namespace is deleted, because issuing a key would reopen it. */
   async issueKey(init: KeyInit): Promise<IssuedKey> {
     const { namespace } = this.site
     if (this.#isDeleted)
@@ -95,7 +95,7 @@ export class HostedApp {
     }
     const prepared = this.#prepared?.id === idOf(state) ? this.#prepared : undefined
     if (prepared !== undefined) this.#prepared = undefined
-    // Quick deployments, as on each save in development, must not pile up processes.
+    // Stop old idle releases, so that rapid deployments, such as one per save in development, do not pile up processes.
     for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
       if (old !== this.live && old.inFlight === 0) void old.stop()
     void this.live?.drain()
@@ -104,12 +104,15 @@ export class HostedApp {
     try {
       provider = this.#providerOf(manifest)
     } finally {
-      this.#useProvider(provider) // the old one's rights must not stay
+      this.#useProvider(provider) // even on failure, so that the old provider's rights end
     }
     this.node.logger.info({ app: this.site.namespace, version: state.current }, 'serving a deployment')
   }
 
-  /** Starts the version of this future state beside the live one. Rejects with the code's own error. */
+  /**
+   * Starts the version of an uncommitted state alongside the live version. Rejects with the server code's error if it
+   * fails to start.
+   */
   async prepare(state: AppState): Promise<void> {
     await this.catchUp()
     const content = currentManifestOf(state)
@@ -178,7 +181,7 @@ export class HostedApp {
     return await this.issueKey({ name })
   }
 
-  /** Throws if it is invalid. */
+  /** Resolves the manifest's login provider, if any. Throws if the provider is invalid. */
   #providerOf({ login }: Manifest): ResolvedProvider | undefined {
     if (login === undefined) return undefined
     const { namespace, url } = this.site
@@ -207,7 +210,10 @@ export class HostedApp {
     this.node.identity.providerChanged(this.site.namespace)
   }
 
-  /** Uses the app's private socket, so that signing in depends neither on DNS nor on another node. */
+  /**
+   * Fetches the login provider's signing keys over the app's private socket, so that signing in depends neither on DNS
+   * nor on another node.
+   */
   async #fetchKeys(url: string, signal: AbortSignal): Promise<Record<string, unknown>> {
     const process = await this.live?.process()
     if (process === undefined) throw new Error('the app has no server code')
@@ -233,7 +239,7 @@ export function currentManifestOf({ versions, current }: AppState): Content | un
   return versions.find(({ number }) => number === current)?.manifest
 }
 
-/** States with the same id share a process. */
+/** Identifies a state's version, manifest and secrets. States with the same id share a process. */
 function idOf(state: AppState): string {
   return JSON.stringify([state.current, currentManifestOf(state), state.secrets])
 }

@@ -1,4 +1,4 @@
-/** The apps that a node's operator has named: their requests, and their background jobs. */
+/** Hosts the apps that the operator has configured on this node: serves their requests, and runs their background jobs. */
 import { lookup } from 'node:dns/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createSecureContext, type SecureContext } from 'node:tls'
@@ -28,12 +28,15 @@ import type { AppSite, HostingNode } from './types.ts'
 const POLL_MS = 500
 const JOB_RETRY_MS = 5_000
 const CONSOLE_LOOKUP_MS = 60_000
-/** How long requests wait for a starting node. Browsers would not try another one after an error. */
+/**
+ * How long requests wait for a starting node. Waiting beats failing, because browsers do not try another node after an
+ * error response.
+ */
 const STARTING_MS = 15_000
 
 export interface HostingInit {
   readonly sites: readonly AppSite[]
-  /** Undefined if a proxy or the operator's certificate provides TLS. */
+  /** The ACME directory URL. Undefined if a proxy or the operator's certificate provides TLS. */
   readonly acmeDirectory: string | undefined
   readonly trustedProxies: readonly string[]
 }
@@ -103,7 +106,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     this.#jobs.add(name)
     const failed = async (error: unknown): Promise<void> => {
       app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
-      // Without a certificate, nobody can read the app's log.
+      // Write this to the node's log too, because the app's log cannot be fetched without a certificate.
       if (job === 'certificate')
         app.node.logger.warn({ error: errorMessage(error) }, 'could not order a TLS certificate; retrying')
       await pause(JOB_RETRY_MS, this.signal)
@@ -142,7 +145,8 @@ export class Hosting extends BackgroundJob implements HttpFront {
     if (namespace === undefined || (RESERVED_PATH.test(path) && deployed === undefined && !isConsole))
       return false
     const serve = async (): Promise<void> => {
-      // A pipelined request waits for its turn, and is dropped with its connection.
+      // A pipelined request waits until earlier responses release the socket. If the connection closes first, it is
+      // never served.
       if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
       await this.#untilStarted()
       const app = this.#apps.get(namespace)
@@ -164,7 +168,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
 
   /** Serves port 80: ACME challenges and redirects to HTTPS. */
   async answerPlain({ url, headers }: HttpRequest): Promise<HttpReply> {
-    await this.#untilStarted().catch(() => {}) // it then knows no app
+    await this.#untilStarted().catch(() => {}) // on failure, no app is found below
     const host = hostOf(headers.host ?? '')
     const app = this.#appAt(host)
     const [, token] = /^\/\.well-known\/acme-challenge\/(.*)/.exec(url) ?? []
@@ -194,7 +198,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     )
   }
 
-  /** For `doctor`. Each begins with the app's namespace. */
+  /** The apps' problems, for `doctor`. Each message begins with the app's namespace. */
   get problems(): readonly string[] {
     return [...this.#apps].flatMap(([namespace, app]) => {
       const host = new URL(app.site.url).hostname

@@ -1,10 +1,10 @@
 /**
- * Limits the calls in progress to what a node accepts from one connection. Further ones wait here, in the order in
- * which they were made, so an application can start any number of calls concurrently.
+ * Limits the calls in flight to what a node accepts from one connection. Further calls wait in a FIFO queue, so an
+ * application can start any number of calls concurrently.
  */
 import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 
-/** Half of the nodes' limit, which also includes waits and subscriptions. */
+/** Half of a node's per-connection limit, because long polls and subscriptions also count toward that limit. */
 const CALLS_IN_FLIGHT_MAX = 512
 const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024
 
@@ -19,8 +19,8 @@ export class CallWindow {
   readonly #waiting = new Set<Waiting>()
 
   /**
-   * Returns a promise only if the call has to wait. Rejects with `RPC_BUSY` on timeout, or with the signal's reason.
-   * Otherwise, call `leave` when the call has ended.
+   * Acquires a slot for a call. Returns a promise only if the call has to wait; it rejects with `RPC_BUSY` on timeout,
+   * or with the signal's reason. Once the slot is acquired, call `leave` when the call ends.
    */
   enter(
     bytes: number,
@@ -39,7 +39,7 @@ export class CallWindow {
       const giveUp = (reason: unknown): void => {
         end()
         reject(reason)
-        // A smaller call behind it may fit.
+        // A smaller call that was queued behind this one may fit now.
         this.#admit()
       }
       const onAbort = (): void => giveUp(signal?.reason)
@@ -70,7 +70,7 @@ export class CallWindow {
     }
   }
 
-  /** A single call may exceed the limit. */
+  /** Whether there is room for another call. A call may exceed the byte limit if it is the only one in flight. */
   #fits(bytes: number): boolean {
     return (
       this.#calls < CALLS_IN_FLIGHT_MAX && (this.#calls === 0 || this.#bytes + bytes <= BYTES_IN_FLIGHT_MAX)

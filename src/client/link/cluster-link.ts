@@ -12,12 +12,15 @@ import type { Dialer } from './dialer.ts'
 interface ClusterLinkInit {
   /** Addresses of nodes, in order of preference. */
   readonly addresses: readonly string[]
-  /** The first request on every connection, which presents the credential. The same object until that changes. */
+  /**
+   * Returns the first request of every connection, which presents the credential. It returns the same object until the
+   * credential changes.
+   */
   readonly greeting: () => Uint8Array
-  /** Resolves once `greeting` has a valid credential. Undefined if it does already. */
+  /** Resolves once `greeting` has a valid credential. Returns undefined if there is no need to wait. */
   readonly ready?: () => Promise<void> | undefined
   readonly openDialer: () => Promise<Dialer>
-  /** See `Timing`. */
+  /** Minimum timeout of the greeting on a connection. See `Timing`. */
   readonly connectMsMin?: number | undefined
 }
 
@@ -34,8 +37,8 @@ export interface LinkCall {
   /** The caller retries with a backoff of its own, so the call fails once no node is reachable, or a table is missing. */
   readonly backsOff?: boolean | undefined
   /**
-   * The method for retrying the call if it may have been applied. It rejects if the cluster cannot deduplicate the
-   * call; the first error is then final.
+   * The RPC method to retry with once the call may have been applied. That method rejects if the cluster cannot
+   * deduplicate the call, and the original error is then final.
    */
   readonly retryMethod?: string
   /** Bypasses the call window, because the call is a long poll or other calls depend on it. */
@@ -62,7 +65,7 @@ const NODE_FAILED = new Set([
   'RAFT_STOPPED',
 ])
 
-/** It is unknown whether the request was applied. A retry settles that. */
+/** Errors that leave it unknown whether the request was applied. A retry resolves the doubt. */
 const IN_DOUBT = new Set(['PEER_CALL_LOST', 'RAFT_LEADERSHIP_LOST', 'RAFT_STOPPED', 'NODE_STOPPED'])
 
 /** Errors for which no response was received. */
@@ -71,7 +74,7 @@ const NO_RESPONSE = new Set(['PEER_UNREACHABLE', 'PEER_CALL_LOST', 'PEER_CALL_TI
 /** Timeouts, either waiting for the node or inside the cluster. */
 const TIMED_OUT = new Set(['PEER_CALL_TIMEOUT', 'CALL_TIMEOUT'])
 
-/** Rejections of a credential. The client may have another one by now. */
+/** Errors that reject a credential. The client may have replaced the credential since sending it. */
 const AUTH_REJECTED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
 
 /** Permanent errors: retrying at the same address cannot succeed. */
@@ -80,8 +83,8 @@ const ADDRESS_WRONG = new Set(['CLIENT_CONFIG_INVALID', 'PEER_ID_WRONG'])
 const BACKOFF = { delayMs: 25, delayMaxMs: 1_000 }
 
 /**
- * The node's timeout is shorter by this fraction, because its error says more about the outcome than a client-side
- * timeout.
+ * The timeout sent to the node is shorter than the client's by this fraction, so that the node times out first: its
+ * error says more about the outcome than a client-side timeout does.
  */
 const RESPONSE_SLACK = 0.1
 const RESPONSE_SLACK_MAX_MS = 500
@@ -97,7 +100,7 @@ interface NodeLink {
 export class ClusterLink {
   readonly #init: ClusterLinkInit
   #nodes: readonly NodeLink[]
-  /** Position of the current node. */
+  /** Index of the current node in `#nodes`. */
   #current = 0
   #dialer: Promise<Dialer> | undefined
   readonly #window = new CallWindow()
@@ -136,7 +139,7 @@ export class ClusterLink {
     return this.#node.welcome !== undefined
   }
 
-  /** Whether the current node takes many messages in one call. */
+  /** Whether the current node supports publishing a batch of messages in one call. */
   get publishesAll(): boolean {
     return this.#node.welcome?.publishesAll === true
   }
@@ -173,7 +176,7 @@ export class ClusterLink {
     this.#current = this.#nodes.indexOf(node)
   }
 
-  /** Ends connections on which an earlier credential was presented. */
+  /** Closes the connections to all other nodes, because they were authenticated with an earlier credential. */
   forgetOthers(): void {
     for (const node of this.#nodes) if (node !== this.#node) node.caller.abort('the credential has changed')
   }
@@ -209,8 +212,8 @@ export class ClusterLink {
   }
 
   /**
-   * Retries the call until its stream begins. If the stream breaks later, its reader gets an error. The error is
-   * retryable if the credential it began with is no longer valid, and the client has another one.
+   * Retries the call until its stream begins. If the stream breaks later, the reader gets an error. That error is
+   * retryable if the stream's credential is no longer valid and the client has a newer credential.
    */
   async stream(call: LinkCall): Promise<AsyncIterable<Uint8Array>> {
     return await this.#attempts(call, async (caller, attempt, presented) => {
@@ -250,7 +253,7 @@ export class ClusterLink {
     let wrong: Set<NodeLink> | undefined
     let mayHaveHappened = false
     let { method } = call
-    /** The error after which the call may have been applied. */
+    /** The error of an attempt that may have been applied, if there was such an attempt. */
     let doubt: DebrosError | undefined
     /** The connection error of each node, excluding timeouts. */
     let dialErrors: Map<NodeLink, unknown> | undefined
@@ -264,7 +267,7 @@ export class ClusterLink {
       const leftMs = Math.min(patienceMs, deadlineMs - performance.now())
       try {
         node.heartbeat.begin()
-        // An earlier credential must not replace the one presented since.
+        // A retried greeting sends the latest credential, so that it cannot replace a newer one with a stale one.
         const request = isGreeting ? presented : call.request
         const attemptMs = isGreeting ? Math.max(leftMs, this.#init.connectMsMin ?? 0) : leftMs
         return await attempt(node.caller, within(call, method, request, attemptMs), presented)
@@ -289,7 +292,7 @@ export class ClusterLink {
         const isSlow = patienceMs < timeoutMs && TIMED_OUT.has(error.code)
         const nodeFailed = isSlow || NODE_FAILED.has(error.code)
         if (nodeFailed && this.#node === node) this.#current = (this.#current + 1) % this.#nodes.length
-        // The node may be cut off from the others. A load balancer only picks another one for a new connection.
+        // The node may be partitioned from the cluster. Reconnect, so that a load balancer can pick another node.
         if (error.code === 'RAFT_NO_LEADER' && isUrl(node.address))
           node.caller.abort('the node knows no leader')
         // Fail over immediately, but back off after each full round.
@@ -306,7 +309,7 @@ export class ClusterLink {
           ) &&
           error.code !== 'DEVICE_BEHIND' && // only a request that acknowledges more outcomes can succeed
           !(isNonIdempotent && error.outcome === 'unknown') &&
-          // If the write may have been applied, the next leader can tell.
+          // If the write may have been applied, wait for a leader anyway: the next leader can report the outcome.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))
         if (!again || performance.now() + waitMs >= deadlineMs) {
           const reported = mostInformative(error, latest.values())
@@ -329,7 +332,10 @@ export class ClusterLink {
     return isLeaderless && latest.size === this.#nodes.length && codes.isSubsetOf(NO_RESPONSE)
   }
 
-  /** The error has a cause only if every connection failed, so that callers know when to give slow nodes more time. */
+  /**
+   * Builds the `PEER_UNREACHABLE` error. It has a `cause` only if every connection failed outright. A missing cause
+   * tells callers that some nodes were only slow, and may need more time.
+   */
   #unreachableError(dialErrors: ReadonlyMap<NodeLink, unknown>): DebrosError {
     if (dialErrors.size < this.#nodes.length) {
       const message = 'the request was not sent: some nodes refused the connection, others were too slow'
@@ -341,7 +347,7 @@ export class ClusterLink {
     return new DebrosError('PEER_UNREACHABLE', message, { retryable: true, cause })
   }
 
-  /** Ends early when the client is disconnected. Rejects if the caller gives up. */
+  /** Sleeps for `ms`, or until the client is disconnected. Rejects if the signal aborts. */
   async #pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     const timer = setTimeout(resolve, ms)
@@ -354,7 +360,7 @@ export class ClusterLink {
     signal?.throwIfAborted()
   }
 
-  /** Calls in progress fail. */
+  /** Closes all connections. Calls in flight fail. */
   async close(): Promise<void> {
     this.#closed.abort()
     for (const { caller } of this.#nodes) caller.close('the client was disconnected')
@@ -367,7 +373,7 @@ function callOnce(caller: RpcCaller, attempt: CallInit): Promise<Uint8Array> {
   return caller.call(attempt)
 }
 
-/** Waits for the call's turn, and deducts the wait from its timeout. */
+/** Waits for a slot in the call window, and deducts the wait from the call's timeout. */
 async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall> {
   const deadlineMs = performance.now() + call.timeoutMs
   await turn
@@ -382,7 +388,7 @@ function within({ head, signal }: LinkCall, method: string, request: Uint8Array,
   return { method, request, head: timed, timeoutMs, signal }
 }
 
-/** A node's response explains more than a connection that failed after that. */
+/** Picks the error to report. An error response from a node is preferred to a later connection failure. */
 function mostInformative(last: DebrosError, latest: Iterable<DebrosError>): DebrosError {
   if (!NO_RESPONSE.has(last.code)) return last
   return [...latest].find(({ code }) => !NO_RESPONSE.has(code)) ?? last
@@ -397,7 +403,7 @@ function disconnected(): DebrosError {
   return new DebrosError('CLIENT_DISCONNECTED', 'the client was disconnected')
 }
 
-/** The error for the caller: the last one, with the outcome of all attempts together. */
+/** Builds the error for the caller: the last error, with an `outcome` that accounts for all attempts. */
 function failure(
   error: DebrosError,
   { isRead, mayHaveHappened }: { readonly isRead: boolean; readonly mayHaveHappened: boolean },
@@ -445,7 +451,7 @@ class Heartbeat {
 
   #wait(): void {
     this.#timer = setTimeout(() => void this.#check(), SILENT_MS)
-    // A call has a timer of its own, which keeps the process alive.
+    // The heartbeat need not keep the process alive: each call's timeout timer already does.
     if (typeof this.#timer === 'object') this.#timer.unref()
   }
 

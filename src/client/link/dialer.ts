@@ -29,7 +29,7 @@ export interface DialingPeer {
   stop(): Promise<void>
 }
 
-/** Imported when an address needs it. Browsers have no TCP. */
+/** A libp2p peer factory for each transport. Each is imported only when an address needs it: browsers have no TCP. */
 const PEERS = {
   tcp: async () => await (await import('./tcp-peer.ts')).createTcpPeer(),
   ws: async () => await (await import('./web-peer.ts')).createWebPeer(),
@@ -102,7 +102,7 @@ function noAddress(address: string, cause: unknown): DebrosError {
   return new DebrosError('CLIENT_CONFIG_INVALID', message, { cause })
 }
 
-/** Called before the client presents its credential. */
+/** Verifies the node's peer id against the address, before the client presents its credential. */
 function checkPeer(
   { remotePeer }: DialedConnection,
   { address, peerId }: { readonly address: string; readonly peerId: string | undefined },

@@ -3,7 +3,7 @@ import { ByteStream } from '../../wire/rpc/index.ts'
 import { isBrowser } from '../config.ts'
 
 const UNSENT_BYTES_MAX = 256 * 1024
-/** WebSockets have no event for a drained buffer. */
+/** How often to poll the send buffer, because WebSockets have no drain event. */
 const DRAIN_POLL_MS = 10
 
 export async function dialGateway(base: string, signal: AbortSignal): Promise<ByteStream> {
@@ -32,7 +32,7 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
   }).catch(async ({ error }: { readonly error?: Error & { readonly code?: string } }) => {
     socket.close()
     if (signal.aborted) throw new Error('the gateway did not respond in time')
-    // Only Node reports errors of the network and of certificates.
+    // Only Node exposes network and certificate errors. In a browser, the cause has to be diagnosed separately.
     if (error?.code !== undefined) throw new Error(error.message || error.code, { cause: error })
     throw new Error(await diagnose(url, signal))
   })
@@ -47,7 +47,10 @@ async function newSocket(url: string): Promise<WebSocket> {
   return socket as unknown as WebSocket // it implements the standard's interface
 }
 
-/** Browsers hide why a handshake failed, but a plain request to the same URL usually tells. */
+/**
+ * Finds out why a WebSocket handshake failed. Browsers hide the reason, but an HTTP request to the same URL usually
+ * reveals it.
+ */
 async function diagnose(url: string, signal: AbortSignal): Promise<string> {
   // Unlike a GET, a POST always has the Origin header.
   const response = await fetch(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)

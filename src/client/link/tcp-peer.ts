@@ -12,7 +12,8 @@ export async function createTcpPeer(): Promise<DialingPeer> {
     transports: [tcp({ dialOpts: { ...CONNECTING, noDelay: true } })],
     connectionEncrypters: [(components) => withUnrefSockets(encryption(components))],
     streamMuxers: [yamux({ enableKeepAlive: false })],
-    // Both would keep the process alive. The client monitors its connections itself (`Heartbeat`).
+    // The connection monitor and yamux's keep-alive would both keep the process alive. The client monitors its
+    // connections itself (`Heartbeat`).
     connectionMonitor: { enabled: false },
   })
   return {
@@ -22,8 +23,8 @@ export async function createTcpPeer(): Promise<DialingPeer> {
 }
 
 /**
- * The same encrypter, but the sockets below it do not keep the process alive. Calls in progress do. So a program ends
- * even if it forgets to disconnect.
+ * Patches the encrypter to unref its sockets, so that only calls in flight keep the process alive. An application can
+ * then exit even if it forgets to disconnect.
  */
 function withUnrefSockets(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   const secure = encrypter.secureOutbound.bind(encrypter)

@@ -37,7 +37,7 @@ export class TokenSource {
   #expiresMs = 0
   /** When to call `get` again. */
   #dueMs = 0
-  /** The number of {@link doubt} calls, and how many of them preceded the last successful `get`. */
+  /** How often {@link doubt} has marked the token as stale: in total, and before the last successful `get`. */
   #invalidations = 0
   #invalidationsHandled = 0
   #stops = 0
@@ -49,14 +49,14 @@ export class TokenSource {
   }
 
   /**
-   * Call this before each call. Resolves once a token was presented. Undefined if there is a valid one, so that the
-   * call need not wait. Rejects with `AUTH_REQUIRED` if the application has none.
+   * Ensures a valid token before an RPC. Returns undefined if there already is one, or else a promise that resolves
+   * once a token was presented. Rejects with `AUTH_REQUIRED` if the application has no token.
    */
   ready(): Promise<void> | undefined {
     return this.isSettled ? undefined : this.#refresh()
   }
 
-  /** Whether the next call uses the token that was presented last. */
+  /** Whether the next call can use the last presented token, without fetching a new one. */
   get isSettled(): boolean {
     const isKnown = this.#token !== undefined && this.#invalidationsHandled === this.#invalidations
     return isKnown && Date.now() < Math.max(this.#expiresMs, this.#dueMs)
@@ -115,14 +115,17 @@ export class TokenSource {
     const waitMs = Math.max(PAUSE_MS, leftMs > 2 * AHEAD_MS ? leftMs - AHEAD_MS : leftMs / 2)
     this.#dueMs = Date.now() + waitMs
     clearTimeout(this.#timer)
-    if (leftMs <= 0 || waitMs > TIMER_MS_MAX) return // the next call asks
+    if (leftMs <= 0 || waitMs > TIMER_MS_MAX) return // the next call fetches a token if needed
     this.#timer = setTimeout(() => void this.#refresh().catch(() => {}), waitMs)
     // Browsers have no `unref`. In Node, an idle client must not keep the process alive.
     ;(this.#timer as { unref?: () => void }).unref?.()
   }
 }
 
-/** Tokens without the claim `exp` are presented for as long as they work. */
+/**
+ * The token's expiry, in milliseconds since the epoch. Infinity without an `exp` claim: such a token is used for as
+ * long as it works.
+ */
 function expiryOf(token: string): number {
   const exp = jwtClaimsOf(token)?.exp
   return typeof exp === 'number' ? exp * 1_000 : Number.POSITIVE_INFINITY

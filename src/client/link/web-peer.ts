@@ -1,6 +1,6 @@
 /**
- * This page as a libp2p peer that dials nodes over WebSockets. It only uses the parts of libp2p that talk to the other
- * side. Those that manage peers and connections would be a third of what a page loads.
+ * A browser's libp2p peer, which dials nodes over WebSockets. It uses only libp2p's wire protocols: peer and connection
+ * management would make up a third of the code that the browser loads.
  */
 import { yamux } from '@chainsafe/libp2p-yamux'
 import { generateKeyPair } from '@libp2p/crypto/keys'
@@ -38,7 +38,7 @@ export async function createWebPeer(): Promise<DialingPeer> {
         socket.addEventListener('close', () => open.delete(connection))
         dialed.resolve(connection)
       }
-      await transport.dial(place, { signal, upgrader: { upgradeOutbound } as never }) // it uses nothing else
+      await transport.dial(place, { signal, upgrader: { upgradeOutbound } as never }) // `dial` needs only this method
       return await dialed.promise
     },
     async stop() {

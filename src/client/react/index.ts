@@ -22,7 +22,7 @@ import type { LocalReplica, ReplicaStatus } from '../replica/local-replica.ts'
 import type { ReplicaOptions } from '../replica/open-replica.ts'
 import { useTask } from './subscription.ts'
 
-/** Hooks cannot be called conditionally, so they wait while an argument is missing. */
+/** A hook argument that may be missing. Hooks cannot be called conditionally, so they stay idle until it is present. */
 type Maybe<T> = T | undefined | null
 
 export interface UseReplicaResult {
@@ -31,14 +31,14 @@ export interface UseReplicaResult {
 }
 
 export interface UseLiveResult<Row> {
-  /** Empty while loading, and after an error. */
+  /** The query's current rows. Empty while loading, and after an error. */
   readonly rows: readonly Row[]
   readonly isLoading: boolean
   readonly error?: Error
 }
 
 export interface UseFileResult {
-  /** Missing if there is no such row, or its value is NULL. */
+  /** The file's URL. Missing if there is no such row, or its value is NULL. */
   readonly url?: string
   readonly isLoading: boolean
   readonly error?: Error
@@ -85,7 +85,10 @@ export function useReplica(
   })
 }
 
-/** The current rows of a Drizzle query. It may be built in each render: its SQL and parameters are compared. */
+/**
+ * The current rows of a Drizzle query. The query may be rebuilt on each render, because it is compared by SQL and
+ * parameters.
+ */
 export function useLive<Result>(query: Maybe<DrizzleSelect<Result>>): UseLiveResult<DrizzleRow<Result>>
 /** The current rows of a statement, on `client.database()` or a local replica. */
 export function useLive<Row = RowValues>(
@@ -112,7 +115,7 @@ export function useLive(
   })
 }
 
-/** The replica's status. Without an open replica, it is neither ready nor connected. */
+/** The replica's sync status. While no replica is open, `isReady` and `isConnected` are false. */
 export function useSyncStatus(replica: Maybe<LocalReplica>): ReplicaStatus {
   return useTask(replica, undefined, {
     initial: replica?.status ?? NOT_OPEN,

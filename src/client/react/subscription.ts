@@ -14,7 +14,10 @@ interface Task<Value> {
   failed(error: Error): Value
 }
 
-/** Restarts the task when `owner` changes its identity, or `input` its content. */
+/**
+ * Runs a task and returns its latest value. Restarts the task when `owner` (compared by identity) or `input` (compared
+ * by content) changes.
+ */
 export function useTask<Value>(owner: unknown, input: unknown, task: Task<Value>): Value {
   const key = JSON.stringify(input, (_, value) =>
     typeof value === 'bigint' || typeof value === 'number' ? { [typeof value]: `${value}` } : value,
@@ -40,16 +43,16 @@ function storeOf<Value>(task: Task<Value>) {
       } catch (error) {
         const isNewUser = hasErrorCode(error, 'FEED_CALLER_CHANGED')
         emit(isNewUser ? task.initial : task.failed(toError(error)))
-        // A query that fails now may only be waiting for a migration.
+        // A failed query is retried too, because it may succeed after a schema migration.
         const mayRecover = isNewUser || mayWorkLater(error) || hasErrorCode(error, 'FEED_QUERY_FAILED')
         if (mayRecover && !stop.signal.aborted) timer = setTimeout(attempt, isNewUser ? 0 : backoff.next())
       }
     }
-    queueMicrotask(attempt) // StrictMode's trial subscription has ended by then
+    queueMicrotask(attempt) // deferred until StrictMode's throwaway subscription has ended
     return () => {
       stop.abort()
       clearTimeout(timer)
-      value = task.initial // React may subscribe again, and what the value refers to is closed
+      value = task.initial // React may resubscribe, and the old value refers to closed resources
     }
   }
   return { subscribe, current: () => value, initial: () => task.initial }

@@ -17,14 +17,17 @@ export type Binding = { readonly caller: string; readonly isProven: boolean }
 export interface BoundClusterInit {
   readonly cluster: ClusterSide
   readonly identify: (signal: AbortSignal) => Promise<KnownCaller>
-  /** See `ReplicaState.bind`. */
+  /** Binds the stored replica to a caller. See `ReplicaState.bind`. */
   readonly bind: (binding: Binding) => Promise<string | undefined>
   /** Called if the replica belongs to another caller. */
   readonly onOther: (error: unknown) => void
 }
 
 interface BoundCluster extends ClusterSide {
-  /** Rejects with `REPLICA_OWNER_OTHER`, or if the cluster cannot be asked. */
+  /**
+   * Verifies that the current caller owns the replica. Rejects with `REPLICA_OWNER_OTHER` if not, and also rejects if
+   * the cluster cannot be asked.
+   */
   check(signal: AbortSignal): Promise<KnownCaller>
 }
 
@@ -45,7 +48,7 @@ export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterIn
         await cluster.write({ device, owner: known.name, known: 0, writes: [PROBE] }, { signal })
       } catch (error) {
         if (hasErrorCode(error, 'DEVICE_TAKEN')) throw otherOwner()
-        if (hasErrorCode(error, 'NOT_AUTHORIZED')) return known // so it cannot send the pending writes either
+        if (hasErrorCode(error, 'NOT_AUTHORIZED')) return known // this caller cannot send pending writes either
         if (!hasErrorCode(error, 'DEVICE_GAP') && !hasErrorCode(error, 'DEVICE_UNKNOWN')) throw error
       }
       if (!known.isCurrent()) throw offline('the credential has changed')
@@ -63,7 +66,7 @@ export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterIn
     async *follow(request, options) {
       const { isCurrent } = await check(options.signal)
       let hasBegun = false
-      // A stream keeps the caller with which it began.
+      // A stream's caller is fixed when it starts, so the credential only needs rechecking at the first event.
       for await (const event of cluster.follow(request, options)) {
         if (!hasBegun && !isCurrent()) throw offline('the credential has changed')
         hasBegun = true

@@ -1,4 +1,4 @@
-/** Calls in both directions over one channel. They have no timeout. */
+/** Bidirectional RPC over one channel. Calls have no timeout. */
 import {
   type ArgsOf,
   type CallAnswer,
@@ -12,7 +12,7 @@ import {
 } from '../../base/index.ts'
 import type { Channel } from './channel.ts'
 
-/** Tabs and workers of different releases exchange these, so a change needs a new `PROTOCOL`. */
+/** The wire messages. Tabs and workers of different releases exchange them, so any change must bump {@link PROTOCOL}. */
 type Message =
   | { readonly type: 'call'; readonly id: number; readonly method: string; readonly argument: unknown }
   | { readonly type: 'abort'; readonly id: number }
@@ -21,16 +21,16 @@ type Message =
 
 export interface ChannelCallOptions {
   readonly signal?: AbortSignal | undefined
-  /** Whether a Node process may exit meanwhile. @default false */
+  /** Whether a Node process may exit while the call is in flight. @default false */
   readonly isBackground?: boolean
 }
 
 const LONG_MS = 2 ** 30
 
-/** The argument is not validated: the other side speaks the same protocol version. */
+/** Call handlers by method name. Arguments are not validated, because the other side speaks the same protocol version. */
 export type CallHandlers = Readonly<Record<string, (argument: never, signal: AbortSignal) => unknown>>
 
-/** `Other`: the handlers of the other side. */
+/** One end of an RPC channel. `Other` is the type of the other end's handlers. */
 export class ChannelCalls<Other> {
   readonly #channel: Channel
   readonly #client = new CallClient((call) => {
@@ -48,7 +48,7 @@ export class ChannelCalls<Other> {
   /** Aborted when the channel has closed. */
   readonly closed: AbortSignal = this.#closed.signal
 
-  /** `handlers` gets {@link closed}. */
+  /** `handlers` creates this end's call handlers, and receives the {@link closed} signal. */
   constructor(channel: Channel, handlers: (closed: AbortSignal) => CallHandlers) {
     this.#channel = channel
     const respond = ({ id, result, error }: CallAnswer): void =>
@@ -72,7 +72,7 @@ export class ChannelCalls<Other> {
     this.#other.call(method, argument, signal).then(resolve, reject)
     const abort = (): void => reject(signal?.reason)
     signal?.addEventListener('abort', abort)
-    // The replica's own timers do not keep a process alive, but a caller that waits for it does.
+    // The replica's timers are unref'd, so keep the process alive while a caller awaits the response.
     const keepAlive = setInterval(() => {}, LONG_MS)
     if (isBackground) (keepAlive as { unref?: () => void }).unref?.()
     try {
@@ -91,7 +91,7 @@ export class ChannelCalls<Other> {
     return true
   }
 
-  /** Closes the channel once all calls of the other side have their responses. */
+  /** Drains incoming calls, then closes the channel. */
   async finish(): Promise<void> {
     await Promise.all(this.#serving)
     this.close()
@@ -129,7 +129,7 @@ export class ChannelCalls<Other> {
   }
 }
 
-/** The error of calls in progress when the replica's thread ends. They can be retried in the next one. */
+/** The error for calls in flight when the replica's thread exits. They can be retried on the thread that takes over. */
 export function threadEnded(): DebrosError {
   const message = 'the thread of the local replica has exited'
   return new DebrosError('REPLICA_THREAD_ENDED', message, { retryable: true, outcome: 'unknown' })

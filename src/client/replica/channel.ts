@@ -1,9 +1,10 @@
 import type { Port } from './web.ts'
 
 /**
- * The transport between the app's page and the thread that has the replica. The messages are plain objects for `postMessage`: no
- * functions, nothing to transfer. So a channel can be a `MessagePort`, a worker, a `BroadcastChannel` with addresses, or
- * two functions in one thread. It must keep the order. It may break: then both sides are told.
+ * The transport between a browser tab and the thread that hosts the replica. Messages are plain objects for
+ * `postMessage`, without functions or transferables. So a channel can be a `MessagePort`, a worker, a
+ * `BroadcastChannel` with addresses, or two functions in one thread. Delivery must be FIFO. If the channel breaks, both
+ * sides are notified.
  */
 export interface Channel {
   send(message: unknown): void

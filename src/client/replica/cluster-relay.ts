@@ -1,4 +1,7 @@
-/** Both ends of the relay between a replica's thread, which has no connection to the cluster, and the pages, which have one. */
+/**
+ * Both ends of the relay through which a replica's thread, which has no connection of its own, reaches the cluster via
+ * the app's tabs.
+ */
 import type { ClusterSide, CopyEvent, CopyRequest, DeviceWrites } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { ChannelCalls } from './channel-calls.ts'
@@ -9,7 +12,7 @@ import { running, watchdog } from './watchdog.ts'
  * that tab fails, closes or stops responding.
  */
 export class PageCluster implements ClusterSide {
-  /** The next one to use is first. */
+  /** The connected tabs. The first is used for the next call. */
   #pages: ChannelCalls<ClusterHandlers>[] = []
   #lastFeed = 0
 
@@ -49,7 +52,10 @@ export class PageCluster implements ClusterSide {
     await page.call('cluster/write', writes, options).finally(stop)
   }
 
-  /** Options for calls that give up on a suspended page, if there is another one. */
+  /**
+   * Starts a watchdog for a tab. Returns call options whose signal aborts if the tab stops responding while another tab
+   * is available.
+   */
   #watch(page: ChannelCalls<ClusterHandlers>, signal: AbortSignal) {
     const silent = new AbortController()
     const options = { signal: AbortSignal.any([signal, silent.signal]), isBackground: true }
@@ -70,7 +76,7 @@ export class PageCluster implements ClusterSide {
     throw new DebrosError('REPLICA_OFFLINE', 'no page of the app is connected', { retryable: true })
   }
 
-  /** Another page may have a better connection. */
+  /** Moves a failed tab to the back of the list, because another tab may have a better connection. */
   #failed(page: ChannelCalls<ClusterHandlers>): void {
     if (this.#pages[0] !== page) return
     this.#pages.push(...this.#pages.splice(0, 1))
@@ -82,7 +88,7 @@ const EVENTS_MAX = 256
 
 export type ClusterHandlers = ReturnType<typeof clusterHandlers>
 
-/** `closed`: aborted when the channel ends. */
+/** The handlers with which a tab relays calls to the cluster. `closed` aborts when the channel ends. */
 export function clusterHandlers(cluster: ClusterSide, closed: AbortSignal) {
   const feeds = new Map<number, RelayedFeed>()
   return {
@@ -130,7 +136,7 @@ class RelayedFeed {
     }
   }
 
-  /** At least one event. None at the end. */
+  /** Waits for events and returns all that are buffered. An empty array means that the feed has ended. */
   async next(): Promise<readonly CopyEvent[]> {
     if (this.#events.length === 0 && !this.#isOver) await this.#arrived.promise
     const events = this.#events

@@ -16,17 +16,20 @@ export type DeviceFileName = (typeof DEVICE_FILES)[number]
  */
 export interface DeviceFile {
   readonly size: number
-  /** Fills the target from this position on. Returns the number of bytes: fewer if the file ends before. */
+  /**
+   * Reads into `target`, starting at `position`. Returns the number of bytes read, which is short at the end of the
+   * file.
+   */
   read(target: Uint8Array, position: number): number
   /**
-   * Writes all bytes, and extends the file if necessary. The caller may change them afterwards. Throws
-   * `REPLICA_STORAGE_FULL` if the device has no room; the file is then as before, or longer.
+   * Writes all bytes, extending the file if necessary. The caller may reuse the buffer afterwards. Throws
+   * `REPLICA_STORAGE_FULL` if the device has no room; the file is then unchanged, except that it may be longer.
    */
   write(bytes: Uint8Array, position: number): void
   truncate(size: number): void
-  /** Whether the file could grow by so much. Missing if the platform cannot tell. */
+  /** Whether the file could grow by `bytes`. Missing if the platform cannot tell. */
   hasRoom?(bytes: number): boolean
-  /** Rejects with `REPLICA_STORAGE_FULL` if the device has no room. */
+  /** Makes earlier writes durable (fsync). Rejects with `REPLICA_STORAGE_FULL` if the device has no room. */
   flush(): Promise<void>
 }
 
@@ -37,18 +40,18 @@ export interface DeviceStorage {
   close(): Promise<void>
   /** Deletes the files, and closes the storage. */
   remove(): Promise<void>
-  /** Rejects if the files were deleted. Only for storage that is not notified of that. */
+  /** Rejects if the files were deleted. Implemented only by backends that are not notified of a deletion. */
   verify?(): Promise<void>
 }
 
-/** All files of a replica. */
+/** Opens each of a replica's files with `open`. */
 export function deviceFiles<File extends DeviceFile>(
   open: (name: DeviceFileName) => File,
 ): Readonly<Record<DeviceFileName, File>> {
   return Object.fromEntries(DEVICE_FILES.map((name) => [name, open(name)])) as Record<DeviceFileName, File>
 }
 
-/** Converts an error of the browser's storage. */
+/** Converts a browser storage error to a `DebrosError`. */
 export function storageFailure(error: unknown): DebrosError {
   if (error instanceof DebrosError) return error
   if (error instanceof DOMException && error.name === 'QuotaExceededError') {
@@ -93,7 +96,7 @@ export class MemoryFile implements DeviceFile {
   async flush(): Promise<void> {}
 }
 
-/** Storage that ends with the process. */
+/** In-memory storage, which is lost when the process exits. */
 export function memoryStorage(): DeviceStorage {
   const close = async (): Promise<void> => {}
   return { files: deviceFiles(() => new MemoryFile()), close, remove: close }

@@ -23,7 +23,7 @@ export interface LocalLive<Row = RowValues> extends Feed<Row, LiveChange<Row>> {
 
 type Event<Row> = FeedEvent<Row, LiveChange<Row>>
 
-/** The first update from each thread has all rows. Resolves with undefined when the signal is aborted. */
+/** Fetches the next update, or undefined once the signal aborts. The first update from each host thread has all rows. */
 type NextUpdate = (signal: AbortSignal) => Promise<LiveUpdate | undefined>
 
 export class LocalLiveRows<Row> extends EventStream<Event<Row>> implements LocalLive<Row> {
@@ -59,7 +59,8 @@ export class LocalLiveRows<Row> extends EventStream<Event<Row>> implements Local
       this.#rows = [...all]
       return [stateEvent(cursor, all, true), liveEvent(cursor)]
     }
-    // Another thread has taken over, which did not know what this subscriber has seen.
+    // A host thread that has just taken over sends all rows, not knowing what this subscriber has seen, so diff them
+    // here.
     const difference = changes ?? differenceOf(listOf(known), listOf(rows))
     if (difference.length === 0) return []
     for (const change of difference) applyLiveChange(known, change as LiveChange<Row>)

@@ -1,6 +1,7 @@
 /**
- * The app's handle to a local replica. The replica itself runs in another thread, or behind the same interface in this
- * one. That thread may belong to another tab and exit at any time. Calls in progress are then retried on its successor.
+ * The app's handle to a local replica. The replica itself runs in a worker, or in this thread behind the same
+ * interface. The worker may belong to another tab and exit at any time. Calls in flight are then retried on its
+ * successor.
  */
 import {
   type ClosedTable,
@@ -43,9 +44,9 @@ export interface ReplicaStatus {
   readonly syncedMs?: number
   /** Why the replica cannot connect, store or send. The replica keeps retrying, unless the problem has closed it. */
   readonly problem?: ReplicaProblem
-  /** Present during a download. */
+  /** The progress of the current download, if there is one. */
   readonly progress?: ReplicaProgress
-  /** The tables that have not arrived yet, or only with earlier conditions or columns. */
+  /** The tables that have not been downloaded yet with their current conditions and columns. */
   readonly missingTables?: readonly string[]
   /** The tables that the cluster does not sync now, and why. The others are not affected. */
   readonly closedTables?: readonly ClosedTable[]
@@ -54,7 +55,7 @@ export interface ReplicaStatus {
 export interface ReplicaProgress {
   /** Rows received so far. */
   readonly rows: number
-  /** An estimate. Missing until the cluster has sent one. */
+  /** The estimated total number of rows. Missing until the cluster has sent an estimate. */
   readonly rowsTotal?: number
   /** When data last arrived, in milliseconds since the epoch. */
   readonly receivedMs: number
@@ -81,7 +82,10 @@ export interface StoredWrite {
 }
 
 export interface WaitingWrite extends StoredWrite {
-  /** Whether local queries see the write. False while it fails on top of newer data. The cluster still decides. */
+  /**
+   * Whether local queries see the write. False if it fails when rebased onto newer data; the cluster may still apply
+   * it.
+   */
   readonly isShown: boolean
 }
 
@@ -132,8 +136,9 @@ export interface LocalReplica extends AsyncDisposable {
    */
   cancel(id: string): Promise<boolean>
   /**
-   * Resolves when all earlier writes have an outcome, and the replica has all that the cluster had committed at the call.
-   * Rejects with `CALL_TIMEOUT` after `timeoutMs` (default: never), or with a `problem` that is not retryable.
+   * Resolves when all earlier writes have an outcome, and the replica has everything that the cluster had committed
+   * when this was called. Rejects with `CALL_TIMEOUT` after `timeoutMs` (default: never), or with a `problem` that is
+   * not retryable.
    */
   synced(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
   /** Replaces the tables, with their conditions and columns, in all tabs. Waits for them as `replica()` does. */
@@ -152,7 +157,7 @@ export interface LocalReplica extends AsyncDisposable {
 
 export interface WriteResult {
   readonly results: readonly SqlResult[]
-  /** Undefined for local-only tables, whose writes are done once stored. */
+  /** When the write was made. Undefined for writes to local-only tables, which are complete once stored. */
   readonly timeMs: number | undefined
 }
 
@@ -169,7 +174,7 @@ export interface ReplicaInit {
 
 type HostCalls = ChannelCalls<HostHandlers>
 
-/** Only browsers know whether there is a network. */
+/** Gives access to `navigator.onLine`, which only browsers have. */
 const device = globalThis as { readonly navigator?: { readonly onLine?: boolean } }
 
 const UNKNOWN: ReplicaStatus = { isReady: false, isConnected: false, waiting: 0, refused: 0 }
@@ -233,7 +238,7 @@ export class ChannelReplica implements LocalReplica {
         return await calls.call(method, argument, { signal: this.#lifetime.signal, ...options })
       } catch (error) {
         if (!(await calls.hasEnded(error))) throw error
-        // Writes have an id, so they are applied once.
+        // Retrying is safe, because writes are deduplicated by id.
       }
     }
   }
@@ -267,7 +272,7 @@ export class ChannelReplica implements LocalReplica {
     const end = (): void => void open?.calls.call('live/end', open.id).catch(() => {})
     const next = async (signal: AbortSignal): Promise<LiveUpdate | undefined> => {
       const both = AbortSignal.any([signal, this.#lifetime.signal])
-      signal.addEventListener('abort', end, { once: true }) // stays, because the query may be closed between reads
+      signal.addEventListener('abort', end, { once: true }) // never removed: the query may be closed between reads
       try {
         for (;;) {
           const calls = open?.calls ?? (await this.#current())
@@ -308,7 +313,7 @@ export class ChannelReplica implements LocalReplica {
     const ask = (): Promise<WriteOutcome> => {
       if (timeMs === undefined) return Promise.resolve({ kind: 'done' })
       const outcome = this.ask('outcome', { id, timeMs }).then(withSqlCode, undecided)
-      outcome.catch(() => {}) // closing must not end a program that has not awaited it
+      outcome.catch(() => {}) // avoids an unhandled rejection on close if the app never awaits it
       return outcome
     }
     return {
@@ -325,7 +330,7 @@ export class ChannelReplica implements LocalReplica {
     return rowFileOf(await replicaFile(this, this.#init.fetchFile, ref, both))
   }
 
-  /** Disconnected, as opposed to still connecting. */
+  /** Whether the replica is disconnected, as opposed to still connecting. */
   get isOffline(): boolean {
     const { isConnected, problem } = this.#status
     return !isConnected && (problem !== undefined || device.navigator?.onLine === false)
@@ -339,7 +344,7 @@ export class ChannelReplica implements LocalReplica {
   async refused(): Promise<readonly RefusedWrite[]> {
     const refused = await this.ask('refused', undefined)
     return refused.map(({ id, statements, timeMs, outcome }) => {
-      return { id, statements, timeMs, outcome: withSqlCode(outcome as RefusedWrite['outcome']) } // it was not done
+      return { id, statements, timeMs, outcome: withSqlCode(outcome as RefusedWrite['outcome']) } // a listed write is never `done`
     })
   }
 
@@ -372,7 +377,7 @@ export class ChannelReplica implements LocalReplica {
     await this.ask('tables', tablesOf(tables))
     const { problem, missingTables } = await this.ready(options)
     if (!missingTables || problem?.retryable !== false) return
-    await this.ask('tables', before) // otherwise, nothing would sync any more
+    await this.ask('tables', before) // revert, or the failing tables would block all syncing
     throw new DebrosError(problem.code, problem.message)
   }
 
@@ -399,8 +404,9 @@ export class ChannelReplica implements LocalReplica {
   }
 
   /**
-   * Resolves when the device has all tables, or has a replica and cannot get the missing ones now. Without a replica,
-   * rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on a non-retryable error.
+   * Resolves when all tables have arrived, or when a replica is already stored and its missing tables cannot be fetched
+   * now. If no replica is stored, rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on
+   * a non-retryable error.
    */
   async ready({
     timeoutMs = this.#init.timeoutMs ?? 10_000,
@@ -441,7 +447,8 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async close(): Promise<void> {
-    // Subscribers learn of a removal before it is complete, and may close the replica then.
+    // Subscribers hear of a removal before it completes and may react by closing the replica, so let the removal finish
+    // first.
     if (this.#removing) await this.#removing.catch(() => {})
     this.fail(new DebrosError('REPLICA_CLOSED', 'the local replica was closed'))
     this.#closing ??= Promise.resolve(this.#init.onClosed?.())
@@ -476,13 +483,16 @@ function owned(statement: SqlStatement): SqlStatement {
   }
 }
 
-/** A write that is stored outlives the open replica, and may still be applied. */
+/**
+ * Rethrows an error with the outcome `unknown`, because a stored write survives closing the replica and may still be
+ * applied.
+ */
 function undecided(cause: unknown): never {
   const { code, message, retryable } = plainError(cause)
   throw new DebrosError(code, message, { retryable, outcome: 'unknown', cause })
 }
 
-/** For rejections that were recorded without details. */
+/** Adds the SQL error codes to a rejection that was recorded without them. */
 function withSqlCode<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {
   if (outcome.kind !== 'refused' || outcome.sqlCode !== undefined) return outcome
   return { ...outcome, ...sqlCodesFor(outcome.code, outcome.message) }

@@ -1,6 +1,7 @@
 /**
- * Chromium binds the Web Locks of a page or worker to the site's storage at their first use. Once site data is cleared, they
- * are **stale**: new pages and workers do not see them. A page with stale locks lets a new worker hold its locks instead.
+ * Works around stale Web Locks. Chromium binds the locks of a page or worker to the site's storage at first use. Once
+ * site data is cleared, those locks are **stale**: new pages and workers do not see them. A page with stale locks
+ * therefore has a new worker hold locks on its behalf.
  */
 import { type Port, type WebWorker, web } from './web.ts'
 
@@ -8,19 +9,25 @@ export interface Locks {
   request<T>(name: string, options: { readonly signal?: AbortSignal }, use: () => Promise<T>): Promise<T>
 }
 
-/** On the port, the worker says when it has the lock, and the page when it no longer wants it. */
+/**
+ * A page's request that a worker hold a lock for it. Over `port`, the worker reports the grant, and the page asks for
+ * the release.
+ */
 export interface LockRequest {
   readonly type: 'lock'
   readonly name: string
   readonly port: Port
 }
 
-/** Also returns false if the holder's locks, or the caller's, are stale. */
+/**
+ * Whether the lock is held. Returns false for a held lock if the holder's or the caller's locks are stale, after site
+ * data was cleared.
+ */
 export async function isHeld(name: string): Promise<boolean> {
   return await navigator.locks.request(name, { ifAvailable: true, mode: 'shared' }, (lock) => lock === null)
 }
 
-/** The page's side. Terminating the worker releases all its locks. */
+/** A lock manager for a page, which delegates to `worker`. Terminating the worker releases all its locks. */
 export function locksOf(worker: WebWorker): Locks {
   return {
     async request(name, { signal }, use) {
@@ -43,7 +50,10 @@ export function locksOf(worker: WebWorker): Locks {
   }
 }
 
-/** The worker's side. A request that the page has given up is released as soon as it is granted. */
+/**
+ * In the worker, holds a lock on behalf of a page. If the page has abandoned the request, the lock is released as soon
+ * as it is granted.
+ */
 export async function holdLock({ name, port }: LockRequest): Promise<void> {
   const released = Promise.withResolvers<unknown>()
   port.onmessage = released.resolve

@@ -37,7 +37,7 @@ export interface ReplicaOptions {
   readonly signal?: AbortSignal
 }
 
-/** The connection to the thread that has a replica. */
+/** The connection to the thread that hosts a replica. */
 export interface ReplicaThread {
   close(): Promise<void>
 }
@@ -45,7 +45,7 @@ export interface ReplicaThread {
 export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'inMemory' | 'worker'> {
   /** Names the replica. Only letters and digits. */
   readonly copy: string
-  /** Called again when another thread has the replica. */
+  /** Receives the channel to the host thread. Called again whenever another thread takes over. */
   readonly onChannel: (channel: Channel) => void
   readonly onFailure: (error: unknown) => void
   /** Called when the device has a network again. */
@@ -55,9 +55,15 @@ export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'i
 interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
   readonly files?: FileService<{ readonly signal: AbortSignal }>
   readonly identify: BoundClusterInit['identify']
-  /** Whether the cluster is likely to respond immediately. Then a stored replica is checked before it is shown. @default false */
+  /**
+   * Whether the cluster is likely to respond immediately. If so, a stored replica's owner is verified before its data
+   * is shown. @default false
+   */
   readonly isOnline?: boolean
-  /** Deletes the replica instead, without asking the cluster. The result is closed. @default false */
+  /**
+   * Delete the replica instead of opening it, without contacting the cluster. The returned replica is closed. @default
+   * false
+   */
   readonly isRemoving?: boolean
   /** Called before the replica opens. Returns a function that is called when it closes. */
   readonly track?: (replica: LocalReplica) => () => void
@@ -101,7 +107,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     bind: (binding) => replica.ask('bind', binding),
     onOther: (error) => {
       replica.fail(error)
-      replica.close().catch(() => {}) // the app's own `close` reports it
+      replica.close().catch(() => {}) // the app's own `close` call gets any error
     },
   })
   const { files } = init
@@ -131,12 +137,12 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
       copy: hashOf(JSON.stringify([...init.program, owner])).slice(0, 32),
       onChannel: (channel) => replica.reconnect(channel),
       onFailure: (error) => replica.fail(error),
-      onNetwork: () => void replica.hurry().catch(() => {}), // it is closed
+      onNetwork: () => void replica.hurry().catch(() => {}), // fails only if the replica is closed
     })
     await thread
     if (init.isRemoving) return await replica.remove().then(() => replica)
-    // The connection of another tab may be in use, so each page checks its own caller. A failure closes the replica, or is
-    // reported in its status.
+    // The replica may be syncing through another tab's connection, so each tab must check that its own caller owns the
+    // replica. A failure closes the replica, or is reported in its status.
     const checked = cluster.check(closed.signal).catch(() => {})
     if (init.isOnline) await Promise.race([checked, once(AbortSignal.timeout(CHECK_MS))])
     await replica.ready({ signal })
@@ -164,7 +170,10 @@ export function ownerOf({ apiKey, accessToken, credentials }: ClientCredential):
   return typeof sub === 'string' && sub !== '' ? `subject ${JSON.stringify([iss, sub])}` : undefined
 }
 
-/** A variable, so that browser bundlers do not follow the import. The comments in `import()` silence their warnings. */
+/**
+ * The import path is a variable, so that browser bundlers do not follow it. The comments in `import()` silence their
+ * warnings.
+ */
 const FOR_NODE: string = './host/node-thread.ts'
 
 /** In browsers, the replica is in a worker that all tabs share. In Node, it is in this thread. */

@@ -16,13 +16,19 @@ import {
 import { unanswered, unansweredHost } from './unanswered-host.ts'
 import { type Port, type WebWorker, web } from './web.ts'
 
-/** Only a worker that cannot open its storage takes so long. */
+/** Timeout for opening the replica. Only a worker that cannot open its storage takes this long. */
 const OPEN_MS = 30_000
 
-/** `kill` ends it like a crash: the files hold every write that was acknowledged. */
+/**
+ * A worker started by this tab. `kill` ends it like a crash, which is safe because every acknowledged write is in the
+ * files.
+ */
 type OwnWorker = ReplicaWorker & { kill(): void }
 
-/** Resolves after the first call of `onChannel`. Rejects instead of calling `onFailure` before that. */
+/**
+ * Connects this tab to the shared replica. Resolves after the first call of `onChannel`. Until then, a failure rejects
+ * instead of calling `onFailure`.
+ */
 export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const { copy, worker, onChannel, onFailure, onNetwork } = init
   if (web.navigator.locks === undefined || web.BroadcastChannel === undefined) {
@@ -40,7 +46,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   /** Undefined while the page is suspended. */
   let tab: Tab | undefined
   let own: OwnWorker | undefined
-  /** See `locks.ts`. */
+  /** Whether clearing site data has made this page's Web Locks invisible to other pages. See `locks.ts`. */
   let hasStaleLocks = false
   let lockWorker: WebWorker | undefined
   let closed: Promise<void> | undefined
@@ -84,15 +90,16 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     })
     tab.open().catch(fail)
   }
-  // A suspended page would keep its locks and files, and could neither serve other tabs nor relay for them.
+  // Release the replica before suspension. A suspended page would keep its locks and files, but could neither serve
+  // other tabs nor relay for them.
   const suspend = (): void => {
     void tab?.close()
-    own?.kill() // it cannot finish before the page is suspended
+    own?.kill() // there is no time for a graceful stop
     lockWorker?.terminate()
     tab = undefined
   }
   removal.onmessage = ({ data: cleared }) => {
-    // A tab that was suspended has no worker, but the replica that it had is gone too.
+    // A suspended tab has no worker id to compare with `cleared`, but its replica was removed too.
     if (cleared === null || (isOpen && (tab?.worker ?? cleared) === cleared)) fail(replicaRemoved())
   }
   const { signal } = closing
@@ -105,14 +112,17 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   resume()
   const timer = setTimeout(() => fail(unanswered('not-applied')), OPEN_MS)
   await opened.promise.finally(() => clearTimeout(timer))
-  // Otherwise, the browser may delete the replica when the device gets full.
+  // Request persistent storage, or the browser may evict the replica when the device gets full.
   void web.navigator.storage?.persist?.().catch(() => {})
   return { close }
 }
 
 let madeUrl: Promise<string> | undefined
 
-/** Every tab loads the worker's code when it opens the replica: the site may be unreachable by the time it takes over. */
+/**
+ * A blob URL for the worker's code. Every tab loads the code up front, because the site may be unreachable by the time
+ * that tab takes over the replica.
+ */
 function codeUrl(): Promise<string> {
   madeUrl ??= import('./worker-code.ts').then(({ workerCode }) =>
     URL.createObjectURL(new Blob([workerCode()], { type: 'text/javascript' })),
@@ -154,7 +164,7 @@ function startWorker(copy: string, url: string | URL, tab: string, locks: Locks 
     event.preventDefault()
     finish('crashed', notStarted(event.message))
   }
-  ready.promise.catch(ignore) // even if nobody waits for it any more
+  ready.promise.catch(ignore) // avoids an unhandled rejection if nobody is waiting
   tell({ type: 'start', protocol: PROTOCOL, copy, tab, worker: id, port: port2 }, port2)
   const kill = (): void => finish('ended', replicaClosed())
   return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }), kill }
@@ -174,7 +184,10 @@ function replicaClosed(): DebrosError {
   return new DebrosError('REPLICA_CLOSED', 'the local replica was closed')
 }
 
-/** Browsers give no reason if the page's policy forbids the worker, or its file is missing. */
+/**
+ * The error for a worker that failed to start. Browsers give no reason if the Content Security Policy forbids the
+ * worker, or its script is missing.
+ */
 function notStarted(reason: string | undefined): DebrosError {
   const message =
     reason ||

@@ -12,9 +12,12 @@ import type { ChannelReplica } from './local-replica.ts'
 
 export type FetchFile = (request: FileRequest, signal: AbortSignal) => Promise<FileContent | undefined>
 
-/** How long a cached file waits for a replica that is still connecting. */
+/** How long to wait for a replica that is still connecting, before serving a cached file without revalidation. */
 const CONNECT_MS = 2_000
-/** `AUTH_REQUIRED`: offline, the app cannot renew its token either. */
+/**
+ * Error codes that mean the cluster is unreachable. `AUTH_REQUIRED` is included because an offline app cannot renew its
+ * token.
+ */
 const UNREACHABLE =
   /^(?:PEER_|NODE_|CALL_TIMEOUT|AUTH_REQUIRED|RAFT_NO_LEADER|REPLICA_OFFLINE|CLIENT_DISCONNECTED)/
 

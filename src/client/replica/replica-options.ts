@@ -19,7 +19,7 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
   return copied
 }
 
-/** Does not throw, because applications that pass such options have to keep working. */
+/** Warns about unknown options. Does not throw, because applications that already pass them must keep working. */
 export function warnOfUnknown(options: object, known: readonly string[], what: string): void {
   for (const name of Object.keys(options).filter((one) => !known.includes(one))) {
     console.warn(`debros: ${what} ignores the unknown option "${name}"; use ${known.join(', ')}`)

@@ -1,13 +1,14 @@
 /**
- * Several tabs share one replica. The worker of one of them has the files open; which one is decided by a lock, for which all
- * tabs wait. When that tab is closed, the next in the queue starts a worker, and the others connect to that.
+ * Shares one replica among several tabs. All tabs queue for one lock, and the holder's worker has the files open. When
+ * that tab closes, the next tab in the queue starts a worker, and the others connect to the new worker.
  *
- * A tab cannot pass a `MessagePort` to another, but both can open a `BroadcastChannel` by name. One, the bus, is for finding
- * each other: workers say that they have the replica, and tabs ask to join. Each tab then has a channel of its own. Closing a tab
- * sends no message, so each tab and each worker holds a lock as long as it lives.
+ * A tab cannot pass a `MessagePort` to another, but both can open a `BroadcastChannel` by name. One such channel, the
+ * bus, is for discovery: workers announce that they host the replica, and tabs ask to join. Each tab then gets a
+ * private channel. A closing tab sends no message, so every tab and worker holds a liveness lock, whose release signals
+ * its end.
  *
- * A tab that is told of its suspension leaves (`open-tab.ts`). One that just stops running keeps the files open, so the others
- * can only detect that, with pings, and wait.
+ * A tab that is notified of its suspension leaves (`open-tab.ts`). A tab that freezes without notice keeps the files
+ * open, so the others can only detect the freeze with pings, and wait.
  */
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, PortChannel } from './channel.ts'
@@ -16,15 +17,18 @@ import { running, watchdog } from './watchdog.ts'
 import { type Port, web } from './web.ts'
 
 /**
- * The version of all messages between a tab and the worker, including those in the other files here. Tabs of an app can have
- * loaded different versions of it.
+ * The version of the protocol between tabs and the worker, including messages defined in other files of this directory.
+ * Open tabs may be running different releases of the app.
  */
 export const PROTOCOL = 5
 
 /** A broadcast to all tabs and workers of a replica. */
 export type BusMessage =
   | { readonly type: 'serving'; readonly worker: string }
-  /** The worker and its tab both respond: either may be busy for long, with a query or a dialog. */
+  /**
+   * A liveness check. The worker and its tab both respond, because either may be blocked for long, by a query or a
+   * dialog.
+   */
   | { readonly type: 'ping' | 'pong' }
   | { readonly type: 'join'; readonly tab: string; readonly connection: string; readonly protocol: number }
 
@@ -40,10 +44,10 @@ export interface StartWorker {
   readonly protocol: number
   /** Names the replica in this browser. */
   readonly copy: string
-  /** Missing in pages of earlier releases. */
+  /** The id of the tab that started the worker. Earlier releases do not send it. */
   readonly tab?: string
   readonly worker: string
-  /** For the channel. */
+  /** The port for the channel between the tab and its worker. */
   readonly port: Port
 }
 
@@ -61,7 +65,10 @@ export type FromWorker =
 export const leaderLock = (copy: string): string => `debros/${copy}`
 export const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
-/** Announces a logout. Suspended tabs listen only here, because any message evicts a page from the back/forward cache. */
+/**
+ * The name of the channel that announces the replica's removal, as on logout. Suspended tabs listen on no other
+ * channel, because any message evicts a page from the back/forward cache.
+ */
 export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
@@ -91,14 +98,17 @@ export interface ReplicaWorker {
 interface TabInit {
   /** Names the replica in this browser. */
   readonly copy: string
-  /** @default those of this page */
+  /** The lock manager. @default this page's `navigator.locks` */
   readonly locks?: Locks | undefined
   readonly startThread: (tab: string) => ReplicaWorker
-  /** A channel to the thread that has the replica. It replaces the last one. */
+  /** Receives a channel to the thread that hosts the replica. Each new channel replaces the previous one. */
   readonly onChannel: (channel: Channel) => void
-  /** The tab that has the replica does not respond. `onChannel` is called once it does, or another has taken over. */
+  /**
+   * Called when the hosting tab stops responding. `onChannel` follows once that tab responds again, or another has
+   * taken over.
+   */
   readonly onSilent: () => void
-  /** Without another call of `onChannel`, the replica stays unusable. */
+  /** Called on failure. The replica stays unusable unless `onChannel` is called again. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -159,7 +169,7 @@ export class Tab {
     this.#lead().catch((error) => this.#fail(error))
   }
 
-  /** Another tab takes over. Idempotent. */
+  /** Leaves the replica. If this tab was hosting it, another tab takes over. Idempotent. */
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
@@ -171,7 +181,7 @@ export class Tab {
     this.#end?.()
   }
 
-  /** Waits until nobody else has the replica, opens it, and tries again after a crash. */
+  /** Waits for the leader lock, then hosts the replica in a worker. Tries again if the worker crashes. */
   async #lead(): Promise<void> {
     const { signal } = this.#closing
     const locks: Locks = this.#init.locks ?? navigator.locks
@@ -185,7 +195,7 @@ export class Tab {
     if (this.#closing.signal.aborted) return 'ended' // the lock was granted just before the abort
     const thread = this.#init.startThread(this.#id)
     this.#own = thread
-    this.#joining?.close() // nobody is there to respond
+    this.#joining?.close() // no other worker is left to accept the join
     this.#joining = undefined
     try {
       this.#use(thread.id, await thread.ready)
@@ -249,19 +259,22 @@ function outdated(): DebrosError {
 interface ServeTabsInit {
   /** Names the replica in this browser. */
   readonly copy: string
-  /** This worker. */
+  /** This worker's id. */
   readonly worker: string
   /** Whether to respond to a tab that asks to join. @default always */
   readonly admits?: (tab: string) => Promise<boolean>
   /** Connects a tab with the replica. The channel ends when the tab does. */
   readonly attach: (channel: Channel) => void
-  /** A tab with a newer version of the app waits for the replica. */
+  /** Called when a tab with a newer version of the app is waiting for the replica. */
   readonly onNewer: () => void
 }
 
 interface TabServer {
   end(): void
-  /** Ends the replica in all tabs. Resolves when they have released it: a tab that still had it would create a new one. */
+  /**
+   * Closes the replica in all tabs. Waits until they have released it, because a tab that still had it open would
+   * recreate it.
+   */
   remove(): Promise<void>
 }
 

@@ -1,6 +1,7 @@
 /**
- * Stands in for the replica's worker while its tab is suspended with the files open, so that no other tab can take over.
- * The status says so, subscriptions wait, and all other calls fail instead of hanging.
+ * A stand-in for the replica's worker, used while the hosting tab is suspended with the files open, which prevents a
+ * takeover. It reports the problem in the status, lets subscriptions wait, and fails all other calls instead of letting
+ * them hang.
  */
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, localChannel } from './channel.ts'

@@ -1,11 +1,14 @@
 /**
- * Detects a tab that has stopped running without notice. It counts pings instead of time, because the watching side may
- * have been suspended or throttled, too.
+ * Detects a tab that has stopped running without notice. Counts missed pings rather than elapsed time, because the
+ * watcher may itself have been suspended or throttled.
  */
 const PING_MS = 1_000
 const PINGS_MAX = 5
 
-/** `ping` gets a function to call on a response. `onSilent` is called once per silence. Returns a function that stops it. */
+/**
+ * Calls `ping` periodically, passing a callback for the response. Calls `onSilent` once each time responses stop.
+ * Returns a function that stops the watchdog.
+ */
 export function watchdog(ping: (onResponse: () => void) => void, onSilent: () => void): () => void {
   let missed = 0
   const onResponse = (): void => {
@@ -19,5 +22,8 @@ export function watchdog(ping: (onResponse: () => void) => void, onSilent: () =>
   return () => clearInterval(timer)
 }
 
-/** A page awaits this before it responds to a ping: Chromium delivers messages to a frozen page, but runs no timers. */
+/**
+ * Resolves only if the page is not frozen. Await this before responding to a ping: Chromium delivers messages to a
+ * frozen page, but runs no timers there.
+ */
 export const running = (): Promise<void> => new Promise((resolve) => setTimeout(resolve))

@@ -29,7 +29,7 @@ interface Web extends Events {
   readonly MessageChannel: new () => { readonly port1: Port; readonly port2: Port }
   readonly Worker: new (url: string | URL, options?: { readonly name?: string }) => WebWorker
   readonly navigator: {
-    /** Undefined in pages that came over http. */
+    /** The Web Locks API. Undefined in pages served over plain HTTP. */
     readonly locks?: unknown
     readonly storage?: { persist?(): Promise<boolean> }
   }

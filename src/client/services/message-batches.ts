@@ -8,17 +8,17 @@
  */
 import { PUBLISHED_TOGETHER_MAX } from '../../wire/index.ts'
 
-/** The tags of ClientPublishAll. */
+/** The protobuf field tags of ClientPublishAll. */
 const TOPIC = (1 << 3) | 2
 const DATA = (2 << 3) | 2
 const TAG_BYTES = 1
 const LENGTH_BYTES_MAX = 4
 
-/** One part of an RPC, so that a batch is sent in one piece. */
+/** The size of a pooled request buffer. It equals one RPC chunk, so a batch is never split. */
 const SPACE_BYTES = 64 * 1024
 const SPACES_KEPT = 8
 
-/** Larger messages gain nothing here. */
+/** The largest message that is batched. Larger ones gain nothing from batching. */
 export const BATCHED_BYTES_MAX = 16 * 1024
 
 interface BatchHead {
@@ -29,7 +29,7 @@ interface BatchHead {
 
 export interface MessageBatch extends BatchHead {
   readonly messages: number
-  /** A ClientPublishAll. Do not use it after the call has completed. */
+  /** An encoded ClientPublishAll. Its buffer is reused once the call has completed, so do not retain it. */
   readonly request: Uint8Array
 }
 
@@ -49,7 +49,7 @@ interface OpenBatch extends BatchHead {
 
 const encoder = new TextEncoder()
 
-/** Browsers have no `setImmediate`. */
+/** Runs a callback after the event loop has handled pending input. Browsers have no `setImmediate`. */
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
 export class MessageBatches {
@@ -63,7 +63,7 @@ export class MessageBatches {
     this.#send = init.send
   }
 
-  /** Resolves or rejects with the whole batch. The message may have up to {@link BATCHED_BYTES_MAX}. */
+  /** Adds a message of at most {@link BATCHED_BYTES_MAX} to the open batch. The promise settles with the whole batch. */
   add(head: BatchHead, data: Uint8Array): Promise<void> {
     const bytes = TAG_BYTES + LENGTH_BYTES_MAX + data.length
     if (this.#open !== undefined && !hasRoomFor(this.#open, head, bytes)) this.flush()
@@ -96,7 +96,7 @@ export class MessageBatches {
     return this.#space
   }
 
-  /** Sends what has been added so far. Call this before anything that must not overtake it. */
+  /** Sends the open batch. Call this before any request that must not overtake the batched messages. */
   flush(): void {
     const batch = this.#open
     if (batch === undefined) return
@@ -110,7 +110,7 @@ export class MessageBatches {
     answered.then(() => {
       this.#release(space)
       sent.resolve()
-    }, sent.reject) // some of it may still be waiting to be sent, so the space is not used again
+    }, sent.reject) // on failure, do not reuse the buffer: part of it may still be queued for sending
   }
 
   #release(space: Space): void {

@@ -123,7 +123,7 @@ export class RemoteApps extends RemoteService implements AppService {
   async create(init: AppInit = {}, options?: NetworkCallOptions): Promise<App> {
     const request = ClientAppRequest.encode({ ...init, id: '' })
     const [app] = ClientApps.decode(await this.changeOnce('apps/create', request, options)).apps
-    return app as App // the one that was made
+    return app as App // the response contains the new app
   }
 
   async update(id: string, init: AppInit, options?: NetworkCallOptions): Promise<boolean> {
@@ -143,7 +143,7 @@ export interface NetworkIdentity {
   readonly name: string
   /** The namespace of the call. */
   readonly namespace: string
-  /** The only namespace in which the credential is valid. Undefined if there are several. */
+  /** The only namespace in which the credential is valid. Undefined if it is valid in several. */
   readonly credentialNamespace?: string
   /** The client's rights in this namespace. */
   readonly rights: readonly Right[]
@@ -165,7 +165,7 @@ export interface NetworkKeys
   whoAmI(options?: NetworkCallOptions): Promise<NetworkIdentity>
 }
 
-/** Retrying any of these calls has no further effect. */
+/** API key management over the client protocol. All calls are idempotent. */
 export class RemoteKeys extends RemoteService implements NetworkKeys {
   async issue(init?: KeyInit, options?: NetworkCallOptions): Promise<IssuedKey> {
     const { text, ...key } = await makeApiKey(this.context.namespace)
@@ -229,7 +229,7 @@ export class RemoteKeys extends RemoteService implements NetworkKeys {
   }
 }
 
-/** The node says to which namespace the key belongs. */
+/** Adds the generated key's text to its record, with the namespace suffix that the node reported. */
 function withText(key: ApiKey, made: string): IssuedKey {
   return { ...key, text: `${made.slice(0, made.indexOf(':'))}:${key.namespace}` }
 }

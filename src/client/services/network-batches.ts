@@ -1,6 +1,7 @@
 /**
- * Batches and interactive transactions, over the client protocol. The link may retry a call at any node: the request ID
- * deduplicates a batch without a transaction, and a repeated handle gets the response that it got before.
+ * Batches and interactive transactions, over the client protocol. The link may retry a call at any node. Outside a
+ * transaction, the request ID deduplicates the batch. Inside one, a call that repeats a transaction handle gets the
+ * same response as before.
  */
 import {
   type BatchService,
@@ -26,7 +27,8 @@ export function remoteBatches(context: ServiceContext): BatchService {
       options,
     )
     try {
-      // An open transaction must not queue behind the calls that are waiting for its lease.
+      // An open transaction bypasses the call window, which may be full of calls that are waiting for the transaction's
+      // write lease.
       return await context
         .link()
         .call(batch.transaction === undefined ? made : { ...made, bypassesWindow: true })

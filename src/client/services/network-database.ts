@@ -89,7 +89,7 @@ export type NetworkResult<
   Values extends readonly SqlValue[] = readonly SqlValue[],
 > = QueryResult<Row, Values>
 
-/** Part of a result, as lists in the order of `columns`. */
+/** A batch of result rows, each an array in the order of `columns`. */
 export type NetworkRows = Pick<NetworkResult, 'columns' | 'values'>
 
 export interface NetworkColumn {
@@ -295,10 +295,13 @@ type RequestOptions = Omit<NonNullable<Parameters<DatabaseService['request']>[1]
 }
 type Mode = 'execute' | 'query' | 'request'
 
-/** The assumed size of a download, as the real one is unknown. It allows four at a time, which a node can buffer. */
+/**
+ * The size to assume for a download, whose real size is unknown in advance. It allows four concurrent downloads, which
+ * a node can buffer.
+ */
 const DOWNLOAD = { bytes: 8 * 1024 * 1024, waitMs: 600_000 } as const
 
-/** The same interface as that of an embedded node. */
+/** The SQL service over the client protocol, with the same interface as an embedded node's. */
 export class RemoteDatabase
   extends RemoteService
   implements Pick<DatabaseService, 'execute' | 'query' | 'request' | 'changes' | 'live' | 'writeFromDevice'>
@@ -366,12 +369,13 @@ export class RemoteDatabase
   }
 }
 
-/** A single SELECT: without a semicolon before its end, no other statement can follow. */
+/** Matches a single SELECT. A semicolon is allowed only at the end, so no other statement can follow. */
 const SELECT = /^\s*select\b[^;]*(?:;\s*)?$/i
 
 /**
- * A `request` needs a request ID, and the node has to ask SQLite whether it writes. That is needless for a SELECT,
- * unless it reads a replica that may lack the table: a `request` then goes to the leader.
+ * Picks the mode in which to send statements. `request` mode costs a request ID, and the node has to ask SQLite whether
+ * the SQL writes. A SELECT can skip that, unless it would read from a replica that may lack the table: in that case,
+ * `request` mode falls back to the leader.
  */
 function modeFor(statements: readonly SqlStatement[], options: RequestOptions): Mode {
   const { level = 'weak', requestId, transaction } = options
@@ -395,7 +399,10 @@ async function runSql(
   return { results: results.map(sqlResultFromWire), raftIndex }
 }
 
-/** Nodes without row-level security would ignore the caller. They reject this method instead. */
+/**
+ * Picks a separate RPC method for restricted callers. Nodes without row-level security reject that method, instead of
+ * silently ignoring the caller.
+ */
 function methodFor(method: string, { caller }: Pick<RequestOptions, 'caller'>): string {
   return caller === undefined ? method : `${method}-limited`
 }

@@ -15,7 +15,7 @@ import { ClientFeedRequest, FrameDecoder, RPC_RESPONSE_BYTES_MAX } from '../../w
 import { isTokenUnavailable } from '../link/token-source.ts'
 import { type NetworkCallOptions, readCall, type ServiceContext } from './service-call.ts'
 
-/** Errors that another node may not have, although some are not marked as retryable. */
+/** Errors that are worth a failover to another node, although some are not marked as retryable. */
 const NODE_FAILED = new Set([
   'PEER_UNREACHABLE',
   'PEER_CALL_LOST',
@@ -35,7 +35,7 @@ const TOKEN_PAUSE_MS = 2_000
 /** The most retries with an expired token, in case the app keeps returning one. */
 const TOKEN_RETRIES_MAX = 2
 
-/** Any other error ends the subscription. */
+/** Whether a subscription should be retried after this error. Any other error ends it. */
 export function mayWorkLater(error: unknown): boolean {
   return error instanceof DebrosError && (error.retryable || NODE_FAILED.has(error.code))
 }
@@ -58,7 +58,10 @@ export async function* decodeStream<T>(
   }
 }
 
-/** `Received` is what a node sends, and `Event` what the subscriber gets. */
+/**
+ * A stream that resumes on another node after a failure. `Received` is the type that nodes send, and `Event` the type
+ * that the subscriber gets.
+ */
 export abstract class ResumedStream<Received, Event> extends EventStream<Event> {
   /** Resolves when the client closes the stream. Rejects if the stream fails. */
   readonly ended: Promise<void>
@@ -66,7 +69,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   readonly #options: NetworkCallOptions
   readonly #end = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
-  /** Ends only the current call. */
+  /** Aborts the current RPC without closing the stream. */
   #attempt = new AbortController()
   #tokenRetries = 0
   #received: AsyncIterator<readonly Received[]> | undefined
@@ -80,9 +83,9 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
     this.ended.then(forget, forget)
   }
 
-  /** The next call: its request says where to continue. */
+  /** Builds the next RPC, whose request carries the position to resume from. */
   protected abstract nextCall(): { readonly method: string; readonly request: Uint8Array }
-  /** Undefined for messages that only later versions know. */
+  /** Decodes a message. Returns undefined for message types that only later versions know. */
   protected abstract decode(message: Uint8Array): Received | undefined
 
   /** Resolves when a node has accepted the subscription. */
@@ -144,7 +147,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
     return this.#closing.signal.aborted
   }
 
-  /** Throws the reason if it has been closed. */
+  /** If the stream has been closed, throws the reason. */
   protected throwIfOver(): void {
     this.#closing.signal.throwIfAborted()
   }
@@ -166,13 +169,13 @@ export interface NetworkFollowOptions extends NetworkCallOptions, Pick<FollowOpt
 
 interface FeedInit<Item, Change> {
   readonly method: string
-  /** See `ClientFeedRequest`. */
+  /** The encoded key prefix, row filter or query to watch. See `ClientFeedRequest`. */
   readonly what: Uint8Array
   readonly codec: Pick<FeedCodec<Item, Change>, 'itemFromWire' | 'changeFromWire'>
   readonly options: NetworkFollowOptions
 }
 
-/** Resolves with a feed that has every change from then on. */
+/** Opens a feed, which delivers every change made after the promise resolves. */
 export async function follow<Item, Change>(
   context: ServiceContext,
   init: FeedInit<Item, Change>,
@@ -185,7 +188,7 @@ export async function follow<Item, Change>(
       await feed.begin()
       return feed
     } catch (error) {
-      // This call itself may have fetched the next end user's token; then the feed is opened for that user.
+      // Opening the feed may itself have fetched a different end user's token. If so, retry as that user.
       if (!left?.aborted) throw error
     }
   }

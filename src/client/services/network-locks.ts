@@ -1,10 +1,10 @@
 /**
- * Locks that survive failures. Each caller stores a key that expires, its ticket, and keeps it alive. The oldest ticket
- * holds the lock. The others wait for the ticket before theirs to disappear, so the queue is fair, and a release wakes
- * only one of them.
+ * Fault-tolerant distributed locks. Each caller stores a ticket, which is a key with a TTL, and keeps renewing it. The
+ * oldest ticket holds the lock. Every other caller waits for the preceding ticket to disappear, so the queue is FIFO,
+ * and a release wakes only one waiter.
  *
- * The revision of a ticket is its fencing token. Tickets are served in the order of their revisions, so the token of
- * every holder is larger than those of all holders before.
+ * A ticket's revision is its fencing token. Tickets are served in revision order, so each holder's token is larger than
+ * those of all earlier holders.
  */
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import { type NetworkEntry, StreamStorage } from './network-storage.ts'
@@ -42,7 +42,7 @@ export interface NetworkLocks {
   hold<T>(name: string, task: (lock: NetworkLock) => Promise<T>, options?: NetworkLockOptions): Promise<T>
 }
 
-/** The key of a ticket consists of this prefix, the lock's name, encoded as in a URL, and a random part. */
+/** A ticket's key consists of this prefix, the URL-encoded lock name, and a random suffix. */
 const PREFIX = 'lock/'
 const TTL_MS = 15_000
 const TTL_MS_MIN = 1_000
@@ -55,8 +55,9 @@ const REACH_MS = 5_000
 /** How often a ticket is renewed within its TTL. */
 const BEATS = 3
 /**
- * A renewal fails over to another node after the TTL divided by this. A machine can fail silently, and the renewal must
- * succeed before `debros lock` stops its command, a quarter of the TTL before expiry.
+ * Each renewal attempt gets the TTL divided by this number, and then fails over to another node. A machine can fail
+ * silently, and the renewal must succeed before `debros lock` stops its command, which it does a quarter of the TTL
+ * before expiry.
  */
 const ATTEMPTS_PER_TTL = 6
 /** How long one call waits for a change before the queue is read again. */
@@ -155,14 +156,14 @@ interface Waiting {
 
 interface TicketInit {
   readonly storage: StreamStorage
-  /** The store for renewals, which fails over sooner. */
+  /** The key-value client used for renewals, which fails over to another node sooner. */
   readonly keeper: StreamStorage
   readonly name: string
   readonly key: string
   readonly ttlMs: number
 }
 
-/** A place in the queue, which becomes the lock itself when it is the first. */
+/** An entry in a lock's queue. Once it reaches the front, it represents the held lock. */
 export class Ticket implements NetworkLock {
   readonly name: string
   readonly key: string
@@ -170,7 +171,7 @@ export class Ticket implements NetworkLock {
   readonly #tickets: Set<Ticket>
   readonly #ended = new AbortController()
   token = 0
-  /** The ticket certainly exists until then, because its TTL counts from the request. */
+  /** The time until which the ticket is certain to exist, counting its TTL from when the request was sent. */
   #untilMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
   #released: Promise<void> | undefined
@@ -235,7 +236,7 @@ export class Ticket implements NetworkLock {
     void this.release()
   }
 
-  /** Never rejects. If no node can be reached, the ticket expires. */
+  /** Deletes the ticket. Never rejects: if no node can be reached, the ticket expires by its TTL. */
   release(): Promise<void> {
     this.#released ??= this.#end()
     return this.#released

@@ -17,7 +17,8 @@ export class RemoteNamespaces extends RemoteService implements NamespaceService 
     call: unknown[],
     options?: NetworkCallOptions,
   ): Promise<Result> {
-    // JSON would turn NaN and Infinity into null, which removes a limit. The node rejects a string.
+    // JSON would turn NaN and Infinity into null, which removes a limit. Send them as strings instead, which the node
+    // rejects.
     const exact = (_key: string, value: unknown): unknown =>
       typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
     const request = new TextEncoder().encode(JSON.stringify(call, exact))

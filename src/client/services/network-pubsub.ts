@@ -1,4 +1,4 @@
-/** Topics over the client protocol. Messages may be text, and a handler can receive them. */
+/** Pub/sub over the client protocol. Messages may be published as strings, and received through a handler callback. */
 import {
   type Cursor,
   type HistoryOptions,
@@ -59,11 +59,14 @@ export interface NetworkSubscribeOptions extends NetworkCallOptions {
   readonly member?: TopicMemberInit
   /** Also emit presence events (join, leave, update), beginning with the current members. @default false */
   readonly presence?: boolean
-  /** With a handler: receives the other events, most importantly `lost`. @default they are ignored */
+  /**
+   * When subscribing with a handler, receives all events other than messages, most importantly `lost`. @default they
+   * are ignored
+   */
   readonly onEvent?: (event: Exclude<TopicEvent, { type: 'message' }>) => void
   /**
-   * With a handler: receives errors thrown by handlers, and the error that ends the subscription. @default logs to the
-   * console
+   * When subscribing with a handler, receives errors thrown by handlers, and the error that ends the subscription.
+   * @default logs to the console
    */
   readonly onError?: (error: Error) => void
 }
@@ -71,7 +74,10 @@ export interface NetworkSubscribeOptions extends NetworkCallOptions {
 export interface NetworkReplayOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
   /** Replay the messages after this cursor, or all retained messages. A `reset` event reports a gap. */
   readonly from: Cursor | 'start'
-  /** With a handler: receives the other events, most importantly `reset`. @default they are ignored */
+  /**
+   * When subscribing with a handler, receives all events other than messages, most importantly `reset`. @default they
+   * are ignored
+   */
   readonly onEvent?: (event: Exclude<ReplayEvent, { type: 'message' }>) => void
 }
 
@@ -83,7 +89,7 @@ export interface NetworkSubscription<Event = TopicEvent> extends TopicSubscripti
    * because the API key was revoked.
    */
   readonly ended: Promise<void>
-  /** Changes the member's `meta`. Only with the option `member`. */
+  /** Changes this subscriber's presence `meta`. Requires a subscription with the `member` option. */
   update(meta: unknown, options?: NetworkCallOptions): Promise<void>
   /** Alias for `close`. */
   unsubscribe(): Promise<void>
@@ -123,7 +129,7 @@ export interface NetworkPubSub extends PubSubService {
 /** Alias for the options of `history`. */
 export type NetworkHistoryOptions = HistoryOptions
 
-/** Without `from`, only {@link TopicEvent}s are passed on. */
+/** Options for both live and replaying subscriptions. Without `from`, only {@link TopicEvent}s are delivered. */
 interface StreamOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
   readonly from?: Cursor | 'start'
   onEvent?(event: Exclude<ReplayEvent, { type: 'message' }>): void
@@ -151,7 +157,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async #publishAll({ messages, request, ...options }: MessageBatch): Promise<void> {
-    // With a single message, both requests are the same.
+    // A batch of one message has the same encoding as a plain publish request.
     if (messages === 1) return await this.#publish(request, options)
     const link = this.context.link()
     if (!link.publishesAll) return await this.#publishEach(request, options)
@@ -241,7 +247,10 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 }
 
-/** With a signal or an id, a message needs a call of its own. Nodes reject overlong topic names. */
+/**
+ * Whether a message can join a batch. One with a signal or a request id needs its own call. So does one with an
+ * overlong topic name, which the node will reject.
+ */
 function isBatched(topic: string, data: Uint8Array, { signal, requestId }: NetworkWriteOptions): boolean {
   return (
     signal === undefined &&
@@ -278,7 +287,7 @@ type StreamEvent = ReplayEvent | { readonly type: 'begin'; readonly cursor: Curs
 
 const LOST = { type: 'lost', messages: undefined } as const
 
-/** Far more than the number of nodes that publish to a topic. */
+/** The most publisher incarnations tracked for deduplication. Far more than the number of nodes that publish to a topic. */
 const RUNS_MAX = 1_000
 
 /** A subscription that resumes on another node after a failure, and reports when messages may have been lost. */
@@ -291,13 +300,13 @@ class StreamSubscription
   readonly #options: SubscribeOptions & Partial<ReplayOptions>
   /** The id by which the node knows the subscription. */
   #id = ''
-  /** The last message from each run of a publishing node, to drop duplicates after a failover. */
+  /** High-water mark of the messages from each incarnation of a publishing node, to drop duplicates after a failover. */
   readonly #last = new Map<number, number>()
   #meta: unknown
-  /** Where to continue a durable topic at the next node. */
+  /** The cursor from which to resume a durable topic after a failover. */
   #from: Cursor | 'start' | undefined
   #isResumed = false
-  /** The subscriber has been told that it is live. */
+  /** Whether the subscriber has been told that the subscription is live. */
   #isLive = false
 
   constructor(context: ServiceContext, topic: string, options: SubscribeOptions & Partial<ReplayOptions>) {
@@ -341,7 +350,7 @@ class StreamSubscription
     return this.#from
   }
 
-  /** The event for the subscriber. */
+  /** Converts a stream event into the event to deliver to the subscriber, if any. */
   #eventOf(event: StreamEvent): ReplayEvent | undefined {
     const isDurable = this.#from !== undefined && 'cursor' in event && event.cursor !== undefined
     if ('cursor' in event) this.#from = event.cursor ?? this.#from
@@ -381,7 +390,7 @@ class StreamSubscription
     const { namespace } = this
     const call = readCall(this.context, { method: 'pubsub/update', request }, { ...options, namespace })
     const { known } = ClientPresenceUpdated.decode(await this.context.link().call(call))
-    // Other calls have moved to another node, and the subscription follows them.
+    // The client has failed over to a node that does not know this subscription, so resubscribe there.
     if (!known) this.resume()
   }
 

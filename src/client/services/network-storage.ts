@@ -48,7 +48,7 @@ export interface NetworkEntry {
   readonly value: Uint8Array
   /** Grows with every write to the key. */
   readonly revision: number
-  /** In pages and lists: the remaining TTL. Undefined if it does not expire. */
+  /** The remaining TTL, reported only in pages and lists. Undefined if the key does not expire. */
   readonly ttlMs?: number
 }
 
@@ -89,7 +89,7 @@ export interface NetworkPutOptions extends NetworkWriteOptions, NetworkLifetime 
 export type NetworkOperation =
   | ({ readonly put: NetworkBytes; readonly value: NetworkBytes } & NetworkLifetime)
   | { readonly delete: NetworkBytes }
-  /** Deletes the key if there is no `value`. */
+  /** A compare-and-swap. Deletes the key if there is no `value`. */
   | ({
       readonly swap: NetworkBytes
       readonly expected: NetworkExpectation
@@ -106,7 +106,7 @@ export type NetworkOperation =
   | KvOperation
 
 export type NetworkSwap =
-  /** `counts`: the new value of each counter, if there were increments. */
+  /** The write succeeded. If there were increments, `counts` has the new value of each counter. */
   | { readonly swapped: true; readonly revision: number; readonly counts?: readonly number[] }
   /** Nothing was written. `actual` is the current entry of the key. */
   | { readonly swapped: false; readonly actual: NetworkEntry | undefined }
@@ -189,7 +189,7 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
     { ttlMs, ...options }: NetworkPutOptions = {},
   ): Promise<{ readonly revision: number }> {
     const result = await this.#write([{ put: key, value, ttlMs }], options)
-    return { revision: result.kind === 'applied' ? result.revision : 0 } // always the case without a comparison
+    return { revision: result.kind === 'applied' ? result.revision : 0 } // an unconditional write is always applied
   }
 
   async increment(key: NetworkBytes, by = 1, { ttlMs, ...options }: NetworkPutOptions = {}): Promise<number> {
@@ -405,7 +405,7 @@ export class RemoteStorage extends RemoteService implements StorageService {
   }
 }
 
-/** Decodes events of keys into copies for the caller. */
+/** Decodes key feed events, copying their bytes so that the caller owns them. */
 const OWN_KEYS = {
   itemFromWire: (bytes: Uint8Array): KvEntry => ownEntry(KEY_FEED.itemFromWire(bytes)),
   changeFromWire: (bytes: Uint8Array): KeyChange => {

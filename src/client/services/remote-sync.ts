@@ -57,7 +57,7 @@ function encode(writes: DeviceWrites): Uint8Array {
   return ClientSqlRequest.encode({ sql, level: ClientReadLevel.WEAK, messages: [] })
 }
 
-/** An estimate, in bytes. */
+/** Estimates a write's size in bytes. */
 function sizeOf({ statements }: DeviceWrites['writes'][number]): number {
   let size = 0
   for (const { sql, positional, named } of statements) {
@@ -114,11 +114,11 @@ async function* inflated(gzip: Uint8Array<ArrayBuffer>): AsyncGenerator<Uint8Arr
       yield next.value
     }
   } finally {
-    reader.cancel().catch(() => {}) // it has failed already
+    reader.cancel().catch(() => {}) // fails only if the stream has already failed
   }
 }
 
-/** Marks the errors after which a local replica should reconnect as retryable. */
+/** Marks an error as retryable if the local replica should reconnect after it. */
 export function copyError(error: unknown): unknown {
   if (!(error instanceof DebrosError)) return error
   // Under load, a read can time out or lose its thread.

@@ -1,4 +1,4 @@
-/** The common part of a client's services: a link to the cluster, options for each call, and their values. */
+/** Shared by the client's services: the link to the cluster, per-call options, and value conversions. */
 
 import type { ReadLevel } from '../../api/index.ts'
 import { checkNamespace, DebrosError, type Events } from '../../base/index.ts'
@@ -22,13 +22,13 @@ export interface NetworkWriteOptions extends NetworkCallOptions {
 }
 
 export interface ServiceContext {
-  /** Throws `CLIENT_DISCONNECTED`. */
+  /** Returns the link to the cluster. Throws `CLIENT_DISCONNECTED` if there is none. */
   readonly link: () => ClusterLink
   /** Subscriptions and feeds that have not ended. */
   readonly open: Set<Pick<Events<unknown>, 'close'>>
   /** Returns a signal that aborts when the client stops acting for its current end user. */
   readonly userChanged?: () => AbortSignal
-  /** Whether the last token from `getAccessToken` that a node has accepted has expired. */
+  /** Whether the current token, the last one from `getAccessToken` that a node accepted, has expired. */
   readonly isTokenExpired?: () => boolean
   readonly namespace: string
   readonly timeoutMs: number
@@ -117,7 +117,7 @@ export abstract class RemoteService {
     return await this.context.link().call({ ...call, isRead: false, isNonIdempotent: true })
   }
 
-  /** Makes a change with a request ID. The cluster applies the call once, however often it is sent. */
+  /** Makes a write with a request ID, so that the cluster deduplicates retries. */
   protected async changeKeyed(
     method: string,
     request: Uint8Array,
@@ -132,9 +132,9 @@ const NOTHING: Uint8Array = new Uint8Array()
 /** Strings are stored as UTF-8. */
 export type NetworkBytes = Uint8Array | string
 
-/** Converts a value for sending. Throws `REQUEST_INVALID`, because callers may not use TypeScript. */
+/** Converts a value to bytes for sending. Throws `REQUEST_INVALID` for other types, which JavaScript callers can pass. */
 export function asBytes(value: NetworkBytes): Uint8Array {
-  // A `Buffer` comes from a pool, which is several times as fast. Browsers have none.
+  // `Buffer.from` allocates from a pool, so it is several times as fast as `TextEncoder`. Browsers have no `Buffer`.
   if (typeof value === 'string') return globalThis.Buffer?.from(value) ?? new TextEncoder().encode(value)
   if (value instanceof Uint8Array) return value
   const given = value === null ? 'null' : typeof value
@@ -142,8 +142,8 @@ export function asBytes(value: NetworkBytes): Uint8Array {
 }
 
 /**
- * A copy for the caller. Decoded messages hold `Buffer`s in Node, whose methods differ from those of `Uint8Array`,
- * and each keeps its whole message in memory.
+ * Copies bytes into a plain `Uint8Array` for the caller. In Node, decoded fields are `Buffer`s, whose methods behave
+ * differently, and which keep their whole message in memory.
  */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes)
@@ -157,7 +157,7 @@ const LEVELS: Readonly<Record<ReadLevel, ClientReadLevel>> = {
   auto: ClientReadLevel.AUTO,
 }
 
-/** Throws `REQUEST_INVALID`, so that a misspelt level does not silently weaken a read. */
+/** Encodes a read level. Throws `REQUEST_INVALID` for an unknown one, so that a typo does not silently weaken a read. */
 export function levelToWire(level: ReadLevel): ClientReadLevel {
   if (Object.hasOwn(LEVELS, level)) return LEVELS[level]
   const names = Object.keys(LEVELS).join(', ')

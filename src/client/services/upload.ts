@@ -1,19 +1,23 @@
 /**
- * Sends a large request ahead in pieces, one call each. So the timeout applies to a piece, other calls wait for one
- * piece at most, and the same request resumes after a lost connection or a restart: its hash identifies it.
+ * Uploads a large request in chunks, one call each, before it is run. The timeout then applies per chunk, and other
+ * calls wait behind at most one chunk. An upload is identified by the request's hash, so it resumes after a lost
+ * connection or a restart.
  */
 import { hasErrorCode } from '../../base/index.ts'
 import { ClientUpload, ClientUploaded, decodeFrame } from '../../wire/index.ts'
 import type { LinkCall } from '../link/cluster-link.ts'
 import type { ServiceContext } from './service-call.ts'
 
-/** Each piece is sized to take about `ms`, at the speed of the one before. */
+/** Adaptive chunk sizing: each chunk should take about `ms` at the throughput of the previous one. */
 const PIECE = { bytesMin: 8 * 1024, bytesMax: 1024 * 1024, growthMax: 8, ms: 1_000 }
 
-/** Returns the call to make instead. That is `call` itself if it is small, or if the node does not take pieces. */
+/**
+ * Uploads the request and returns the call to make instead. Returns `call` unchanged if it is small, or if the node
+ * does not support chunked uploads.
+ */
 export async function upload({ link }: ServiceContext, call: LinkCall): Promise<LinkCall> {
   const { method, request } = call
-  // Insecure pages have no `subtle`.
+  // Browsers have no `crypto.subtle` outside secure contexts.
   if (request.length <= PIECE.bytesMin || crypto.subtle === undefined) return call
   const id = new Uint8Array(await crypto.subtle.digest('SHA-256', request as Uint8Array<ArrayBuffer>))
   const whole = { id, sizeBytes: request.length, offset: 0, data: new Uint8Array() }
@@ -29,7 +33,7 @@ export async function upload({ link }: ServiceContext, call: LinkCall): Promise<
     } catch (error) {
       if (hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) return call
       if (!isTriedOnce) throw error
-      // Connections may not last long enough for a piece of this size.
+      // The connection may keep dropping before a chunk this large gets through, so use smaller chunks.
       bytesMax = bytes / 2
       bytes = 0
     }

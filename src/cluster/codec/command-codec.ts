@@ -42,9 +42,12 @@ import {
 
 export type Command =
   | { readonly kind: 'sql'; readonly request: RequestTag; readonly sql: SqlCommand }
-  /** Only a commit must not run twice, so only a commit carries a request. */
+  /**
+   * One step of a database import. Only the commit step must not run twice, so only it has a `request` for
+   * deduplication.
+   */
   | { readonly kind: 'load'; readonly request: RequestTag | undefined; readonly load: SqlLoad }
-  /** Operations that need log time carry a stamp. */
+  /** A key-value command. It carries a `stamp` if its operations need log time. */
   | { readonly kind: 'kv'; readonly request: RequestTag; readonly kv: KvCommand; readonly stamp?: KvStamp }
   | {
       readonly kind: 'streams'
@@ -52,15 +55,15 @@ export type Command =
       readonly streams: StreamCommand
       readonly stamp: KvStamp
     }
-  /** The messages are stored if the SQL request was applied without an error. */
+  /** A SQL request with outbox messages, which are stored only if the request succeeds. */
   | {
       readonly kind: 'sql-with-messages'
-      /** Encoded like an entry of its own, see `encodeSqlEntry`. */
+      /** The SQL request, encoded like a standalone entry; see `encodeSqlEntry`. */
       readonly entry: Uint8Array
       readonly messages: StreamCommand
       readonly stamp: KvStamp
     }
-  /** `entry`: a SQL command for `_system`. */
+  /** Deletes or reopens a namespace. `entry` is the accompanying SQL command for the `_system` database. */
   | {
       readonly kind: 'namespace'
       readonly change: NamespaceChange
@@ -77,7 +80,10 @@ export type Command =
   /** The settings of change data capture from here on. Undefined turns it off. */
   | { readonly kind: 'changes-configure'; readonly settings: ChangeSettings | undefined }
   | { readonly kind: 'changes-delivered'; readonly through: number }
-  /** All members support this feature level, which is in force from here on. So is `foreignKeys`, from level 5. */
+  /**
+   * Puts a feature level that all members support into force from this entry on. From level 5, it also sets
+   * `foreignKeys`.
+   */
   | { readonly kind: 'rules-raised'; readonly featureLevel: number; readonly foreignKeys?: boolean }
   /** A lease: row changes of the namespace are recorded until some time after `timeMs`. */
   | { readonly kind: 'rows-followed'; readonly namespace: string; readonly timeMs: number }
@@ -313,7 +319,7 @@ interface LeaderFields {
   readonly featureLevel: number
 }
 
-/** A load's id has the same form as a request's. */
+/** Decodes one step of a database import. An import's id has the same format as a request id. */
 export function loadFromWire(
   { namespace, loadId: id, action, offset, data, databaseBytesMax }: LoadStep,
   { timeMs, seed, featureLevel }: LeaderFields,
@@ -379,7 +385,7 @@ export function requestIdToWire(id: string): Uint8Array {
   return Buffer.from(id, 'latin1')
 }
 
-/** Throws `REQUEST_INVALID` if the id has another length. */
+/** Decodes a request id. Throws `REQUEST_INVALID` if it has the wrong length. */
 export function requestIdFromWire(bytes: Uint8Array): string {
   if (bytes.byteLength !== REQUEST_ID_BYTES) {
     const message = `a request id has ${REQUEST_ID_BYTES} bytes, not ${bytes.byteLength}`

@@ -1,6 +1,6 @@
 /**
- * The principal in requests that a member forwards to the leader. Members of version 5bd3c95 only support user names
- * and passwords, so messages to and from them use these.
+ * Encodes the principal of requests that a member forwards to the leader. Members of version 5bd3c95 only understand a
+ * user name and password, so messages to and from them use that form.
  */
 
 import {
@@ -25,7 +25,10 @@ export interface PrincipalFields {
   readonly principal?: Uint8Array
 }
 
-/** `inForce`: the feature level, which limits how old a member's version can be. */
+/**
+ * Encodes a principal in a form that all members understand. `inForce` is the cluster's feature level, which bounds how
+ * old a member can be.
+ */
 export function principalToWire(
   principal: Principal,
   { inForce }: { readonly inForce: number },
@@ -62,14 +65,17 @@ export function principalFromWire({ username, password, principal }: PrincipalFi
   return principalOf({ username: username ?? '', password: password ?? '' })
 }
 
-/** An API key's rights are looked up locally, never accepted from another node. */
+/** Placeholder rights for a forwarded API key. Its real rights are looked up locally, never accepted from another node. */
 const NOT_LOOKED_UP = { namespace: '', rights: [], patterns: undefined, expiresMs: undefined }
 
 function claimsIn(text: string): Claims {
-  return decodeFrame('claims', () => JSON.parse(text) as Claims) // a member has written them
+  return decodeFrame('claims', () => JSON.parse(text) as Claims) // trusted, because a member encoded them
 }
 
-/** Bound principals exist only once all members support principals. Older members treat an end user as anonymous. */
+/**
+ * Encodes the holder of an API key or access token. Such principals exist only once all members support the `principal`
+ * field, but older members treat an end user as anonymous.
+ */
 export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
   if (principal.kind === 'key') return { principal: WirePrincipal.encode({ key: { id: principal.id } }) }
   if (principal.kind === 'person') {
@@ -85,14 +91,14 @@ function encodeUser({ username, salt, digest }: UserPrincipal): Uint8Array {
   return WirePrincipal.encode({ user: { username, salt, digest } })
 }
 
-/** For leaders of version 5bd3c95. */
+/** Encodes a user as name and password, the only form that leaders of version 5bd3c95 understand. */
 function withPassword(user: UserPrincipal): PrincipalFields {
   return { username: user.username, password: givenCredentials(user)?.password ?? '' }
 }
 
 /**
- * The forwarding member has authorized the caller. The leader only rechecks API keys and access tokens, which may have
- * expired or been revoked since.
+ * Encodes the caller only if it holds an API key or access token. The forwarding member has already authorized the
+ * caller, but the leader rechecks these credentials, which may have expired or been revoked since.
  */
 export function holderToWire(options: Pick<CallOptions, 'principal'>): PrincipalFields {
   const { principal } = options

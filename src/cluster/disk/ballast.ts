@@ -18,7 +18,7 @@ export async function adjustBallast(directory: string, { mayCreate = false } = {
   await writeFile(path, content(), { mode: 0o600 })
 }
 
-/** Random, because some file systems compress or deduplicate. */
+/** The ballast's content. It is random, so that file system compression or deduplication cannot shrink it. */
 function* content(): Generator<Uint8Array> {
   for (let at = 0; at < BALLAST_BYTES; at += CHUNK_BYTES) yield randomBytes(CHUNK_BYTES)
 }

@@ -9,15 +9,18 @@ import type { Consensus } from '../consensus.ts'
 import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
 
-/** Writes cannot use this much space between two measurements, so they are unlimited while more is free. */
+/** With more free space than this, writes are not limited, because they cannot use it all between two measurements. */
 const PLENTY_BYTES = 2 * 1024 ** 3
 const MEASURE_MS = { plenty: 1_000, scarce: 100 }
-/** Short-lived nodes with plenty of room are spared writing the ballast. */
+/** With plenty of free space, the ballast file is only created after this uptime, so short-lived nodes never write it. */
 const BALLAST_AFTER_MS = 10 * 60_000
 const RELIEVE_MS = 1_000
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
-/** Freed pages stay on disk while the last two snapshots reference them, as do pages that compaction moves later. */
+/**
+ * How many snapshots to force to reclaim freed pages. It takes several, because a page stays on disk while either of
+ * the last two snapshots references it, and the same holds for pages that compaction moves afterwards.
+ */
 const SNAPSHOTS_TO_FREE = 8
 
 interface DiskReserveComponents {
@@ -26,19 +29,19 @@ interface DiskReserveComponents {
   readonly logger: Logger
 }
 
-/** Services that are created later. */
+/** The services needed to relieve a full disk. They are created after the disk reserve. */
 interface Relief {
   readonly checkups: () => Promise<readonly Checkup[]>
-  /** Commits an entry without effect, because each snapshot needs a new one. */
+  /** Commits a no-op entry, because a new snapshot needs at least one new entry. */
   readonly touch: (limits: typeof LIMITS) => Promise<unknown>
 }
 
 export class DiskReserve extends BackgroundJob {
   readonly #components: DiskReserveComponents
   #relief: Relief | undefined
-  /** Undefined in memory, and on file systems that report no size. */
+  /** The latest disk space measurement. Undefined for in-memory nodes, and on file systems that report no size. */
   space: DiskSpace | undefined
-  /** Growth that may not be on disk yet, and how much of it a snapshot at `index` persists. */
+  /** Data growth that may not be on disk yet. `#saving` is the portion that a snapshot at its `index` will persist. */
   #unsavedBytes = 0
   #saving = { index: 0, bytes: 0 }
   #snapshotsDue = SNAPSHOTS_TO_FREE
@@ -57,7 +60,7 @@ export class DiskReserve extends BackgroundJob {
     this.start()
   }
 
-  /** By how much the data may grow. Infinity: by more than any write adds. */
+  /** Headroom in bytes; Infinity if no write could exhaust it. */
   get roomBytes(): number {
     if (this.space === undefined) return Infinity
     const bytes = this.space.availableBytes - this.space.reserveBytes - this.#unsavedBytes
@@ -69,13 +72,16 @@ export class DiskReserve extends BackgroundJob {
     return this.space !== undefined && this.space.availableBytes < reserves * this.space.reserveBytes
   }
 
-  /** Call this for every write, including deletions, while {@link roomBytes} is finite. */
+  /**
+   * Charges a write against the headroom. Call this for every write, including deletions, while {@link roomBytes} is
+   * finite.
+   */
   spend(bytes: number): void {
     this.#unsavedBytes += Math.max(0, bytes)
     this.#snapshotsDue = SNAPSHOTS_TO_FREE
   }
 
-  /** Spends the bytes, or throws if they do not fit. */
+  /** Charges the bytes against the headroom, or throws if they do not fit. */
   take(bytes: number): void {
     if (bytes > this.roomBytes) throw diskFull()
     this.spend(bytes)
@@ -117,7 +123,7 @@ export class DiskReserve extends BackgroundJob {
     else if (wasFull && !this.isBelow(1)) logger.info({ ...this.space }, 'the disk is no longer full')
   }
 
-  /** A snapshot stores the unsaved growth, and frees the log and the pages of deleted rows. */
+  /** Reclaims space by taking a snapshot, which persists recent growth, and frees the log and the pages of deleted rows. */
   async #reclaimSpace(): Promise<void> {
     const { consensus } = this.#components
     const reserveBytes = this.space?.reserveBytes ?? 0
@@ -133,7 +139,7 @@ export class DiskReserve extends BackgroundJob {
       await consensus.takeSnapshot(0, LIMITS)
   }
 
-  /** One full disk must not stop a majority that has room. */
+  /** Transfers leadership away, so that the leader's full disk does not block writes while a majority has room. */
   async #transferLeadership(): Promise<void> {
     const { consensus, logger } = this.#components
     const { voters } = consensus.config
@@ -158,7 +164,10 @@ export class DiskReserve extends BackgroundJob {
   }
 }
 
-/** `retryable`: for sync clients, whose writes wait instead of being rejected. */
+/**
+ * The error for a write that does not fit on the leader's disk. Set `retryable` for sync clients, whose writes stay
+ * pending instead of being rejected.
+ */
 export function diskFull({ retryable = false } = {}): DebrosError {
   const message =
     "the leader's disk is too full for this write. Reads and deletions still work: delete data, or enlarge the disk"

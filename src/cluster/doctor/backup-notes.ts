@@ -3,7 +3,7 @@
 import type { BackupState, Checkup } from '../../api/index.ts'
 import type { Answering, Finding } from './diagnose.ts'
 
-/** Entries usually reach the archive within seconds. */
+/** The lag at which the archive counts as behind. Entries usually reach it within seconds. */
 const ARCHIVE_BEHIND_MS = 60_000
 const CANNOT_DELETE =
   "The credentials cannot delete objects, so expiry of the off-site archive depends on the bucket's lifecycle rule"
@@ -33,7 +33,7 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
 }
 
 function noteOf({ isFull, destination, newestMs, isCurrent }: BackupState, nowMs: number): string {
-  // The destination is hidden from apps.
+  // The destination is empty in reports for apps, which may not see it.
   const place = destination === '' ? '' : `: ${destination}`
   if (newestMs === 0) return `There is no backup of ${contentsOf(isFull)} yet${place}`
   const since = isCurrent ? '. There have been no writes since' : ''
@@ -65,7 +65,7 @@ function overdue({ id, found: { backups = [], backupFailure = '' } }: Answering)
     }))
 }
 
-/** The leader makes the backups, so every voter needs the backup settings. */
+/** Reports a leader without backup settings. Only the leader makes backups, so every voter needs them. */
 function unpreparedLeader(answering: readonly Answering[]): Finding[] {
   const leader = answering.find((one) => one.leader)
   if (leader === undefined || leader.found.backups?.length !== 0) return []

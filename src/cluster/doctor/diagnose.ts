@@ -1,4 +1,7 @@
-/** Explains the findings of members: why there is no quorum, leader or mesh, and why the cluster is slow. */
+/**
+ * Diagnoses the cluster from its members' checkups: why it lacks a quorum, a leader or full connectivity, and why it is
+ * slow.
+ */
 
 import type { Checkup, CheckupFindings } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
@@ -36,7 +39,7 @@ export interface Finding {
 
 /** Maximum clock skew. Timestamps in databases and key expiry depend on clocks; elections do not. */
 const CLOCK_MS_MAX = 1_000
-/** Every write waits for the disks of a majority. */
+/** The latency above which a disk is reported as slow. Every write waits for the disks of a majority. */
 const DISK_MS_MAX = 50
 const RESPONSE_MS_MAX = 500
 const BEHIND_MAX = 10_000

@@ -1,11 +1,12 @@
 /**
- * Fair shares of the log. Entries are applied in order, so every write waits for all that were proposed before it. The leader
- * therefore bounds the apply time that a share may have in the log, and pauses a share that has used too much of it while
- * others write. Trusted callers have no {@link Sharer}, and never wait here.
+ * Admission control, which divides the log's apply time into fair shares. Entries are applied in order, so every write
+ * waits for all earlier proposals. The leader therefore bounds the apply time that each share may have in flight, and
+ * pauses a share that has used too much while others are writing. Trusted callers have no {@link Sharer}, and never
+ * wait here.
  *
- * The cost of a SQL write is unknown until it has run, and cheap writes in the past promise nothing. So it first runs as a
- * trial, with a tiny budget, and many trials share a batch. A trial that exceeds its budget leaves no trace; the write is
- * then proposed again with its full budget, and has the share to itself.
+ * The cost of a SQL write is unknown until it has run, and earlier cheap writes are no guarantee. So a write first gets
+ * a trial run with a tiny budget, which lets many writes fit into one batch. A trial run that exceeds its budget is
+ * rolled back. The write is then proposed again with its full budget, as the only write in flight for its share.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -21,26 +22,32 @@ import {
 import { BYTES_PER_PLACE, PLACES_MAX } from '../defaults.ts'
 import type { LoadShedder } from './load-shedder.ts'
 
-/** The apply time that is reserved for a write: the budget of a trial, and the default limit of a restricted write. */
+/**
+ * Apply time reserved for a write. `trial` is the budget of its trial run, and `full` is the default time limit of a
+ * restricted caller's write.
+ */
 export const WORK_MS = { trial: 1, full: 100, kvOperation: 0.02 } as const
-/** The cost of replicating and storing an entry, beside applying it. */
+/** The cost of replicating and storing an entry, on top of applying it. */
 const ENTRY_MS = 0.02
 const BYTES_PER_MS = 50_000
-/** A larger write could take long just to parse, and would be replicated twice. */
+/** Larger writes skip the trial run: parsing alone could take long, and a failed trial would replicate them twice. */
 const TRIAL_BYTES_MAX = 32 * 1024
-/** The assumed duration of a share's trials, until one has been measured. */
+/** The assumed duration of a fair share's trial runs, until one has been measured. */
 const FIRST_TRIAL_MS = 20
-/** Every entry reserves this much more, which bounds their number. */
+/** Extra time reserved for every entry, which bounds the number of entries in flight. */
 const MARGIN_MS = 0.5
-/** A write with its full budget is charged this many times, because all other writers wait for it. */
+/**
+ * A write that runs with its full budget is charged this multiple of its apply time, because all other writers wait for
+ * it.
+ */
 const FULL_FACTOR = 2
-/** Without a delay, callers who retry immediately would leave no time for the work. */
+/** Rejections are delayed by this much. Otherwise, callers that retry immediately would starve the admitted work. */
 const REJECTION_DELAY_MS = 5
-/** How long a turn lasts at most, if its entry is never applied. */
+/** How long a write keeps its scheduler reservation if its entry is never applied. */
 const TURN_MS_MAX = 60_000
 
 export interface LogSharer extends Sharer {
-  /** Called on the node that received the request. */
+  /** Called when the request is rejected, on the node that received it. */
   readonly onRejected?: () => void
 }
 
@@ -58,11 +65,14 @@ export interface Turn extends CallLimits {
 }
 
 export class Admission {
-  /** By share: the slowest recent trial. Opening a database and rolling back take time that no budget bounds. */
+  /**
+   * The duration of each fair share's slowest recent trial run. It can exceed the budget, which does not bound opening
+   * a database or rolling back.
+   */
   readonly #trialMs = new Map<string, number>()
   readonly #places = new FairSlots(PLACES_MAX)
   readonly #scheduler = new FairScheduler({
-    // One write with its full budget at a time, and trials of other shares beside it.
+    // Room for one full-budget write at a time, plus trial runs from other fair shares.
     capacity: 1.8 * WORK_MS.full,
     shareCapacity: WORK_MS.full,
     dutyCycle: 1 / 8,
@@ -70,7 +80,10 @@ export class Admission {
     busy: overShare,
   })
 
-  /** Bounds a share's requests in progress on the node that received them, in place of the load shedder. */
+  /**
+   * Runs `work` while holding admission slots, which bound a fair share's requests in flight on the receiving node.
+   * Such requests bypass the load shedder.
+   */
   async hold<T>(sharer: LogSharer, bytes: number, work: () => Promise<T>): Promise<T> {
     const release = this.#places.take(sharer, 1 + Math.floor(bytes / BYTES_PER_PLACE))
     try {
@@ -85,7 +98,10 @@ export class Admission {
     }
   }
 
-  /** Reads are not scheduled. They compete with applying for CPU, though, so trusted reads count as activity. */
+  /**
+   * Admits a read. Reads bypass the scheduler, but they compete with log application for CPU, so the scheduler counts
+   * trusted reads as competing activity.
+   */
   read<T>(sharer: LogSharer | undefined, shedder: LoadShedder, work: () => Promise<T>): Promise<T> {
     if (sharer !== undefined) return this.hold(sharer, 0, work)
     this.noteTrusted()
@@ -97,8 +113,8 @@ export class Admission {
   }
 
   /**
-   * On the leader: calls `propose` on the sharer's turn, and again if the trial run exceeded its budget. A `blocked` write
-   * yields its turn while it waits.
+   * On the leader, calls `propose` once the scheduler admits the write, and again if the trial run exceeded its budget.
+   * A `blocked` write gives up its reservation while it waits.
    */
   async propose<T>(
     sharer: Sharer,
@@ -124,7 +140,7 @@ export class Admission {
         usedMs = entryMs + applyMs * (reservedMs < WORK_MS.full ? 1 : FULL_FACTOR)
         if (isTrial) this.#trialMs.set(sharer.share, Math.max(applyMs, recentMs() / 2))
       }
-      // The entry stays in the log when its caller gives up, so the turn must not end then.
+      // The entry stays in the log even if its caller gives up, so its reservation must outlast the caller's timeout.
       const proposing = propose({ timeoutMs: Math.max(limits.timeoutMs, TURN_MS_MAX), isTrial, onApplied })
       const ended = proposing.finally(() => end(usedMs))
       const settled = ended.catch(() => {})

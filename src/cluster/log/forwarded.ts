@@ -54,7 +54,10 @@ export async function checkClient(
   if (!(await checkKey(identity, caller))) checkCaller(authorizer, caller, permissions, what)
 }
 
-/** Returns false if the caller has neither API key nor token. Rejects with `AUTH_INVALID`. */
+/**
+ * Verifies the caller's API key or token, and rejects with `AUTH_INVALID` if it is invalid. Returns false if the caller
+ * has neither.
+ */
 export async function checkKey(
   identity: CallerChecks['identity'],
   caller: PrincipalFields,
@@ -65,7 +68,10 @@ export async function checkKey(
   return true
 }
 
-/** Throws `NOT_AUTHORIZED`. `what` is rqlite's name for the request, used in the message. */
+/**
+ * Throws `NOT_AUTHORIZED` unless the caller has the permissions. `what` is rqlite's name for the request, used in the
+ * message.
+ */
 export function checkCaller(
   authorizer: Authorizer,
   caller: PrincipalFields,

@@ -1,10 +1,11 @@
 /**
- * The leader's side of write leases (write-leases.ts): a phase-fair lock for each namespace, in memory. Transactions hold it
- * alone, first come, first served. Between two of them, all waiting writes go together. So a write waits for one
- * transaction at most, and a transaction for one round of writes per transaction ahead of it.
+ * The leader's side of write leases (write-leases.ts): an in-memory phase-fair lock for each namespace. Transactions
+ * hold the lock exclusively, in FIFO order. Between two transactions, all waiting writes proceed together. So a write
+ * waits for at most one transaction, and a transaction for one round of writes per transaction ahead of it.
  *
- * Waiting writes still count in the load shedder of the node that received them, which cannot know that they wait. So
- * there are fewer slots here than the shedder always admits, and a namespace gets half of them at most.
+ * A waiting write still counts as in flight in the load shedder of the node that received it, which cannot know that it
+ * is waiting. So the queues have fewer slots than the shedder's minimum concurrency, and one namespace gets at most
+ * half of the slots.
  */
 import {
   type CallLimits,
@@ -16,7 +17,7 @@ import {
 } from '../../base/index.ts'
 import { DEFAULT_SHEDDING } from '../defaults.ts'
 
-/** How long writes keep their turn if none of them finishes. They may be waiting for their fair share of the log. */
+/** How long the write phase lasts if no write finishes. The writes may be waiting for their fair share of the log. */
 const WRITES_TURN_MS = 100
 /** A waiting write takes one more slot per this many bytes, so waiters cannot exhaust a member's forwarding limit. */
 const BYTES_PER_PLACE = 64 * 1024
@@ -29,13 +30,16 @@ interface Waiter {
 class Queue {
   readonly contenders = new Set<Waiter>()
   readonly writes = new Set<Waiter>()
-  /** Whose turn it is. `draining`: the first contender waits for the writes in flight. */
+  /**
+   * The lock's phase: open to writes, draining the writes in flight for the first waiting transaction, or held by a
+   * transaction.
+   */
   turn: 'writes' | 'draining' | { readonly id: string; readonly sinceMs: number } = 'draining'
   timer: ReturnType<typeof setTimeout> | undefined
 }
 
 export class LeaseQueues {
-  /** Only for namespaces whose lease is held or wanted. */
+  /** The wait queue of each namespace whose lease is held or requested. */
   readonly #queues = new Map<string, Queue>()
   /** The number of proposed writes that are not yet applied, by namespace. */
   readonly #inFlight = new Map<string, number>()
@@ -49,7 +53,10 @@ export class LeaseQueues {
     this.#leaseMs = leaseMs
   }
 
-  /** Resolves once `id` holds the lease, and all earlier writes are applied here. Rejects with `RAFT_BUSY` or on `limits`. */
+  /**
+   * Resolves once `id` holds the lease, and all earlier writes are applied here. Rejects with `RAFT_BUSY`, or on
+   * timeout or abort.
+   */
   async acquire(namespace: string, id: string, limits: CallLimits): Promise<void> {
     if (this.renew(namespace, id)) return
     const queue = this.#queues.get(namespace) ?? new Queue()
@@ -106,7 +113,10 @@ export class LeaseQueues {
     return this.#wait(queue, 'writes', write, limits(), 1 + Math.floor(write.bytes / BYTES_PER_PLACE))
   }
 
-  /** The next holder waits for `proposal`. Call this as soon as the write is not {@link blocked}. */
+  /**
+   * Counts `proposal` as in flight, so that the next lease holder waits for it. Call this as soon as the write is not
+   * {@link blocked}.
+   */
   track<T>(namespace: string, proposal: Promise<T>): Promise<T> {
     this.#inFlight.set(namespace, (this.#inFlight.get(namespace) ?? 0) + 1)
     const done = (): void => {
@@ -117,7 +127,8 @@ export class LeaseQueues {
       if (typeof queue?.turn === 'string') this.#drain(namespace, queue)
     }
     proposal.then(done, (error: unknown) => {
-      // The entry stays in the log when its caller gives up, and nothing reports when it is applied.
+      // If the caller gave up, the entry may still be applied, and nothing reports when. So count it as in flight a
+      // while longer.
       if (error instanceof DebrosError && error.outcome === 'unknown')
         setTimeout(done, this.#leaseMs.idle).unref()
       else done()

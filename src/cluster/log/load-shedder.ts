@@ -17,7 +17,7 @@ interface LoadShedderInit {
   readonly waitMs: number
   /** Length of an interval, after which the limit is adjusted. */
   readonly intervalMs: number
-  /** This many are always admitted. */
+  /** The minimum concurrency limit: this many requests are always admitted. */
   readonly inFlightMin: number
   /** If no request has finished for this long, concurrency is capped at its current level. */
   readonly stallMs: number
@@ -26,7 +26,7 @@ interface LoadShedderInit {
   readonly pause?: (ms: number) => Promise<void>
 }
 
-/** One for reads and one for writes, because they wait for different things. */
+/** Separate load shedders for reads and writes, because they queue for different resources. */
 export interface LoadShedders {
   readonly reads: LoadShedder
   readonly writes: LoadShedder
@@ -36,7 +36,10 @@ export interface LoadShedders {
 const GROWTH = { fast: 1.5, slow: 1.1 }
 /** The delay before a rejection is returned to callers in this process and to other nodes. */
 const REJECTION_DELAY_MS = 5
-/** How long the lowest latency serves as the baseline. It may stem from cheaper requests than the current ones. */
+/**
+ * How long the lowest observed latency serves as the baseline. It must age out, because it may come from cheaper
+ * requests than the current ones.
+ */
 const BEST_AGE_MS = 60_000
 
 export class LoadShedder {
@@ -46,7 +49,7 @@ export class LoadShedder {
   #limit = Number.POSITIVE_INFINITY
   #bestMs = Number.POSITIVE_INFINITY
   #lastDone: number
-  /** Counted in the interval that began at `#since`. */
+  /** The start of the current interval. The fields below hold that interval's statistics. */
   #since: number
   #done = 0
   #leastMs = Number.POSITIVE_INFINITY
@@ -74,9 +77,9 @@ export class LoadShedder {
   }
 
   /**
-   * Does the work, or rejects with `RAFT_BUSY` after a short delay. Without the delay, callers who retry
-   * immediately would leave no time for the work. Work that has a `sharer` is bounded by its fair share instead, and
-   * is not counted: its waiting says nothing about the load, and must not get others rejected.
+   * Runs `work`, or rejects with `RAFT_BUSY` after a short delay. Without the delay, callers that retry immediately
+   * would starve the admitted work. Work with a `sharer` bypasses the shedder, because its fair share bounds it
+   * instead: its waiting time says nothing about the load, and must not get other requests rejected.
    */
   async run<T>(work: () => Promise<T>, sharer?: Sharer): Promise<T> {
     if (sharer !== undefined) return await work()
@@ -94,7 +97,7 @@ export class LoadShedder {
       this.#count(startedMs)
       return result
     } catch (error) {
-      // A failed request may have been fast only because nothing was done.
+      // Do not record a failed request's latency: it may have been fast only because nothing was done.
       if (error instanceof DebrosError && error.code === 'RAFT_BUSY') this.#wasRejectedElsewhere = true
       throw error
     } finally {

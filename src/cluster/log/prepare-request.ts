@@ -40,11 +40,11 @@ export interface Prepared {
   readonly asked: SqlMode
   /** Time limit of a read that does not go through the log. 0: none. */
   readonly executionTimeoutMs: number
-  /** The same for every attempt. */
+  /** The id for deduplication, which is the same for every attempt. */
   readonly requestId: string
   /** The principal that makes the request. */
   readonly principal: Principal
-  /** Whether it needs session state, which members of older versions do not support. */
+  /** Whether the request needs session state, which members of older versions do not support. */
   readonly usesSession: RequestInspection['usesSession']
   /** Messages to store if the request succeeds. They make the request a transaction. */
   readonly messages?: StreamCommand
@@ -59,7 +59,7 @@ interface PrepareOptions
   readonly foreignKeys?: (namespace: string) => boolean
 }
 
-/** Throws if the request is invalid on every node. */
+/** Validates a SQL request and prepares it for routing. Throws if every node would reject it. */
 export function prepare(mode: SqlMode, inputs: readonly StatementInput[], options: PrepareOptions): Prepared {
   const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
   const statements = toStatements(inputs)
@@ -76,7 +76,8 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   const { requestId: name } = options
   const { usesSession } = inspection
   const principal = principalIn(options)
-  // Hashes the original request, because older members do not support `wholeText`.
+  // Hash the request as given, before `wholeText` made it a transaction, so that older members without that option
+  // derive the same id.
   const requestId =
     name === undefined
       ? freshRequestId()
@@ -86,7 +87,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
 
 const CALLER_BYTES_MAX = 4096
 
-/** Throws unless a restricted caller may send these statements. The rules then decide about each row. */
+/** Throws unless a restricted caller may send these statements. Row-level security later checks each row. */
 export function checkRestricted(caller: RowCaller, statements: readonly SqlStatement[]): void {
   const { id, claims } = rowCallerToWire(caller)
   if (id.length + claims.length > CALLER_BYTES_MAX) {
@@ -111,7 +112,7 @@ function isWhole(
   return wholeText && first !== undefined && others.length === 0 && isScript(first.sql)
 }
 
-/** Throws if the statements contain anything that is rejected. */
+/** Inspects the statements, and throws if they contain disallowed SQL. */
 export function inspect(statements: readonly SqlStatement[]): RequestInspection {
   const inspection = inspectRequest(statements)
   const { disallowedPragma, refusal } = inspection
@@ -126,8 +127,8 @@ export function inspect(statements: readonly SqlStatement[]): RequestInspection 
 const ON_FROM_THE_START = new Set(['automatic_index'])
 
 /**
- * Rejects a setting that would be lost after this request. Otherwise a program that sets it once per
- * connection would assume that it worked.
+ * Rejects a connection setting that would be lost after this request. Otherwise, an application that sets it once per
+ * connection would wrongly assume that it persists.
  */
 function checkSettings({ settings }: RequestInspection, foreignKeys = false): void {
   const lost = settings.find(

@@ -20,7 +20,7 @@ interface ProposerComponents {
   readonly rpc: Rpc
   readonly admission: Admission
   readonly writeLeases?: Pick<WriteLeases, 'queues'>
-  /** Needed if writes have callers. */
+  /** Rechecks callers' API keys and tokens. Required if writes are made on behalf of callers. */
   readonly identity?: CallerChecks['identity']
 }
 
@@ -32,7 +32,7 @@ export interface WriteHead extends PrincipalFields {
   readonly sharer?: Sharer | undefined
 }
 
-/** See `RequestTag`. */
+/** A request's identity for deduplication. See `RequestTag`. */
 export type RequestName = { readonly id: string; readonly since: number }
 
 /** The leader's side of one kind of request. Released versions use these wire formats, so they must not change. */
@@ -48,19 +48,19 @@ export interface RequestKind<Write, Result> {
   readonly encode: (write: Write, head: WriteHead) => Uint8Array
   /** Validates a forwarded request, and checks its caller again. */
   readonly receive: (bytes: Uint8Array) => Promise<{ readonly write: Write; readonly head: WriteHead }>
-  /** Limits forwarded requests. */
+  /** Picks the load shedder for a forwarded request. */
   readonly shedder?: (write: Write) => LoadShedder
   readonly encodeResult: (result: Result, write: Write) => Uint8Array
   readonly decodeResult: (bytes: Uint8Array, leader: PeerAddress) => Result
 }
 
 interface SubmitOptions {
-  /** The same for every attempt. @default a new one */
+  /** The id for deduplication, which is the same for every attempt. @default a new id */
   readonly requestId?: string | undefined
-  /** @default this is the first attempt */
+  /** Gives a commit index from before the request can first have been applied. @default this is the first attempt */
   readonly since?: ReturnType<typeof sinceFirst> | undefined
   readonly caller?: () => PrincipalFields
-  /** @default the caller is trusted */
+  /** The fair share that the request is charged to. @default none: the caller is trusted */
   readonly sharer?: LogSharer | undefined
   /** @default `write` */
   readonly kind?: 'read' | 'write'
@@ -96,7 +96,8 @@ export class Proposer<Write, Result> {
       try {
         const leader = router.remoteLeader()
         if (leader === undefined) {
-          // This node may have authenticated the caller while it was cut off, before it became the leader.
+          // Recheck the credential: before it became the leader, this node may have authenticated the caller while
+          // partitioned, against stale data.
           if ((isRetry || !consensus.inherited) && identity && call.caller) {
             const caller = call.caller()
             await withinLimits<void>(attempt, attempt.mayHaveHappened ? 'unknown' : 'not-applied', (done) => {

@@ -1,11 +1,13 @@
 /**
- * Decides when a node may serve reads from its own databases. At a start they are rebuilt from the newest snapshot and the
- * log after it, and are stale until that is done. So a read waits:
- * - on any node, for everything it had applied before it stopped (see raft/log/applied-file.ts), because somebody
- *   may have seen that. It was committed, so it is applied again even if no other node is running. It also waits
- *   for a snapshot that is being received from the leader.
- * - on the leader, which reads for all nodes, also for everything that earlier leaders had committed. Without a
- *   lease (see raft/leader-lease.ts), it may have been replaced, and takes a read index.
+ * Decides when a node may serve reads from its own databases. At startup, they are rebuilt from the newest snapshot and
+ * the log after it, and are stale until then.
+ *
+ * On any node, a read waits for all entries that the node had applied before it stopped (see raft/log/applied-file.ts),
+ * because a client may have seen their effects. Those entries were committed, so they are replayed even if no other
+ * node is running. A read also waits for a snapshot that is being received from the leader.
+ *
+ * On the leader, which serves reads for all nodes, a read also waits for everything that earlier leaders had committed.
+ * A leader without a lease (see raft/leader-lease.ts) may have been deposed, so it takes a read index.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,7 +30,10 @@ export async function untilResumed(
   if (!consensus.readable) await caughtUp(consensus, limits, consensus.resume(limits, scope))
 }
 
-/** For a `weak` read. Rejects with `RAFT_NOT_LEADER`, or as {@link untilResumed} does. */
+/**
+ * Waits until this node can serve a `weak` read as the leader. Rejects with `RAFT_NOT_LEADER`, or as {@link
+ * untilResumed} does.
+ */
 export async function untilLeading(
   consensus: ReadState & Pick<Consensus, 'leaseMs'>,
   limits: CallLimits,

@@ -16,7 +16,7 @@ const LENGTH_BYTES = 4
 /** Longest `requestId` a caller may choose, in characters. */
 const REQUEST_KEY_LENGTH_MAX = 256
 
-/** Makes a unique id. Loads also use one. */
+/** Generates a unique id for a request or a database import. */
 export function freshRequestId(): string {
   return randomLatin1(REQUEST_ID_BYTES)
 }
@@ -45,8 +45,8 @@ export function namedRequestId(name: string, namespace: string, content: Uint8Ar
 }
 
 /**
- * Returns the index to send with each attempt: one that was committed before the first attempt whose response
- * was lost. As long as no attempt can have been applied, that is the latest index.
+ * Returns a function that gives each attempt its `since` index: an index committed before the request can have been
+ * applied. It tracks the commit index until an attempt's response is lost, and stays fixed from then on.
  */
 export function sinceFirst(commitIndex: () => number): (attempt: { mayHaveHappened: boolean }) => number {
   let since = commitIndex()

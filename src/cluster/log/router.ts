@@ -45,9 +45,10 @@ export interface Routed<T> {
 }
 
 /**
- * - `read`: changes nothing;
- * - `write`: carries a request id;
- * - `once`: neither, so it is not retried if it may have been applied.
+ * How a request may be retried:
+ * - `read`: freely, because it changes nothing;
+ * - `write`: freely, because its request id deduplicates it;
+ * - `once`: only if it certainly was not applied.
  */
 export type RoutedKind = 'read' | 'write' | 'once'
 
@@ -98,7 +99,7 @@ class RemoteCall extends Linked {
     return this.#end.signal
   }
 
-  /** Another node leads now, and the caller is still waiting. */
+  /** Whether a leader change aborted the call while its caller is still waiting. */
   get isSuperseded(): boolean {
     return this.#isSuperseded && this.#caller?.aborted !== true
   }
@@ -108,7 +109,7 @@ class RemoteCall extends Linked {
     this.#end.abort()
   }
 
-  /** The caller's signal may live much longer than the call: for example, as long as a connection. */
+  /** Removes the abort listener, which would otherwise leak: the caller's signal may live as long as a connection. */
   close(): void {
     this.#caller?.removeEventListener('abort', this.#giveUp)
   }
@@ -123,8 +124,8 @@ export class Router {
   /** Callbacks that wake requests from their backoff. */
   readonly #pauses = new Set<() => void>()
   /**
-   * The monotonic time since which no leader has been known. Undefined while one is known, and at startup, when the
-   * cluster may already have one.
+   * When this node lost its leader, on the monotonic clock. Undefined while a leader is known, and also at startup,
+   * when the cluster may already have one.
    */
   #leaderlessSince: number | undefined
   readonly #calls = new LinkedList<RemoteCall>()
@@ -139,8 +140,8 @@ export class Router {
   }
 
   /**
-   * Called when the leader changes. Once there is one, waiting requests are retried immediately, and calls to the old leader
-   * are given up: it may be cut off and never respond.
+   * Called when the leader changes. Once a new leader is known, waiting requests are retried immediately. Calls to the
+   * old leader are aborted, because it may be partitioned and never respond.
    */
   leaderChanged(): void {
     const leader = this.#components.leader()
@@ -190,7 +191,7 @@ export class Router {
     const { kind, delayMs, mayHaveHappened, startedMs, limits } = attempts
     const { timeoutMs, signal } = limits
     const now = performance.now()
-    // If there has been no leader for long, new requests do not wait for one again.
+    // The wait for a leader counts from when the leader was lost, so during a long outage new requests fail fast.
     if (this.#components.leader() === undefined) this.#leaderlessSince ??= now
     else this.#leaderlessSince = undefined
     attempts.failingSince ??= this.#leaderlessSince ?? now
@@ -231,7 +232,7 @@ export class Router {
     } catch (error) {
       if (call.isSuperseded) throw responseMissing('another node leads now', error)
       if (!(error instanceof DebrosError) || error.code !== 'RAFT_STOPPED') throw error
-      // If another node stops, that is the same as a broken connection.
+      // Report a leader that has stopped in the same way as a broken connection.
       if (error.outcome === 'unknown') throw responseMissing('the leader stopped', error)
       throw new DebrosError('PEER_UNREACHABLE', 'the leader stopped', { retryable: true, cause: error })
     } finally {
@@ -241,8 +242,8 @@ export class Router {
   }
 
   /**
-   * Resolves after this time, when a leader is known, or when the caller gives up. All requests wait like this during an
-   * election, so it must cost little: abort signals would take several times as long.
+   * Sleeps for `delayMs`, or until a leader is known or the caller aborts. Every request sleeps here during an
+   * election, so waking uses plain callbacks: abort signals would be several times slower.
    */
   #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve) => {
@@ -267,7 +268,8 @@ function responseMissing(message: string, cause: unknown): DebrosError {
 function isRetryable({ code }: DebrosError, kind: RoutedKind, mayHaveHappened: boolean): boolean {
   if (RETRY_NOT_APPLIED.has(code)) return true
   if (kind !== 'once' && ASK_AGAIN.has(code)) return true
-  // It was rejected because this node was so far behind that it could not rule out a duplicate.
+  // This node was so far behind that a duplicate could not be ruled out. A retry is safe if no attempt can have been
+  // applied.
   return kind === 'write' && code === 'REQUEST_FORGOTTEN' && !mayHaveHappened
 }
 
@@ -282,7 +284,7 @@ function leaderBusy(cause: DebrosError): DebrosError {
   return new DebrosError('RAFT_BUSY', message, { retryable: true, cause })
 }
 
-/** Turns the last failure into an error of the services, with the outcome that follows from all attempts. */
+/** Converts the last failure into the error for the caller, with an `outcome` that accounts for all attempts. */
 function conclude(
   failure: DebrosError,
   kind: RoutedKind,

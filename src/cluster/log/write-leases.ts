@@ -1,10 +1,10 @@
 /**
- * The write lease of a namespace keeps other SQL writes out while an interactive transaction is open, so that its commit
- * does not conflict. Safety never depends on it: a commit is checked when it is applied. So the leader keeps leases in memory
- * (lease-queues.ts), and forgets them when it steps down.
+ * A namespace's write lease blocks other SQL writes while an interactive transaction is open, so that its commit does
+ * not conflict. Safety never depends on the lease, because a commit is validated when it is applied. So the leader
+ * keeps leases only in memory (lease-queues.ts), and drops them when it steps down.
  *
- * A lease is named by the request id of its commit, which thereby passes the queue and releases the lease. The holder's
- * node renews it in the background, so statements cost no round trip.
+ * A lease's id is the request id of the transaction's commit. That is how the commit bypasses the queue and releases
+ * the lease. The holder's node renews the lease in the background, so statements cost no round trip.
  */
 import { type CallLimits, checkNamespace, TIMER_MS_MAX, type Timing } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
@@ -19,7 +19,10 @@ interface WriteLeasesComponents {
   readonly rpc: Pick<Rpc, 'handle' | 'call'>
 }
 
-/** One RPC each. The request is the id followed by the namespace; the response is 1 if the lease is held. */
+/**
+ * The lease operations, each with its own RPC. The request is the lease id followed by the namespace; the response is 1
+ * if the lease is held.
+ */
 const ACTIONS = ['acquire', 'renew', 'release'] as const
 type Action = (typeof ACTIONS)[number]
 
@@ -36,7 +39,7 @@ export class WriteLeases {
       components.rpc.handle(`lease/${action}`, 'member', async (bytes, { signal }) => {
         const text = Buffer.from(bytes).toString('latin1')
         const namespace = checkNamespace(text.slice(REQUEST_ID_BYTES))
-        // The member cancels the call when its own time is up.
+        // No timeout is needed here: the calling member cancels the call when its own timeout expires.
         const limits = { timeoutMs: TIMER_MS_MAX, signal }
         const isHeld = await this.#runOnLeader(action, namespace, text.slice(0, REQUEST_ID_BYTES), limits)
         return Uint8Array.of(Number(isHeld))
@@ -52,7 +55,7 @@ export class WriteLeases {
     const tell = (action: Action): Promise<boolean> =>
       this.#sendToLeader(action, namespace, commitId, { timeoutMs: this.#leaseMs.idle }).catch(() => false)
     await this.#sendToLeader('acquire', namespace, commitId, limits).catch((error: unknown) => {
-      void tell('release') // the grant may be on its way
+      void tell('release') // a grant may still be in flight
       throw error
     })
     return new WriteLease(tell, this.#leaseMs)
@@ -86,7 +89,7 @@ export class WriteLeases {
   }
 }
 
-/** The holder's side. */
+/** A write lease, as seen by the node that holds it. */
 export class WriteLease {
   readonly #tell: (action: Action) => Promise<boolean>
   readonly #renewals: ReturnType<typeof setInterval>
@@ -102,12 +105,12 @@ export class WriteLease {
     }, leaseMs.renewal).unref()
   }
 
-  /** This node's view, which may be stale. A lost lease cannot be regained: acquire a new one. */
+  /** Whether the lease is still held, as far as this node knows. A lost lease cannot be regained: acquire a new one. */
   get isHeld(): boolean {
     return this.#isHeld
   }
 
-  /** The holder is not idle while `work` runs. */
+  /** Runs `work`, during which the lease does not count as idle. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     this.#running++
     try {
@@ -118,7 +121,10 @@ export class WriteLease {
     }
   }
 
-  /** Idempotent. `isCommitted`: the leader has responded to the commit, so it need not be told. */
+  /**
+   * Releases the lease. Idempotent. Set `isCommitted` if the leader has responded to the commit, which has already
+   * released the lease there.
+   */
   release(isCommitted = false): void {
     if (this.#isHeld && !isCommitted) void this.#tell('release')
     this.#isHeld = false

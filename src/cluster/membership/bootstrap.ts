@@ -95,17 +95,17 @@ export class Bootstrap {
   readonly #reported = new Set<string>()
   /** This node's address, and those that resolved to this node in this round. DNS may resolve differently next time. */
   #own = new Set<string>()
-  /** The bootstrap this node has consented to. The same object until the consent changes. */
+  /** The bootstrap that this node has consented to. The object's identity changes only when the consent does. */
   #consent: FoundingRecord | undefined
   #claim: string | undefined
-  /** Consents are recorded one after the other. */
+  /** Tail of the promise chain that serializes changes of consent. */
   #last: Promise<unknown> = Promise.resolve()
   #roundsWaited = 0
   /** This round's failure reasons, by address. */
   #failures = new Map<string, string>()
   /** The failures already logged, across all rounds. */
   readonly #loggedFailures = new Set<string>()
-  /** Why the last member that was found did not let this node join. */
+  /** Why the most recently found member rejected this node's join request. */
   #refusal: string | undefined
 
   constructor(components: BootstrapComponents, init: BootstrapInit) {
@@ -118,7 +118,10 @@ export class Bootstrap {
     this.#consent = await this.#components.store.readBootstrap()
   }
 
-  /** Rejects with `BOOTSTRAP_TIMEOUT`, or immediately if waiting is pointless. */
+  /**
+   * Runs rounds until this node bootstraps or joins a cluster. Rejects with `BOOTSTRAP_TIMEOUT`, or immediately on a
+   * permanent error.
+   */
   async run(): Promise<BootstrapOutcome> {
     const { timeoutMs, roundMs, signal, pause = (ms) => sleep(ms, undefined, { signal }) } = this.#init
     const deadlineMs = performance.now() + timeoutMs
@@ -141,7 +144,7 @@ export class Bootstrap {
     }
   }
 
-  /** The response to other waiting nodes. */
+  /** Handles a request from another node that is waiting to bootstrap. */
   async answer(request: JoinRequest): Promise<WaitingNode> {
     const { credentials, nodeId, address, founding, foundingId } = request
     if (!this.#components.authorizer.allows(credentials, 'join')) {
@@ -174,7 +177,8 @@ export class Bootstrap {
     const self = normal(this.#init.self.address)
     const own = new Set([self])
     const listed = new Set(this.#listed.map(normal))
-    // Only the bootstrapping node can release this node from its consent, or let it join.
+    // Always ask the node whose bootstrap this node consented to: only it can release the consent, or let this node
+    // join.
     const founder = this.#consent === undefined ? [] : [this.#consent.address]
     const known = new Set([...this.#listed, ...founder, ...this.#reported])
     const addresses = [...known].filter((address) => normal(address) !== self)
@@ -249,8 +253,9 @@ export class Bootstrap {
   }
 
   /**
-   * Withdraws consent to an abandoned claim. `before` is the consent from before this round's requests, because older
-   * responses prove nothing about it. Only this method withdraws consent, so `before` is still current.
+   * Withdraws consent if its claimer has abandoned the claim. `before` is the consent as it was before this round's
+   * requests: only a response requested after the consent can prove that the claim was abandoned. Nothing else
+   * withdraws consent, so `before` is still current.
    */
   async #release(before: FoundingRecord | undefined, present: readonly Present[]): Promise<void> {
     if (before === undefined) return
@@ -276,7 +281,10 @@ export class Bootstrap {
     return await this.#claimBootstrap(free)
   }
 
-  /** Whether these nodes and this one are enough. This node counts as configured only if its address is. */
+  /**
+   * Whether `others` plus this node are enough to bootstrap. This node counts toward the majority only if its own
+   * address is configured.
+   */
   #isEnough(others: readonly Present[]): boolean {
     const given = new Set(this.#listed.map(normal))
     const elsewhere = [...given].filter((address) => !this.#own.has(address)).length
@@ -295,8 +303,8 @@ export class Bootstrap {
       return true
     })
     if (!began) return undefined
-    // A failure while collecting consent abandons this id. After a failure while recording the bootstrap, the next start
-    // goes by what is on disk.
+    // If collecting consent fails, this cluster id is abandoned. If recording the bootstrap fails, whatever reached the
+    // disk decides at the next start.
     const consenting: Present[] = []
     for (const other of others) {
       if (await this.#consents(other, clusterId)) consenting.push(other)

@@ -42,7 +42,7 @@ export interface ClusterChangesInit {
   readonly selfId: string
   /** The name of this node in its own responses. */
   readonly servedBy: () => string
-  /** This node has transferred leadership on request. `to`: the successor, if the request named it. */
+  /** Called after this node has transferred leadership on request. `to` is the successor, if the request named one. */
   readonly onSteppedDown?: (to: string | undefined) => void
 }
 
@@ -109,7 +109,8 @@ export class ClusterChanges {
     await this.#onLeader(options, {
       local: (limits) => this.#finalize(limits),
       remote: async (leader, head, limits) => {
-        // An older leader would report success, because the newest level that it knows is in force.
+        // Check the leader's version first. An older leader would report success, because the newest level that it
+        // knows is already in force.
         const { featureLevel } = await askNodeInfo(this.#components.rpc, leader, limits)
         if (featureLevel < NEWEST_LEVEL) throw oldLeader()
         await this.#call(leader, FINALIZE, FinalizeRequest.encode(head), limits).catch(explainOldLeader)
@@ -153,7 +154,7 @@ export class ClusterChanges {
     await featureLevel.finalize(limits)
   }
 
-  /** On the leader. Resolves with the new leader. */
+  /** Transfers leadership away from this node, which must be the leader. Resolves with the new leader's id. */
   async #transfer(to: string | undefined, limits: CallLimits): Promise<string> {
     const { consensus, logger } = this.#components
     if (!consensus.isLeader) throw notLeader()
@@ -198,7 +199,10 @@ export class ClusterChanges {
     return await this.#remove(id, limits)
   }
 
-  /** On the leader. Resolves once the removal is committed, with false if there was no such member. */
+  /**
+   * Removes a member; runs on the leader. Resolves once the removal is committed, or with false if there was no such
+   * member.
+   */
   async #remove(id: string, limits: CallLimits): Promise<boolean> {
     const { consensus, logger } = this.#components
     const deadlineMs = performance.now() + limits.timeoutMs
@@ -221,7 +225,7 @@ export class ClusterChanges {
     }
   }
 
-  /** Returns false if it has to wait for another change of the membership. */
+  /** Attempts the removal. Returns false if another membership change must finish first. */
   async #tryRemove(id: string, limits: CallLimits, deadlineMs: number): Promise<boolean> {
     try {
       await this.#components.consensus.changeMembership([{ type: 'remove', id }], limits)
@@ -281,7 +285,7 @@ export class ClusterChanges {
   }
 }
 
-/** Never returns. */
+/** Rethrows the error, translating `RPC_METHOD_UNKNOWN` into an error that says the leader is too old. */
 function explainOldLeader(error: unknown): never {
   if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
   throw oldLeader()

@@ -33,7 +33,7 @@ export interface ContactInit {
   readonly self: Member
   readonly clusterId: string
   readonly secret: ClusterSecret
-  /** `host:port` of members from the configuration, in case the known ones do not help. */
+  /** The configured join addresses (`host:port`), a fallback for when the known members do not help. */
   readonly joinAddresses: JoinAddresses
   readonly joinIntervalMs: number
   readonly joinCredentials: Credentials | undefined
@@ -60,8 +60,8 @@ export class Contact {
   }
 
   /**
-   * Reports changes of this node to the cluster: as the leader, or through any member it knows. With `rejoin`, it asks
-   * to join even if nothing has changed. Ends once the cluster knows.
+   * Announces this node's current address and voter status to the cluster: directly if it leads, or else through any
+   * known member. With `rejoin`, it asks to join even if nothing has changed. Resolves once the cluster is up to date.
    */
   async announce({ rejoin }: { readonly rejoin: boolean }): Promise<void> {
     this.#rejoining = rejoin
@@ -72,8 +72,8 @@ export class Contact {
   }
 
   /**
-   * Resolves once the cluster has confirmed whether this node is a member. Resolves immediately if the node does
-   * not ask.
+   * Resolves once the cluster has confirmed whether this node is a member, or immediately if the node is not asking to
+   * rejoin.
    */
   get answered(): Promise<void> {
     return this.#answered.promise
@@ -145,7 +145,8 @@ export class Contact {
     const { consensus } = this.#components
     const { self } = this.#init
     const known = this.#known()
-    // The configured voter status only applies when the node has an address to join.
+    // The configured voter status only applies if the node has a join address. Otherwise, keep the status that the
+    // cluster knows.
     const member = rejoin || known === undefined ? self : { ...self, voter: known.voter }
     if (consensus.isLeader) await this.#changeSelf(member, known)
     else await this.#joinThroughAny(member, rejoin)
@@ -155,7 +156,8 @@ export class Contact {
     const { consensus, reach } = this.#components
     const limits = { timeoutMs: CHANGE_TIMEOUT_MS, signal: this.#init.signal }
     if (!member.voter) {
-      // A node without a vote cannot lead, so the next leader makes the change.
+      // This leader is giving up its vote. A non-voter cannot lead, so transfer leadership and let the successor make
+      // the change.
       await consensus.transferLeadership(undefined, limits)
       throw new DebrosError('RAFT_NOT_LEADER', 'it has just handed over', { retryable: true })
     }
@@ -223,13 +225,16 @@ export class Contact {
     return this.#components.driver.config.members.filter(({ id }) => id !== this.#init.self.id)
   }
 
-  /** A leader that removed itself finds that in its own log. */
+  /** Whether the local log shows this node's committed removal, as it does on a leader that removed itself. */
   #knowsOfRemoval(): boolean {
     const { driver } = this.#components
     return driver.config.members.length > 0 && driver.configCommitted && !this.#isIn(driver.config.members)
   }
 
-  /** A node with the same name and another key is another node. */
+  /**
+   * Whether this node is among `members`. The peer id must match too: the same name with another key is a different
+   * node.
+   */
   #isIn(members: readonly Member[]): boolean {
     const { id, peerId } = this.#init.self
     return members.some((member) => member.id === id && member.peerId === peerId)
@@ -255,12 +260,13 @@ export class Contact {
     await Promise.all(asked)
     if (this.#init.signal.aborted || driver.leader !== undefined) return
     if (answer !== undefined) driver.learnMembers(answer.members)
-    // If the cluster has a leader, the recovery was a mistake of other nodes.
+    // Ignore a reported recovery if this cluster still has a confirmed leader: the other nodes were then recovered by
+    // mistake.
     if (answer?.confirmed === true && !this.#isIn(answer.members)) this.#detach('removed')
     else if (answer?.confirmed !== true && superseded !== undefined) this.#detach('superseded', superseded)
   }
 
-  /** The addresses to ask: some of the known members, different ones each time, and the addresses to join. */
+  /** The addresses to ask: a rotating subset of the known members, plus the join addresses. */
   async #addressesToQuery(): Promise<string[]> {
     const others = this.#others().map(({ address }) => address)
     const from = others.length === 0 ? 0 : (this.#round++ * ASKED_MAX) % others.length
@@ -271,12 +277,18 @@ export class Contact {
     )
   }
 
-  /** Only a member can report a recovery. It proves that with the key it had in the old cluster. */
+  /**
+   * Whether the peer has the key of a known member. Only such a peer is trusted to report that the cluster was
+   * recovered.
+   */
   #hasKeyOfMember(peerId: string | undefined): boolean {
     return this.#others().some((member) => member.peerId === peerId)
   }
 
-  /** Silence may be temporary, but a response from another cluster is a mistake that needs fixing. */
+  /**
+   * Logs a failed membership lookup. A missing response may be temporary, but a response from another cluster is a
+   * misconfiguration.
+   */
   #logLookupFailure(address: string, error: unknown): void {
     const fields = { asked: address, error: errorMessage(error) }
     const message = 'membership lookup failed; retrying. Check that the address belongs to this cluster'

@@ -27,7 +27,7 @@ const PERMANENT_ERRORS = new Set([
   'JOIN_VERSION_TOO_OLD',
   'JOIN_PEER_MISMATCH',
   'RAFT_CONFIG_REJECTED',
-  // The other node asks for a certificate, and this one has none.
+  // The other node requires a certificate, and this node has none.
   'RPC_FORBIDDEN',
 ])
 
@@ -68,7 +68,8 @@ export async function joinCluster(
         if (signal.aborted || isHopeless(error)) throw error
         if (attempt === 1) await checkNoHttp(address, error, signal)
         const fields = { address, attempt, error: whyNotReached(address, error) }
-        // Nodes that start together often ask before the first one is up.
+        // A first failure is no cause for a warning: nodes that start together often try to join before the first node
+        // is up.
         if (attempt === 1) components.logger.info(fields, 'could not join the cluster yet; retrying')
         else
           components.logger.warn(
@@ -86,7 +87,8 @@ export async function joinCluster(
 }
 
 /**
- * Throws `JOIN_CLUSTER_OF_ONE` if this node is the only member, because it would have to give up its data.
+ * Throws `JOIN_CLUSTER_OF_ONE` if this node is its cluster's only member, because joining another cluster would discard
+ * its data.
  */
 export function checkNotAlone(self: Member, members: readonly Member[]): void {
   if (members.length !== 1 || members[0]?.id !== self.id) return
@@ -111,7 +113,7 @@ export class JoinAddresses {
   readonly #given: readonly string[]
   readonly #discover: (() => Promise<readonly string[]>) | undefined
   readonly #logger: Logger
-  /** The last failure. Discovery runs every second or so, and each failure is logged once. */
+  /** The last discovery error, so that a repeated error is logged only once. Discovery runs about every second. */
   #lastFailure: string | undefined
 
   constructor(
@@ -126,7 +128,7 @@ export class JoinAddresses {
     this.#logger = logger
   }
 
-  /** Whether there can be any address to ask. */
+  /** Whether any join addresses or a discovery method are configured. */
   get exist(): boolean {
     return this.#given.length > 0 || this.#discover !== undefined
   }

@@ -33,21 +33,21 @@ export interface JoinResponderInit {
   readonly clusterId: string
   /** Ids the cluster had before it was recovered. */
   readonly ancestors: readonly string[]
-  /** For new members, see `older-settings.ts`. */
+  /** The foreign-key setting for entries below feature level 5, which new members are told. See `older-settings.ts`. */
   readonly olderForeignKeys?: boolean
 }
 
 export interface JoinContext {
   /** Where the node connects from. */
   readonly remoteHost: string
-  /** Aborts when nobody waits for the response. Whatever has not started by then is not done. */
+  /** Aborts when the joining node stops waiting for the response. Steps that have not started by then are skipped. */
   readonly signal?: AbortSignal
 }
 
 export class JoinResponder {
   readonly #components: JoinResponderComponents
   readonly #init: JoinResponderInit
-  /** Changes are made one at a time, and requests wait for each other. */
+  /** Tail of the promise chain that serializes membership changes. */
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(components: JoinResponderComponents, init: JoinResponderInit) {
@@ -63,7 +63,7 @@ export class JoinResponder {
     await this.#checkReach(request, context)
     const { signal } = context
     const answer = this.#last.then(() => {
-      // The node may be gone by now, and must not become a member then.
+      // The joining node may have given up while queued, and must not become a member then.
       if (signal?.aborted === true) throw callAborted('not-applied', signal.reason)
       return this.#decide(request)
     })
@@ -71,7 +71,7 @@ export class JoinResponder {
     return await answer
   }
 
-  /** A node gets a new address in the configuration only if it can be reached there. */
+  /** Verifies that a node is reachable at a new address, before that address enters the configuration. */
   async #checkReach(request: JoinRequest, { remoteHost, signal }: JoinContext): Promise<void> {
     const { consensus, reach } = this.#components
     this.#checkCluster(request)
@@ -101,7 +101,10 @@ export class JoinResponder {
     return { ...this.#accepted(), confirmed }
   }
 
-  /** A deposed leader that has not noticed yet may not know that a removed node has joined again. */
+  /**
+   * Whether this node's member list is authoritative. A stale leader may have missed a removed node's rejoin, so
+   * leadership is confirmed with a read index.
+   */
   async #isCertain(): Promise<boolean> {
     const { consensus } = this.#components
     if (!consensus.isLeader) return false
@@ -167,7 +170,10 @@ export class JoinResponder {
     return this.#accepted()
   }
 
-  /** A node below the feature level would stop at the first entry it does not know, and its vote would be missing. */
+  /**
+   * Rejects a node that does not support the cluster's feature level. It would stop at the first unknown entry, and the
+   * cluster would lose its vote.
+   */
   #checkVersion({ nodeId, featureLevel = FIRST_LEVEL, revision }: JoinRequest): void {
     const { inForce } = this.#components.featureLevel
     const other = otherRevision({ featureLevel, revision })
@@ -207,7 +213,10 @@ export class JoinResponder {
     logger.info({ id, address, voter }, `node ${id} rejoined with a new address or voter status`)
   }
 
-  /** Waits for other changes that are under way, such as the promotion of a node that joined before. */
+  /**
+   * Changes the membership, first waiting for any change in progress, such as the promotion of a node that joined
+   * earlier.
+   */
   async #change(changes: readonly ConfigChange[]): Promise<void> {
     const deadlineMs = performance.now() + CHANGE_TIMEOUT_MS
     for (;;) {
@@ -231,7 +240,7 @@ export class JoinResponder {
     throw joinNotAuthorized(nodeId, permissions[0])
   }
 
-  /** Two running nodes cannot have the same address. A member that is gone does not block it. */
+  /** Throws if another running member has this address. The address of a member that is gone may be reused. */
   #checkAddress({ id, address }: Member): void {
     const { consensus } = this.#components
     const other = consensus.config.members.find((member) => member.id !== id && member.address === address)
@@ -255,8 +264,8 @@ export class JoinResponder {
   }
 
   /**
-   * The votes and acknowledgements of a node that lost its disk must no longer count, so the old member is removed before
-   * the new one is added. If the old member still responds, two nodes have the same id.
+   * Removes the old incarnation of a node that lost its disk, before the new one is added, so that its votes and
+   * acknowledgements no longer count. Throws if the old member still responds, because two nodes then share an id.
    */
   async #forget(known: Member): Promise<void> {
     if (this.#components.consensus.hears(known.id)) {
@@ -296,7 +305,7 @@ export class JoinHandler {
   #member: AnswerJoin | undefined
   #waiting: AnswerJoin | undefined
 
-  /** Sets the handler for nodes that want to join the cluster of this one. */
+  /** Sets the handler for requests to join this node's cluster. */
   onJoin(handler: AnswerJoin): void {
     this.#member = handler
   }

@@ -1,9 +1,11 @@
 /**
- * Moves leadership to the voter with the highest priority. Elections ignore priorities, so they cost no availability.
+ * Moves leadership to the voter with the highest priority. Elections ignore priorities, so priorities never reduce
+ * availability.
  *
- * A healthy voter with a priority offers to lead, once per election timeout. The leader transfers leadership only in
- * response to an offer, so never to a node that has begun to stop. A stopping leader cannot wait, and goes by recent offers.
- * A cluster without priorities sends nothing. Older versions make no offers, and reject them.
+ * A healthy voter with a priority sends the leader an offer to lead, once per election timeout. The leader transfers
+ * leadership only in response to an offer, and thus never to a node that is shutting down. A leader that is itself
+ * shutting down cannot wait, so it uses recent offers. A cluster without priorities sends no offers. Older versions
+ * neither send nor accept them.
  */
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, pause } from '../../base/system/index.ts'
@@ -16,11 +18,11 @@ const OFFER = 'cluster/offer-lead'
 const KEEP = 'cluster/keep-lead'
 const EMPTY = new Uint8Array(0)
 
-/** A voter must have kept up with the log for this many offers in a row. */
+/** To be given leadership, a voter must have kept up with the log for this many consecutive offers to lead. */
 const STEADY_OFFERS = 5
 /** An offer is outdated after this many election timeouts. */
 const OFFER_PERIODS = 3
-/** The first and the longest pause between transfers to the same node. Each attempt doubles it. */
+/** The initial and maximum backoff between transfers to the same node. Each attempt doubles the backoff. */
 const BACKOFF_MS = 15_000
 const BACKOFF_MS_MAX = 600_000
 /** How long an operator's transfer overrides priorities. */
@@ -51,10 +53,13 @@ export interface LeaderPriorityInit {
 interface Offer {
   readonly priority: number
   readonly atMs: number
-  /** The leader's term and commit index at that time. */
+  /** The leader's term and commit index when the offer arrived. */
   readonly term: number
   readonly commit: number
-  /** The number of consecutive offers at which the voter had applied the previous offer's commit index. */
+  /**
+   * For how many consecutive offers the voter has kept up, meaning that it had applied everything committed as of its
+   * previous offer.
+   */
   readonly steady: number
 }
 
@@ -64,12 +69,13 @@ export class LeaderPriority extends BackgroundJob {
   readonly #now: () => number
   readonly #offers = new Map<string, Offer>()
   /**
-   * Transfer attempts by node. Successful ones back off too: needing another so soon means the node could not stay leader.
+   * The last transfer attempt to each node, with its backoff. Successful transfers back off too: if another is needed
+   * soon, the node was unable to stay leader.
    */
   readonly #attempts = new Map<string, { readonly atMs: number; readonly backoffMs: number }>()
-  /** Set when an operator has made this node the leader. */
+  /** After an operator has made this node the leader, it declines offers to lead in this term until `untilMs`. */
   #kept = { term: 0, untilMs: 0 }
-  /** Set when an operator has made this node step down. */
+  /** After an operator has made this node step down, it does not offer to lead until this time. */
   #abstainsUntilMs = 0
   #transferring = false
 
@@ -104,7 +110,7 @@ export class LeaderPriority extends BackgroundJob {
     if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
     // As the leader, this node would serve diverged data and spread it through snapshots.
     if (isDiverged()) return
-    // Without a majority, its campaign would only depose the leader.
+    // If this node cannot reach a majority, its campaign would depose the leader without winning.
     const reached = members.filter(
       ({ id, peerId }) => voters.includes(id) && (id === selfId || isConnected(peerId)),
     )
@@ -118,7 +124,10 @@ export class LeaderPriority extends BackgroundJob {
     else await this.#tellLeader(KEEP, EMPTY)
   }
 
-  /** For a leader that stops: all voters, with the priorities of the healthy ones. */
+  /**
+   * The candidates to succeed a stopping leader: every voter with its priority, which counts as 0 unless the voter is
+   * healthy.
+   */
   successors(): ReadonlyMap<string, number> {
     const { consensus } = this.#components
     this.#expire(consensus.status.term, this.#now())

@@ -1,7 +1,7 @@
 /**
- * Makes sure that members can connect to a node at the address it gives, before the cluster lists it there. With an
- * address that works for nobody else, such as 127.0.0.1 on another machine, the node would be a voter that the others
- * lose as soon as its own connections end.
+ * Verifies that members can dial a node at its advertised address, before that address enters the membership. With an
+ * unreachable address, such as 127.0.0.1 on another machine, the cluster would lose the voter as soon as the voter's
+ * outbound connections closed.
  */
 
 import http from 'node:http'
@@ -50,7 +50,7 @@ export class Reach {
     })
   }
 
-  /** Throws `JOIN_ADDRESS_UNREACHABLE` unless this very node responds at its address. */
+  /** Throws `JOIN_ADDRESS_UNREACHABLE` unless the node with this peer id responds at the address. */
   async check({ id, peerId, address }: Target, signal?: AbortSignal): Promise<void> {
     const limit = AbortSignal.timeout(DIAL_TIMEOUT_MS)
     let found: string
@@ -143,8 +143,8 @@ const PROBE_TIMEOUT_MS = 1_000
 const PEER_ERROR_CODE = /^(?:JOIN|RAFT|RPC)_/
 
 /**
- * Detects the common mistake of joining through an HTTP API: throws `JOIN_ADDRESS_IS_HTTP` if the address that failed
- * as a node with `error` responds to HTTP requests.
+ * Detects the common mistake of using the HTTP API's address as a join address. Call this after joining has failed with
+ * `error`. Throws `JOIN_ADDRESS_IS_HTTP` if the address responds to HTTP.
  */
 export async function checkNoHttp(address: string, error: unknown, signal: AbortSignal): Promise<void> {
   if (error instanceof DebrosError && PEER_ERROR_CODE.test(error.code)) return

@@ -31,7 +31,7 @@ export interface ReaperInit {
   readonly selfId: string
   /** Milliseconds without contact after which a voter is removed. 0: never. */
   readonly nodeTimeoutMs: number
-  /** The same for learners. */
+  /** Milliseconds without contact after which a learner is removed. 0: never. */
   readonly readOnlyNodeTimeoutMs: number
   /** Monotonic milliseconds. @default performance.now */
   readonly now?: () => number
@@ -44,7 +44,8 @@ export class Reaper extends BackgroundJob {
   readonly #silentSince = new Map<string, number>()
   readonly #retryAt = new Map<string, number>()
   /**
-   * The term in which the silence is measured. A leader knows nothing about who was silent before its term.
+   * The term in which members' silence is being timed. Timing restarts with each term, because a leader cannot know who
+   * was silent before.
    */
   #term = 0
 

@@ -1,7 +1,8 @@
 /**
- * The secret that lets nodes join. Every member keeps a copy in its data directory, so that it can admit others however
- * it is started later, and so that any member's copy lets a node in. A member that has none asks the others for it: they
- * know its key, and it once proved to them that it knew the secret.
+ * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
+ * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
+ * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
+ * of the secret when it joined.
  */
 import { randomBytes } from 'node:crypto'
 import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -39,7 +40,7 @@ export class ClusterSecret {
     this.#isKept = isKept
   }
 
-  /** The caller holds the lock of the data directory. */
+  /** The caller must hold the data directory's lock. */
   static async open(
     components: ClusterSecretComponents,
     { given, isKept, hasOthers }: ClusterSecretInit,
@@ -50,12 +51,12 @@ export class ClusterSecret {
     return secret
   }
 
-  /** Undefined: this node has none, and asks other members for it. */
+  /** The secret. Undefined while this node has yet to fetch it from another member. */
   get value(): string | undefined {
     return this.#value
   }
 
-  /** Throws `CLUSTER_SECRET_MISSING`. */
+  /** Returns the secret, or throws `CLUSTER_SECRET_MISSING`. */
   required(): string {
     if (this.#value !== undefined) return this.#value
     throw new DebrosError(
@@ -66,8 +67,8 @@ export class ClusterSecret {
   }
 
   /**
-   * Stores the secret of the cluster that this node is now a member of. Resolves with whether there is a copy. Never
-   * rejects, because the node works without it, and the file may be mounted and read-only.
+   * Persists the secret once this node is a member, and resolves with whether it is stored. Never rejects: the node
+   * works without a stored secret, and the file may be a read-only mount.
    */
   async keep(): Promise<boolean> {
     const { dataDir, logger } = this.#components

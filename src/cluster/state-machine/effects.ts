@@ -11,30 +11,31 @@ import type { readCommand } from '../codec/command-codec.ts'
 
 export type LogCommand = ReturnType<typeof readCommand>
 
-/** Without `wantResults`, which differs between replicas. */
+/** An item for the SQL state machine. `wantResults` is omitted, because it differs between replicas. */
 type SqlItem = Omit<SqlApplyItem, 'wantResults'> | Omit<SqlEntryItem, 'wantResults'>
 
 export interface Effects {
   readonly sql?: {
     readonly item: SqlItem
     readonly timeMs: number
-    /** A read changes nothing: the log holds only its position. */
+    /** Whether the entry is a read, which changes nothing: the log only fixes its position among the writes. */
     readonly isRead: boolean
     readonly mayChangeDatabase: boolean
-    /** Whether it is for the database `_system`. */
+    /** Whether the entry targets the `_system` database. */
     readonly isSystem: boolean
   }
-  /** For the messages of a SQL request, this is only applied if the SQL succeeds. */
+  /** The effect on the key-value store. A SQL request's outbox messages are only applied if the SQL succeeds. */
   readonly kv?: KvApplyItem
-  /** Whether the outcome is remembered, so that a retried request gets it. */
+  /** Whether the entry's outcome is stored for request deduplication. */
   readonly isRequest: boolean
 }
 
 const NONE: Effects = { isRequest: false }
 
 /**
- * `featureLevel` is the level in force before the entry. It decides how request outcomes expire, because the entry's own
- * level may come from a new leader that was not yet up to date.
+ * Computes an entry's effects. `featureLevel` is the level in force before the entry, and decides how request outcomes
+ * expire. The level recorded in the entry is not used for that, because a new leader may have written it before
+ * catching up.
  */
 export function effectsOf(
   { index, data }: Pick<Entry, 'index' | 'data'>,

@@ -1,11 +1,11 @@
 /**
  * Decides the feature level of new log entries. During an upgrade, members run different versions. Once all of them
- * support a newer level, a log entry can put it into force. That is never reverted: a node that does not support the
- * level can no longer join, and a member that does not stops at the first such entry. So an operator decides when no
- * downgrade is needed any more (`finalize`). Only a cluster without data is raised automatically.
+ * support a newer level, a log entry can put it into force. That is irreversible: a node that does not support the
+ * level can no longer join, and a downgraded member stops at the first entry of that level. So an operator decides when
+ * a downgrade is no longer needed (`finalize`). Only a cluster without data is raised automatically.
  *
- * From level 5, the same entry says whether foreign keys are enforced. A new leader repeats it if its own setting
- * differs, before it proposes anything else.
+ * From level 5, the same entry says whether foreign keys are enforced. If a new leader's own setting differs, it
+ * proposes that entry again before anything else.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -37,13 +37,13 @@ const SESSIONS = 'BEGIN, SAVEPOINT, temporary objects and PRAGMAs that set a con
 export interface FeatureLevelComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
-  /** The state machine, whose level is in force as far as the log is applied here. */
+  /** The state machine, which has the feature level in force as of this node's applied index. */
   readonly applied: {
     readonly featureLevel: number
     readonly foreignKeys: boolean
     readonly requests: { readonly last: number }
   }
-  /** Called before an upgrade gives namespaces default limits. */
+  /** Exempts existing namespaces, before an upgrade introduces default limits. */
   readonly exemptExisting?: (limits: CallLimits) => Promise<void> | undefined
   readonly logger: Logger
 }
@@ -52,9 +52,9 @@ export interface FeatureLevelInit {
   readonly selfId: string
   /** Whether this node has just bootstrapped the cluster. */
   readonly bootstraps: boolean
-  /** This node's setting. */
+  /** Whether this node is configured to enforce foreign keys. */
   readonly foreignKeys: boolean
-  /** For testing future levels. @default the newest */
+  /** Overrides the newest supported level, for testing future levels. @default the newest */
   readonly newest?: number
 }
 
@@ -94,9 +94,10 @@ export class FeatureLevel {
     const limits = { timeoutMs: TIMER_MS_MAX, signal: this.#role.signal }
     void consensus.holdFor(async (via) => {
       const leads = via.isLeader && !this.#isNew
-      // A leader's log has every committed entry. If none can change the setting, writes need not wait for a read index.
+      // A leader's log has every committed entry. If no unapplied entry can change the foreign-key setting, the applied
+      // value is current, and writes need not wait for a read index.
       if (applied.foreignKeys === this.#foreignKeys && (!leads || via.settingsApplied)) return
-      // Fails if the leader changes, which calls `roleChanged` again.
+      // The comparison fails if the leader changes, but then `roleChanged` runs again.
       const comparing = this.#compareForeignKeys(via, limits).catch(() => {})
       if (leads) await comparing
     })
@@ -134,7 +135,7 @@ export class FeatureLevel {
    * it or does not respond, and as `Consensus.propose` does.
    */
   async finalize(limits: CallLimits): Promise<void> {
-    // Applies a level that an earlier leader has put into force.
+    // Catch up first, in case an earlier leader has already raised the level.
     await this.#components.consensus.readIndex(limits)
     if (this.inForce >= this.#newest) return
     if ((await this.#knownByAll()) < this.#newest) {
@@ -148,7 +149,7 @@ export class FeatureLevel {
     )
   }
 
-  /** Puts this node's setting into force if it can, and otherwise logs why not. */
+  /** Puts this node's foreign-key setting into force if possible, and otherwise logs why not. */
   async #compareForeignKeys(consensus: Consensus, limits: CallLimits): Promise<void> {
     const { applied, logger } = this.#components
     await consensus.readIndex(limits)
@@ -201,7 +202,10 @@ export class FeatureLevel {
     }
   }
 
-  /** Checked while the first level is in force, because a new cluster's leader may have stopped before raising it. */
+  /**
+   * Whether the cluster is still empty and at the first feature level. That happens if a new cluster's leader stopped
+   * before raising the level.
+   */
   async #hasNoData(limits: CallLimits): Promise<boolean> {
     if (this.inForce > FIRST_LEVEL) return false
     await this.#components.consensus.readIndex(limits)

@@ -69,7 +69,7 @@ export class Integrity extends BackgroundJob {
     ])
   }
 
-  /** Every replica receives the result of every comparison through the log. */
+  /** Handles the result of a consistency check, which every replica receives through the log. */
   reported(report: IntegrityReport): void {
     const { logger } = this.#components
     if (report.index <= (this.#last?.index ?? 0)) return
@@ -92,12 +92,12 @@ export class Integrity extends BackgroundJob {
     const { consensus, scrub, logger } = this.#components
     if (!consensus.isLeader) return
     try {
-      // A single node only writes a log entry to raise or clear the alarm.
+      // A single node has nobody to compare with, so it only writes a log entry to raise or clear the corruption alarm.
       const isAlarmed = (this.#last?.diverged.length ?? 0) > 0
       if (consensus.config.members.length < 2 && (await scrub.verdict()).isCorrupt === isAlarmed) return
       await this.#compare(this.signal)
     } catch (error) {
-      // The next leader, or the next comparison, will report it.
+      // Any divergence will be reported by the next check, on this leader or its successor.
       logger.warn(
         { error: errorMessage(error) },
         'the consistency check could not be completed; retrying at the next interval',
@@ -157,7 +157,10 @@ export class Integrity extends BackgroundJob {
     await this.#components.rpc.call(member, REPAIR, RepairRequest.encode(request), limits)
   }
 
-  /** If another member leads by now, the next comparison decides again. */
+  /**
+   * Replaces this node's state with the leader's, but only if the leader is still one of the verified `sources`.
+   * Otherwise, the next consistency check decides again.
+   */
   #repair({ sources }: RepairRequest): void {
     const { consensus, replaceState } = this.#components
     if (!sources.some((id) => id === consensus.leaderId)) return
@@ -169,7 +172,10 @@ export class Integrity extends BackgroundJob {
 /** The state that each member reports; undefined if it has not responded. */
 type MemberStates = ReadonlyMap<string, (StateDigest & ScrubVerdict) | undefined>
 
-/** A corrupt member does not vote: its digest consists of hashes that its pages do not match. */
+/**
+ * Compares the members' digests. Corrupt members get no vote, because their digests are built from stored hashes that
+ * no longer match their pages.
+ */
 export function compareDigests(index: number, timeMs: number, states: MemberStates): IntegrityReport {
   const sides = new Map<string, string[]>()
   const unchecked: string[] = []
@@ -187,10 +193,13 @@ export function compareDigests(index: number, timeMs: number, states: MemberStat
 }
 
 /**
- * The members whose state may replace that of the diverged ones. A repair destroys data, so they must have been scrubbed,
- * and be a majority of all members that are not known to be corrupt, including those that have not responded. A majority
- * of all members must also have their digest: a bad page does not change the stored hashes, so corrupt members still
- * show whether the sources have lost updates.
+ * The members whose state may replace that of diverged members. A repair destroys data, so there are two conditions.
+ *
+ * First, the sources must have been scrubbed, and must be a majority of the members not known to be corrupt, counting
+ * unresponsive ones.
+ *
+ * Second, a majority of all members must have the sources' digest. Corrupt members count here: a bad page does not
+ * change the stored hashes, so their digests still show whether the sources have lost updates.
  */
 export function repairSources({ agreeing }: IntegrityReport, states: MemberStates): readonly string[] {
   const sources = agreeing.filter((id) => states.get(id)?.isScrubbed)

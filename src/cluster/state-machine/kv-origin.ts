@@ -17,12 +17,12 @@ export interface KvOriginComponents {
 }
 
 /**
- * If this node leads, it also transfers leadership, because it applies nothing while the store is being
- * rebuilt. Rejects if the snapshot cannot be read.
+ * Finds the snapshot and log entries from which to rebuild the store. A leader also transfers leadership, because it
+ * cannot apply entries during the rebuild. Rejects if the snapshot cannot be read.
  */
 export async function findKvOrigin(components: KvOriginComponents): Promise<KvOrigin> {
   const { driver, openSnapshot, messages } = components
-  if (driver.role === 'leader') driver.transferLeadership(undefined, () => {}) // a cluster of one has no other node to lead
+  if (driver.role === 'leader') driver.transferLeadership(undefined, () => {}) // may fail, as in a single-node cluster
   for (;;) {
     const { snapshot, entries } = driver.log()
     const through = entries.at(-1)?.index ?? snapshot?.index ?? 0
@@ -46,20 +46,20 @@ export async function findKvOrigin(components: KvOriginComponents): Promise<KvOr
         const chunks = reader.section('kv')
         return { ...origin, snapshot: { appliedIndex, chunks }, release: () => reader.close() }
       }
-      // The key-value part of such a snapshot is the store's checkpoint.
+      // A local-only snapshot holds no key-value data: it refers to the store's checkpoint.
       await reader.close()
       return { ...origin, since: snapshot.index }
     } catch (error) {
       await opened?.close()
-      // A newer snapshot may have replaced it meanwhile.
+      // Retry if a newer snapshot has replaced the one being read.
       if (driver.log().snapshot?.index === snapshot.index) throw error
     }
   }
 }
 
 /**
- * While a restarted node replays its log, the databases lag behind the key-value store. Whether later outbox messages were
- * stored is unknown until the databases catch up.
+ * The highest index, up to `last`, through which it is known whether outbox messages were stored. That depends on the
+ * SQL outcomes, and while a restarted node replays its log, the databases lag behind the key-value store.
  */
 function knownThrough(
   entries: readonly Entry[],
@@ -137,7 +137,7 @@ export class MessageOutcomes {
     this.#through = index
   }
 
-  /** Throws if the outcome is not known. */
+  /** Whether the outbox messages of the entry at `index` were stored. Throws if that is unknown. */
   isStored(index: number): boolean {
     if (index <= this.#since || index > this.#through) {
       throw new Error(`it is not known whether the messages of log index ${index} were stored`)

@@ -6,7 +6,7 @@ import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS } from '../defaults.ts'
 
 const RETRY_MS = 100
-/** Random integers below this are exact. */
+/** Upper bound for random clock ids, small enough for them to be exact integers. */
 const SOURCES = 2 ** 48
 
 export interface LogTimeComponents {
@@ -77,8 +77,8 @@ export class LogTime {
 }
 
 /**
- * While anything can expire, an entry is stamped at least this often, so that little time is lost if all nodes are
- * restarted.
+ * While anything has a TTL, a timestamped entry is proposed at least this often. That bounds how much elapsed time log
+ * time misses if all nodes restart.
  */
 const STAMP_MS_MAX = 30_000
 

@@ -1,11 +1,11 @@
 /**
- * Expires the outcomes that request deduplication keeps. State machines cannot decide that: they only know the times of
- * log entries, which come from leaders' clocks, and those may be wrong or be adjusted. So every node records on its
- * monotonic clock when each part of the log was applied, and the leader proposes an entry that names the expired
- * outcomes. It counts only time that it has observed itself.
+ * Expires the outcomes stored for request deduplication. State machines cannot decide when: they only see the
+ * timestamps of log entries, which come from leaders' wall clocks and may be wrong or jump. So every node notes on its
+ * monotonic clock when it applied each range of the log, and the leader proposes an entry that names the expired
+ * outcomes. The leader counts only time that it has observed itself.
  *
- * The notes outlast the process, or a node that restarts often would never expire anything, and load more outcomes at
- * each start. A reboot invalidates them, because it restarts the monotonic clock.
+ * These notes are persisted. Otherwise, a node that restarts often would never expire anything, and would load more
+ * outcomes at each start. A reboot invalidates the notes, because it resets the monotonic clock.
  */
 import { errorMessage, FIRST_LEVEL, type Logger } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
@@ -22,7 +22,7 @@ const CHECK_INTERVAL_MS = 60_000
 export interface OutcomeExpiryComponents {
   readonly consensus: Pick<Consensus, 'isLeader' | 'propose'>
   readonly stateMachine: Pick<NodeStateMachine, 'requests' | 'featureLevel'>
-  /** Keeps the notes for the next process. */
+  /** Persists the times at which log indexes were applied, across process restarts. */
   readonly notes: PeerBookStore
   readonly logger: Logger
   /** Identifies the current boot of the operating system. @default Linux's boot id */
@@ -32,7 +32,7 @@ export interface OutcomeExpiryComponents {
 }
 
 export interface OutcomeExpiryInit {
-  /** Notes about the log of another cluster do not count. */
+  /** This cluster's id. Apply times that were stored for another cluster's log are ignored. */
   readonly clusterId: string
 }
 
@@ -45,9 +45,12 @@ export class OutcomeExpiry extends BackgroundJob {
   readonly #components: OutcomeExpiryComponents
   readonly #clusterId: string
   readonly #now: () => number
-  /** When each index had been applied, oldest first. Only the newest expired record is kept. */
+  /** Samples of when log indexes were applied, oldest first. Of the expired samples, only the newest is retained. */
   #seen: Seen[] = []
-  /** Undefined if the system has no boot id. Stored notes could then be from an earlier boot, with another clock. */
+  /**
+   * The operating system's boot id. Without one, stored apply times are unusable: they could be from an earlier boot's
+   * clock.
+   */
   #bootId: string | undefined
 
   constructor(components: OutcomeExpiryComponents, { clusterId }: OutcomeExpiryInit) {
@@ -64,7 +67,7 @@ export class OutcomeExpiry extends BackgroundJob {
     await repeat(CHECK_INTERVAL_MS, this.signal, () => this.look())
   }
 
-  /** Continues with the notes of the last process. Never rejects. */
+  /** Loads the apply times that the previous process stored. Never rejects. */
   async resume(): Promise<void> {
     const { notes, logger, bootId = readBootId } = this.#components
     this.#bootId = await bootId()
@@ -75,7 +78,7 @@ export class OutcomeExpiry extends BackgroundJob {
     }
   }
 
-  /** Stored notes are valid only if these fields match. */
+  /** The header of the stored apply times, which are valid only if these fields match. */
   get #head(): Pick<Notes, 'clusterId' | 'bootId'> | undefined {
     return this.#bootId === undefined ? undefined : { clusterId: this.#clusterId, bootId: this.#bootId }
   }
@@ -91,7 +94,10 @@ export class OutcomeExpiry extends BackgroundJob {
     }
   }
 
-  /** Call this regularly on every node. Never rejects. */
+  /**
+   * Records how far the log is applied and, on the leader, expires old outcomes. Call this regularly on every node.
+   * Never rejects.
+   */
   async look(): Promise<void> {
     const { consensus, stateMachine, logger } = this.#components
     const { last, forgottenThrough } = stateMachine.requests
@@ -118,7 +124,10 @@ interface Notes {
   readonly seen: readonly Seen[]
 }
 
-/** Empty if the notes are missing, or from another cluster or boot. Throws if they are corrupt. */
+/**
+ * Parses the stored apply times. Returns none if they are missing, or from another cluster or boot. Throws if they are
+ * corrupt.
+ */
 function parseNotes(text: string | undefined, head: Pick<Notes, 'clusterId' | 'bootId'> | undefined): Seen[] {
   if (text === undefined || head === undefined) return []
   const { clusterId, bootId, seen }: Partial<Notes> = JSON.parse(text)

@@ -6,7 +6,7 @@ import { readSqlEntryNamespace } from '../../sql/index.ts'
 import { readCommand } from '../codec/command-codec.ts'
 
 export const sqlScope = (namespace: string): ReadScope => ({ machine: 'sql', namespace })
-/** Keys only: durable topics are in the same store, but are not in this scope. */
+/** The read scope of a namespace's keys. It excludes durable topics, although they are in the same store. */
 export const keysScope = (namespace: string): ReadScope => ({ machine: 'kv', namespace })
 
 export function scopesOf(kv: Pick<KvMachine, 'appliedIndex'>): Scopes {
@@ -17,7 +17,7 @@ function scopeOf({ kind, data }: Entry): WriteScope {
   try {
     return kind === 'command' ? commandScope(data) : 'none'
   } catch {
-    return 'all' // applying it reports the error
+    return 'all' // the error is reported when the entry is applied
   }
 }
 
@@ -29,11 +29,12 @@ function commandScope(data: Uint8Array): WriteScope {
     case 'sql-with-messages':
       return commandScope(command.entry)
     case 'load':
-      // A branch only reads its origin.
+      // Branching only reads the source database, so only the target namespace is affected.
       return command.load.step === 'commit' ? databaseScope(command.load.namespace) : 'none'
     case 'kv':
       return keysScope(command.kv.namespace)
-    // The only entry that deletes expired keys. Others advance log time, which only shows in the TTLs of a list.
+    // Only this entry deletes expired keys. Other entries advance log time too, but that only affects the remaining
+    // TTLs in a listing.
     case 'kv-expiry':
       return { machine: 'kv' }
     case 'streams':
@@ -49,7 +50,10 @@ function commandScope(data: Uint8Array): WriteScope {
   }
 }
 
-/** `_system` holds the credentials, rights and limits of all namespaces. */
+/**
+ * The scope of a write to a database. A write to `_system` affects all reads, because it holds the credentials, rights
+ * and limits of all namespaces.
+ */
 function databaseScope(namespace: string): WriteScope {
   return namespace === SYSTEM_NAMESPACE ? 'all' : sqlScope(namespace)
 }

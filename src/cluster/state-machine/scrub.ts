@@ -10,7 +10,7 @@ const FIRST_DELAY_MS = 10_000
 const IDLE_FACTOR = 10
 
 export interface ScrubVerdict {
-  /** A whole pass has run since the node started. */
+  /** Whether a full scrub pass has completed since the node started. */
   readonly isScrubbed: boolean
   readonly isCorrupt: boolean
 }

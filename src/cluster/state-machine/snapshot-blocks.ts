@@ -1,6 +1,6 @@
 /**
- * Transfers snapshots by blocks. Each database file begins a frame (snapshot-sections.ts), so it is cut in the same way
- * wherever it is in the snapshot, and the receiver finds the blocks among its own.
+ * Transfers snapshots block by block. Each database file starts a new frame (snapshot-sections.ts), so its block
+ * boundaries do not depend on its offset in the snapshot. The receiver can therefore reuse blocks that it already has.
  */
 
 import { errorMessage, type Logger } from '../../base/index.ts'
@@ -12,7 +12,7 @@ import { frameLength, HEADER_BYTES, SectionReader } from './snapshot-sections.ts
 const BLOCK_BYTES = 32 * 1024
 
 export interface BlocksInit {
-  /** How many bytes to leave out. */
+  /** How many leading bytes to skip. */
   readonly offset: number
   /** How many bytes precede the first frame. @default 0 */
   readonly before?: number
@@ -51,8 +51,9 @@ export async function* blocksOf(
 }
 
 /**
- * Finds the blocks of another member's snapshot among the pages in `directory`. Undefined if `snapshot`, this node's
- * last one, does not refer to pages. An error only means that everything has to be sent.
+ * Opens a lookup that finds blocks of an incoming snapshot among the local pages in `directory`. Resolves with
+ * undefined if `snapshot`, this node's latest, does not refer to pages. A failure only means that every block has to be
+ * transferred.
  */
 export async function openKnownBlocks(
   { snapshots, logger }: { readonly snapshots: Pick<Snapshots, 'open'>; readonly logger: Logger },
@@ -89,12 +90,12 @@ export async function openKnownBlocks(
       }
     },
     end: () => {
-      blocks.end().catch(() => {}) // a failure means that it has ended already
+      blocks.end().catch(() => {}) // fails only if the lookup has already ended
     },
   }
 }
 
-/** Undefined if the snapshot contains the databases themselves. */
+/** The page checkpoint in a local-only snapshot. Undefined if the snapshot contains the databases themselves. */
 async function checkpointIn(stored: SnapshotReader): Promise<AsyncIterable<Uint8Array> | undefined> {
   const reader = new SectionReader(stored.chunks())
   let isOwn = false

@@ -16,7 +16,7 @@ const SECTIONS = { meta: 1, sql: 2, kv: 3, end: 255 } as const
 export type Section = keyof typeof SECTIONS
 
 export const HEADER_BYTES = 5
-/** Machines produce chunks of 64 KiB. A much longer frame is invalid. */
+/** Sanity limit on a frame's length. The state machines produce chunks of only 64 KiB. */
 const FRAME_BYTES_MAX = 16 * 1024 * 1024
 
 export type OpenSnapshot = (snapshot: SnapshotMeta) => Promise<{ chunks(): AsyncIterable<Uint8Array> }>
@@ -91,23 +91,26 @@ function invalid(what: string): DebrosError {
 
 /**
  * The metadata section of a snapshot. Version 2 adds the feature level (`rules`). A build that supports only the first
- * level must not accept it, because later entries may depend on a newer one.
+ * level must reject version 2, because later entries may depend on a newer level.
  */
 export interface SnapshotAbout {
   readonly version: 1 | 2
   /** The feature level, under the name that it has on disk. */
   readonly rules?: number
   readonly revision?: number | undefined
-  /** From feature level 5. */
+  /** Whether foreign keys are enforced. Recorded from feature level 5. */
   readonly foreignKeys?: boolean | undefined
   readonly namespaces?: readonly (readonly [string, NamespaceRecord])[]
   readonly dbAppliedIndex: number
-  /** The applied index of its key-value part. Not lower than the snapshot's own index. */
+  /** The applied index of the snapshot's key-value section. Never lower than the snapshot's own index. */
   readonly kvAppliedIndex: number
   /** Nothing was ever written to this cluster. */
   readonly hasNoRequests?: boolean
   readonly integrity?: IntegrityReport
-  /** See {@link StateSnapshot}. Its key-value part is the store's checkpoint. */
+  /**
+   * Whether the snapshot is local-only: it refers to the key-value store's checkpoint instead of containing its data.
+   * See {@link StateSnapshot}.
+   */
   readonly isOwn?: boolean
 }
 
@@ -120,7 +123,7 @@ export function* aboutFrame(about: SnapshotAbout): Generator<Uint8Array> {
 }
 
 function parseAbout(text: string): SnapshotAbout & { readonly featureLevel: number } {
-  const about = JSON.parse(text) as SnapshotAbout // The checksum was right, so this node wrote it. Its version is checked here.
+  const about = JSON.parse(text) as SnapshotAbout // safe cast: the checksum matched, and the version is checked next
   if (about.version !== 1 && about.version !== 2) {
     const message = `a snapshot of version ${about.version}; this version reads 1 and 2`
     throw new DebrosError('SNAPSHOT_INVALID', message)

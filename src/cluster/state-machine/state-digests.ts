@@ -8,9 +8,9 @@ import type { KvMachine } from '../../kv/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 
 export interface StateDigest {
-  /** Covers every database of every namespace, in hexadecimal. */
+  /** Hex digest of every database of every namespace. */
   readonly sql: string
-  /** Covers the key-value store, in hexadecimal. */
+  /** Hex digest of the key-value store. */
   readonly kv: string
 }
 
@@ -19,7 +19,7 @@ export interface StateDigestsComponents {
   readonly kv: Pick<KvMachine, 'digest' | 'appliedIndex'>
 }
 
-/** Enough for the current comparison and the previous one. */
+/** How many digests to retain: those of the current consistency check and the previous one. */
 const KEPT_MAX = 2
 
 export class StateDigests {
@@ -49,7 +49,10 @@ export class StateDigests {
     this.passed(index)
   }
 
-  /** Call this after restoring a snapshot: it may skip a digest entry for which the leader is waiting. */
+  /**
+   * Wakes the waiters for digests up to `index`. Call this after restoring a snapshot, which may skip a digest entry
+   * that the leader is waiting for.
+   */
   passed(index: number): void {
     this.#passed = index
     for (const waiter of this.#waiting) if (waiter.index <= index) waiter.resolve()
@@ -79,7 +82,7 @@ export class StateDigests {
     if (kv.appliedIndex > index) throw unavailable('the log is being replayed')
     this.#busy = true
     try {
-      // Both start before this function first waits, so nothing can be applied in between.
+      // Both digests start before the first `await`, so no entry can be applied between them.
       const [sqlDigest, kvDigest] = await Promise.all([sql.digest(), kv.digest()])
       return { sql: sqlDigest, kv: kvDigest.digest }
     } catch (error) {

@@ -35,7 +35,7 @@ import { Tombstones } from './tombstones.ts'
 /** The maximum lag of the key-value store's applied index, which bounds replay after a restart. */
 const KV_INDEX_LAG_MAX = 1_000
 
-/** Errors that mean local corruption. Other members have the same data, so it can be replaced. */
+/** Errors that mean local corruption, which can be repaired with another member's data. */
 const REPLACEABLE = ['SQL_DATABASE_DAMAGED', 'KV_DAMAGED', 'RAFT_SNAPSHOT_DAMAGED', 'RAFT_SNAPSHOT_MISSING']
 
 export interface NodeStateMachineComponents {
@@ -54,21 +54,24 @@ export interface NodeStateMachineInit {
    * replayed.
    */
   readonly onIntegrityReport?: (report: IntegrityReport) => void
-  /** The databases may have changed. */
+  /** Called when the databases may have changed. */
   readonly onSqlApplied?: () => void
   /** Called with the results of each entry for the database `_system`, before the entry counts as applied. */
   readonly onSystemApplied?: (results: readonly SqlResult[]) => void
-  /** Called after entries have changed the databases. They count as applied once this resolves. */
+  /**
+   * Called after entries have changed the databases. The entries count as applied only once the returned promise
+   * resolves.
+   */
   readonly beforeApplied?: () => Promise<void> | undefined
-  /** Log time has advanced, or keys have been set to expire. */
+  /** Called when log time has advanced, or keys have been given a TTL. */
   readonly onLogTime?: () => void
-  /** The key-value store has applied its part of a batch, and the databases may still be applying theirs. */
+  /** Called when the key-value store has applied its entries of a batch. The databases may still be applying theirs. */
   readonly onKeysApplied?: () => void
-  /** Everything up to this index can be read. */
+  /** Called when everything up to this index can be read. */
   readonly onApplied?: (index: number) => void
-  /** The namespace was deleted or reopened. Called before the results for `_system`. */
+  /** Called when a namespace is deleted or reopened, before `onSystemApplied` is called for that entry. */
   readonly onTombstoneChanged?: (namespace: string) => void
-  /** All data was replaced by that of a snapshot. */
+  /** Called after a snapshot has replaced all data. */
   readonly onRestored?: () => void
 }
 
@@ -80,7 +83,7 @@ export type CommandResult =
       readonly applyMs?: number | undefined
     }
   | { readonly kind: 'kv'; readonly outcome: RequestOutcome<KvResult> }
-  /** The entry had no effect, because of a tombstone. */
+  /** The entry was skipped because of a deleted namespace's tombstone. */
   | { readonly kind: 'deleted' }
   | { readonly kind: 'digest' }
   | { readonly kind: 'report' }
@@ -102,7 +105,7 @@ const RESULTS: { readonly [K in LogCommand['kind']]?: CommandResult } = {
   'rules-raised': { kind: 'level' },
 }
 
-/** Commands that act on the state at their own index. */
+/** Commands that must see the state exactly as of their own log index. */
 const STATE_COMMANDS = [
   'digest',
   'changes-configure',
@@ -136,15 +139,15 @@ export class NodeStateMachine implements StateMachine {
   readonly #init: NodeStateMachineInit
   /** Digests of this replica for the last digest entries. */
   readonly digests: StateDigests
-  /** For rebuilding the key-value store. */
+  /** Records which outbox messages were stored, which is needed to rebuild the key-value store. */
   readonly messages = new MessageOutcomes()
   tombstones = new Tombstones()
   #appliedIndex = 0
   /** The index of the latest stored snapshot, if it is local-only. */
   #ownIndex: number | undefined
-  /** The key-value store cannot be repaired, whatever its index. */
+  /** Whether the key-value store is beyond repair, so that a snapshot must replace it regardless of its applied index. */
   #isKvLost = false
-  /** The apply, snapshot or restore in progress, and the reader that has paused applying. */
+  /** `#changing` is the apply, snapshot or restore in progress. `#paused` is set while a reader has paused applying. */
   #changing: Promise<unknown> = Promise.resolve()
   #paused: Promise<void> | undefined
   /** Whether foreign keys are enforced: the log's setting from feature level 5, and the setting for older entries. */
@@ -159,8 +162,8 @@ export class NodeStateMachine implements StateMachine {
   /** The feature level for new log entries, see `feature-level.ts`. */
   featureLevel = FIRST_LEVEL
   /**
-   * The index of the last remembered request, and the index up to which outcomes have expired, as far as
-   * this process knows.
+   * Request deduplication, as far as this process knows: the log index of the last stored outcome, and the index up to
+   * which outcomes have expired.
    */
   readonly requests = { last: 0, forgottenThrough: 0 }
   /** The result of the last consistency check. */
@@ -198,7 +201,8 @@ export class NodeStateMachine implements StateMachine {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    // A waiting change must not become `#changing`, or it would deadlock with the next pause.
+    // Do not assign a change to `#changing` while it waits out a pause: the next pause awaits `#changing`, so they
+    // would deadlock.
     if (this.#paused !== undefined) return this.#paused.then(() => this.#change(change))
     const changing = change()
     this.#changing = changing
@@ -206,15 +210,16 @@ export class NodeStateMachine implements StateMachine {
   }
 
   /**
-   * Pauses applying and calls `look` with the applied index, so that everything it reads is as of that index. Entries
-   * wait, so it must be quick. Call this once the node has applied what was committed when it started.
+   * Pauses applying and calls `look` with the applied index, so that everything it reads is as of that index. `look`
+   * must be quick, because it blocks the log. Call this only after the node has applied everything that was committed
+   * at its startup.
    */
   async withApplyPaused<T>(look: (index: number) => Promise<T>): Promise<T> {
     while (this.#paused !== undefined) await this.#paused
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#paused = promise
     try {
-      await this.#changing.catch(() => {}) // the node stops then
+      await this.#changing.catch(() => {}) // a failed change stops the node anyway
       const index = this.#appliedIndex
       const found = await look(index)
       assert(this.#appliedIndex === index, 'nothing is applied during a pause')
@@ -230,12 +235,12 @@ export class NodeStateMachine implements StateMachine {
     let batch: Decoded[] = []
     for (const entry of entries) {
       const command = entry.kind === 'command' ? readCommand(entry.data) : undefined
-      // Applied alone, so that the tombstones are never ahead of earlier entries.
+      // Apply earlier entries before a namespace command, so that its tombstone does not take effect ahead of them.
       if (command?.kind === 'namespace' && batch.length > 0)
         results.push(...(await this.#applyBatch(batch.splice(0))))
       batch.push({ entry, command })
       if (command?.kind === 'namespace') results.push(...(await this.#applyBatch(batch.splice(0))))
-      // Commands about the state at their own index take effect before later entries are applied.
+      // A command that must see the state as of its own index ends the batch, and takes effect before later entries.
       if (!isAboutState(command)) continue
       results.push(...(await this.#applyBatch(batch)))
       await this.#applyToState(command, entry.index)
@@ -279,7 +284,7 @@ export class NodeStateMachine implements StateMachine {
     if (change) await this.#sql.changeNamespace(change.namespace, change.action, last)
     const inDatabases = steps.filter((step) => step.sql !== undefined)
     const applyingSql = this.#applySql(inDatabases)
-    // Messages are only stored if the databases accept the request that they belong to.
+    // Outbox messages are only stored if their SQL request succeeds, so wait for the SQL outcomes first.
     if (inDatabases.some(({ kv }) => kv !== undefined)) await applyingSql
     const inStore = steps.filter((step) => step.kv !== undefined)
     const items = inStore.map((step) => this.#itemOf(step))
@@ -293,12 +298,13 @@ export class NodeStateMachine implements StateMachine {
     if (items.some(({ stamp }) => stamp !== undefined)) this.#init.onLogTime?.()
     for (const [i, step] of inStore.entries()) {
       const outcome = outcomes[i]
-      // A replayed entry has no outcome if that has expired. No caller in this process is waiting for it.
+      // A replayed entry's outcome may have expired. That is harmless, because no caller in this process is waiting for
+      // it.
       if (step.kv?.request !== undefined && outcome !== undefined) step.result = { kind: 'kv', outcome }
     }
     for (const { entry, sql, result } of inDatabases) {
       if (!sql?.isSystem || result?.kind !== 'sql' || result.outcome.kind !== 'done') continue
-      // A retry has the rows of its first attempt, and their namespace may have been deleted since.
+      // Skip deduplicated retries: they return the first attempt's rows, whose namespace may have been deleted since.
       if (result.outcome.index === entry.index) this.#init.onSystemApplied?.(result.outcome.result)
     }
     const settling = this.#init.beforeApplied?.()
@@ -342,7 +348,7 @@ export class NodeStateMachine implements StateMachine {
     }
   }
 
-  /** The item for the store. It has no effect if the messages belong to a SQL request that failed. */
+  /** The item to apply to the key-value store. For the outbox messages of a failed SQL request, it is a no-op. */
   #itemOf({ entry: { index }, sql, kv, result }: Step): KvApplyItem {
     assert(kv !== undefined, 'it is for the store')
     if (sql === undefined || sql.isSystem) return kv
@@ -388,7 +394,10 @@ export class NodeStateMachine implements StateMachine {
 
   readonly isOwn = ({ index }: SnapshotMeta): boolean => index === this.#ownIndex
 
-  /** Refers to the pages of the databases, and to the store's checkpoint. */
+  /**
+   * Takes a local-only snapshot, which refers to the databases' pages and the key-value store's checkpoint instead of
+   * copying them.
+   */
   async #ownSnapshot(): Promise<StateSnapshot> {
     const index = this.#appliedIndex
     const storing = this.#kv.checkpoint()
@@ -501,7 +510,7 @@ export class NodeStateMachine implements StateMachine {
   }
 }
 
-/** Whether the entry at this index has changed the databases as intended. */
+/** Whether the request was applied without errors by the entry at `index`, rather than by an earlier attempt. */
 function isDone(outcome: RequestOutcome<readonly SqlResult[]>, index: number): boolean {
   if (outcome.kind !== 'done' || outcome.index !== index) return false
   return outcome.result.every(({ kind }) => kind !== 'error')
@@ -515,7 +524,7 @@ function storeLost(found: number, expected: number): DebrosError {
   )
 }
 
-/** Connects the promises of the machines to the callbacks of the driver. */
+/** Adapts a state machine's promise to the Raft driver's callback style. */
 function callBack<T>(promise: Promise<T>, done: Callback<T>): void {
   promise.then(
     (value) => done(undefined, value),

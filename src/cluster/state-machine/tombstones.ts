@@ -9,10 +9,10 @@ import { NamespaceAction } from '../../wire/index.ts'
 import type { LogCommand } from './effects.ts'
 
 export interface NamespaceRecord {
-  /** The index of the last entry that deleted or reopened it. */
+  /** The index of the last entry that deleted or reopened the namespace. */
   readonly index?: number
   readonly deletedMs?: number
-  /** The namespaces from which its database may have been branched, directly or indirectly. */
+  /** The namespaces from which this namespace's database may have been branched, directly or indirectly. */
   readonly sources?: readonly string[]
 }
 

@@ -15,7 +15,7 @@ export function deployKeyOf(secret: string, app: string, generation: number): st
   return `dk_${generation}_${derive(secret, 'key', app, generation).toString('hex')}`
 }
 
-/** Undefined unless this is a deploy key of the app. It may have been revoked. */
+/** The generation of a deploy key, or undefined if it is not a key of this app. Does not check for revocation. */
 export function generationOf(secret: string, app: string, key: string): number | undefined {
   const generation = Number(/^dk_(\d{1,9})_/.exec(key)?.[1] ?? 0)
   const isValid = isSameDigest(Buffer.from(key), Buffer.from(deployKeyOf(secret, app, generation)))
@@ -34,7 +34,7 @@ export function seal(secret: string, app: string, name: string, value: unknown):
   return Buffer.concat([nonce, cipher.update(JSON.stringify(value)), cipher.final(), cipher.getAuthTag()])
 }
 
-/** Undefined if it was sealed under another secret, or was altered. */
+/** Decrypts a sealed record. Returns undefined if it was sealed under another secret, or was tampered with. */
 export function unseal(secret: string, app: string, name: string, sealed: Uint8Array): unknown {
   try {
     const key = derive(secret, 'record', app, name)

@@ -1,4 +1,7 @@
-/** The description of one immutable deployment. The command checks it before it migrates, and the node again. */
+/**
+ * The manifest, which describes one immutable deployment. `debros deploy` validates it before running migrations, and
+ * the node validates it again.
+ */
 import { Cron } from 'croner'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../../base/index.ts'
@@ -16,14 +19,14 @@ export const DEPLOY_LIMITS = {
   schedules: 20,
 } as const
 
-/** The gateway keeps these paths on an app's host. */
+/** Paths that are reserved for the gateway, even on an app's host name. */
 export const RESERVED_PATH =
   /^\/(?:v[123](?:-protobuf)?|health|status|metrics|console|\.well-known\/acme-challenge)(?:\/|$)/
 
 export const SECRET_NAME = z.string().regex(/^[A-Z][A-Z0-9_]{0,99}$/, 'must be like SMTP_URL')
 export const CHUNK_HASHES = z.array(z.string().regex(/^[0-9a-f]{64}$/))
 
-/** All chunks but the last are full. */
+/** A file's size and chunk hashes. All chunks but the last are full-sized. */
 export const CONTENT = z.strictObject({ size: z.int().min(0), chunks: CHUNK_HASHES })
 export type Content = z.output<typeof CONTENT>
 
@@ -96,7 +99,7 @@ export function deployFailed(message: string): DebrosError {
   return new DebrosError('DEPLOY_FAILED', message)
 }
 
-/** Throws `DEPLOY_FAILED`. Messages name fields, but never their values. */
+/** Validates a value against a schema, or throws `DEPLOY_FAILED`. Error messages name fields, but never their values. */
 export function parseAs<Schema extends z.ZodType>(
   schema: Schema,
   what: string,

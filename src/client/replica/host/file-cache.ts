@@ -1,9 +1,9 @@
 /**
- * The files in columns that a replica omits. The cache is part of the confirmed state, so a file is stored, and removed,
- * in the same checkpoint as its row.
+ * Caches the files (BLOBs) of columns that a replica omits from sync. The cache is part of the confirmed state, so a
+ * file is stored, and removed, in the same checkpoint as its row.
  *
- * An omitted column holds NULL unless a pending write has set it. As that may set NULL too, triggers note such writes in
- * `debros_local_written`, which only has rows in the optimistic view.
+ * An omitted column holds NULL unless a pending write has set it. A write may also set it to NULL, so to tell the two
+ * cases apart, triggers record such writes in `debros_local_written`. That table only has rows in the optimistic view.
  */
 import {
   type CopiedSchema,
@@ -19,32 +19,35 @@ import type { SqlStatement, SqlValue } from '../../../sql/index.ts'
 import { foldCase, quoteIdentifier as quote, quoteString } from '../../../sql/portable/index.ts'
 import { failureOf, selectAll, statement } from './local-tables.ts'
 
-/** Each file counts as at least `fileBytesMin`, which bounds their number. */
+/** Size limits of the cache. Each file counts as at least `fileBytesMin`, which bounds the number of files. */
 export const FILE_CACHE_LIMITS = Object.freeze({ cacheBytesMax: 256 * 1024 * 1024, fileBytesMin: 32 * 1024 })
 
 export interface CacheEntry {
   readonly place: readonly [table: string, key: string, column: string]
-  /** Undefined if the value is NULL, or not cached. */
+  /** The file's content. Undefined if the value is NULL, or not cached. */
   readonly bytes: Uint8Array | undefined
-  /** Changes with the content. Undefined if nothing is cached. */
+  /** An id that changes whenever the content does. Undefined if nothing is cached. */
   readonly id?: number | undefined
 }
 
 export type FetchedFile = CacheEntry & { readonly ref: FileRef }
 
-/** A result without `place` is the current value, and needs no download. */
+/** The result of a file lookup. If it has no `place`, it holds the current value and needs no download. */
 export type FoundFile = Pick<CacheEntry, 'bytes'> | FetchedFile
 
 const AT = '(tbl, key, col) = (?, ?, ?)'
 const REMOVE = `DELETE FROM debros_local_files WHERE ${AT}`
 const NEXT_USE = '(SELECT coalesce(max(used), 0) + 1 FROM debros_local_files)'
-// The bytes have their own table, so that noting a use does not rewrite them.
+// File contents have their own table, so that updating a file's LRU position does not rewrite its content.
 const TABLES = `CREATE TABLE IF NOT EXISTS debros_local_written (tbl, key, col, PRIMARY KEY (tbl, key, col)) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS debros_local_files (tbl, key, col, id, size, used UNIQUE, PRIMARY KEY (tbl, key, col)) WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS debros_local_bytes (id INTEGER PRIMARY KEY, bytes);
   CREATE TRIGGER debros_local_evict AFTER DELETE ON debros_local_files BEGIN DELETE FROM debros_local_bytes WHERE id = old.id; END`
 
-/** An expression for a row's key as a list of SQL constants. `quote` would cut a string at NUL. */
+/**
+ * An SQL expression that formats a row's key as a list of literals. SQLite's `quote` alone would truncate a string at
+ * NUL.
+ */
 const keyText = (terms: readonly string[]): string =>
   terms
     .map(
@@ -58,7 +61,10 @@ export function isPartial({ omitted = [] }: CopiedSchema): boolean {
   return omitted.length > 0
 }
 
-/** For `LocalSchema`. Confirmed rows are applied at time 0. */
+/**
+ * The file cache's CREATE statements, which `LocalSchema` installs. Confirmed rows are applied with the clock at 0, so
+ * `unixepoch() > 0` limits the triggers to pending writes.
+ */
 export function fileSchema(synced: readonly CopiedSchema[]): string[] {
   const triggers = synced.flatMap(({ name, key, omitted = [] }) =>
     omitted.flatMap((column) => {
@@ -146,7 +152,7 @@ export class FileCache {
     failureOf(this.#database, statements)
   }
 
-  /** Removes the files of the rows that these changes remove. */
+  /** Evicts the cached files of rows that these changes delete. */
   follow(changes: readonly CopyChange[]): void {
     const statements = changes.flatMap(({ table, removed }) => {
       const key = this.#tables.find(({ name }) => name === table)?.key.map((_, i) => `?${i + 2}`)

@@ -18,11 +18,14 @@ export type LiveUpdate =
   | { readonly rows: readonly RowValues[]; readonly changes?: undefined }
   | { readonly rows?: undefined; readonly changes: readonly LiveChange[] }
 
-/** After a costly run, the query pauses for this many times as long. */
+/** After a slow run, the query pauses for this multiple of the run's duration. */
 const THROTTLE_FACTOR = 10
 const CHEAP_MS = 10
 
-/** Through foreign-key actions, a table depends on its parents as a view does on its tables. */
+/**
+ * Lists each table's foreign-key parents. They count as dependencies, because a change to a parent can cascade to the
+ * table.
+ */
 const PARENTS = statement(
   `SELECT name, quote("table") FROM sqlite_schema, pragma_foreign_key_list(name) WHERE type = 'table'`,
 )

@@ -15,7 +15,7 @@ import { failureOf, selectAll, statement } from './local-tables.ts'
 
 const OBJECTS = `SELECT type, name, sql FROM sqlite_schema WHERE sql NOTNULL AND name NOT LIKE 'sqlite!_%' ESCAPE '!'`
 const KINDS = new Set(['table', 'view', 'index', 'virtual'])
-/** How many ids of local-only writes are kept, so that a call that is retried in another tab is applied once. */
+/** How many ids of local-only writes are retained, to deduplicate a call that is retried in another tab. */
 const WRITE_IDS_MAX = 1_000
 
 export class LocalSchema {
@@ -28,7 +28,7 @@ export class LocalSchema {
   /** Why a view or index is missing. */
   problem: string | undefined
 
-  /** Throws `REQUEST_INVALID`. `create` returns an empty database. */
+  /** Throws `REQUEST_INVALID` if the statements are invalid. `create` must return an empty database. */
   constructor(statements: readonly string[], create: () => LocalDatabase) {
     const isAllowed = (sql: string): boolean =>
       typeof sql === 'string' && KINDS.has(kindOf(sql)) && this.#texts.get(sql).segments.length === 1
@@ -64,7 +64,10 @@ export class LocalSchema {
     return this.#tables.some((table) => synced === undefined || isNamed(table, synced.name))
   }
 
-  /** Drops everything derived. Call this before synced tables change. */
+  /**
+   * Drops all derived objects: the app's views and indexes, and generated triggers. Call this before synced tables
+   * change.
+   */
   remove(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
     const kept = new Set(synced.flatMap(({ sql }) => sql))
     const derived = textsOf(database, OBJECTS).filter(
@@ -76,7 +79,10 @@ export class LocalSchema {
     )
   }
 
-  /** Does nothing if the database is up to date. Throws `REQUEST_INVALID` if a local-only table cannot keep its rows. */
+  /**
+   * Creates or updates the local schema objects, unless they are up to date. Throws `REQUEST_INVALID` if a local-only
+   * table cannot keep its rows.
+   */
   install(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
     const linked = synced.filter(({ enforcesForeignKeys }) => enforcesForeignKeys)
     const files = fileSchema(synced)
@@ -105,13 +111,14 @@ export class LocalSchema {
   }
 
   /**
-   * Whether a write targets local-only tables. Throws `SQL_FAILED` if it fits neither those nor the synced tables
-   * alone.
+   * Whether a write targets local-only tables. Throws `SQL_FAILED` unless it compiles against either just the
+   * local-only tables or just the synced tables.
    */
   isLocal(statements: readonly SqlStatement[], synced: readonly CopiedSchema[]): boolean {
     if (statements.every(({ sql }) => namesIn(sql).isDisjointFrom(this.#names))) return false
     const parts = statements.flatMap(({ sql }) => this.#texts.get(sql).segments)
-    // A name can also be a column or a string, so SQLite compiles the write with each kind of table alone.
+    // A matching name could also be a column or a string. To be sure, compile the write against the local-only tables
+    // and the synced tables separately.
     const fits = (definitions: readonly string[]): boolean =>
       this.#inEmpty(definitions, (database) =>
         database.read(parts.map(({ sql }) => statement(`EXPLAIN ${sql}`))),
@@ -124,7 +131,7 @@ export class LocalSchema {
   }
 }
 
-/** Applies a write to local-only tables, unless the database has it already. */
+/** Applies a write to local-only tables, unless a write with this id was already applied. */
 export function writeLocally(
   database: LocalDatabase,
   id: string,
@@ -143,7 +150,7 @@ export function writeLocally(
   return results.slice(0, -note.length)
 }
 
-/** A changed definition keeps the values of the columns that remain. */
+/** The migration of a local-only table to a new definition. Columns that remain keep their values. */
 function migrationOf(
   database: LocalDatabase,
   { name, sql, columns }: { name: string; sql: string; columns: string[] },
@@ -188,8 +195,9 @@ const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
   (SELECT coalesce(dflt_value, 'NULL') FROM pragma_table_xinfo(?1) WHERE name = "from") FROM pragma_foreign_key_list(?1)`
 
 /**
- * Triggers for the actions of a table's foreign keys. SQLite's own enforcement would reject rows whose parents are not
- * synced. They only act on pending writes: confirmed rows, which include the cluster's actions, are applied at time 0.
+ * Triggers that emulate a table's foreign-key actions, because SQLite's own enforcement would reject rows whose parents
+ * are not synced. The triggers fire only for pending writes. Confirmed rows already reflect the cluster's actions, and
+ * are recognized by being applied with the clock at 0.
  */
 function actionsOf(
   database: LocalDatabase,

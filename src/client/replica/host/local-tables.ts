@@ -14,7 +14,7 @@ import {
 
 type Hash = RowPartsInit['createHash']
 
-/** For SQLite, most of the work for a small row is to begin and end a statement. */
+/** Rows per multi-row INSERT. For small rows, SQLite's per-statement overhead dominates. */
 const ROWS_PER_STATEMENT = 32
 /** SQLite's limit is 32,766. */
 const PARAMETERS_MAX = 30_000
@@ -37,14 +37,14 @@ export class LocalTables {
   readonly #database: LocalDatabase
   readonly #tables: ReadonlyMap<string, CopiedTable>
 
-  /** The database has these tables already. */
+  /** `schema` describes tables that already exist in the database. */
   constructor(database: LocalDatabase, schema: readonly CopiedSchema[]) {
     this.#database = database
     this.schema = schema
     this.#tables = new Map(schema.map((table) => [table.name.toLowerCase(), this.#describe(table)]))
   }
 
-  /** Creates these tables, or replaces those of the same names. Returns the description of all. */
+  /** Creates these tables, replacing any with the same names. Returns a `LocalTables` that covers all tables. */
   define(tables: readonly CopiedSchema[]): LocalTables {
     for (const { name, sql, keepsRows } of tables) {
       const [table = '', ...indexes] = sql
@@ -83,7 +83,7 @@ export class LocalTables {
     const columns = stored.filter((column) => !omitted.includes(column))
     const terms = keyTermsOf({ name, key }, (sql) => selectAll(this.#database, statement(sql)))
     const names = stored.map(quoteIdentifier)
-    // An ON CONFLICT clause of the table would hide that the replica differs.
+    // OR ABORT overrides the table's ON CONFLICT clause, which could hide that the replica has diverged.
     const insert = `INSERT OR ABORT INTO ${quoteIdentifier(name)} (${names.join()}) VALUES`
     const row = `(${stored.map((column) => (omitted.includes(column) ? 'NULL' : '?')).join()})`
     const rowsPerStatement = Math.min(ROWS_PER_STATEMENT, Math.ceil(PARAMETERS_MAX / names.length))
@@ -184,8 +184,8 @@ export function statement(sql: string, positional: readonly SqlParameter[] = [])
 }
 
 function run(database: LocalDatabase, statements: readonly (SqlStatement | string)[]): void {
-  // The cluster has accepted these rows, but a CHECK can depend on the caller or the time, or have been ignored.
-  // Changing a setting is slow, so checks are disabled only on the retry.
+  // The cluster has accepted these rows, but a CHECK may still fail here: it can depend on the caller or the time, or
+  // the cluster may have ignored it. Changing a PRAGMA is slow, so checks are disabled only on the retry.
   const failed =
     failureOf(database, statements) &&
     failureOf(database, ['PRAGMA ignore_check_constraints = ON', ...statements])

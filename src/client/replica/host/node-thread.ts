@@ -1,4 +1,7 @@
-/** A local replica in Node, and its files. It is in the same thread: a query takes less time than a message to another one. */
+/**
+ * Hosts a local replica and its files in Node. It runs in the caller's thread, because a query takes less time than a
+ * message to another thread.
+ */
 import { createHash } from 'node:crypto'
 import {
   closeSync,
@@ -35,7 +38,7 @@ export async function openNodeThread(init: ReplicaThreadInit): Promise<ReplicaTh
   return { close: async () => await host.close() }
 }
 
-/** A directory that can be open only once at a time. Rejects with `REPLICA_IN_USE` and `REPLICA_STORAGE_FAILED`. */
+/** Opens a replica's directory exclusively. Rejects with `REPLICA_IN_USE` or `REPLICA_STORAGE_FAILED`. */
 export async function openNodeStorage(directory: string): Promise<DeviceStorage> {
   const unlock = await lockDirectory(directory)
   const files = deviceFiles((name) => new NodeFile(join(directory, name)))
@@ -58,9 +61,10 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
 }
 
 /**
- * Takes two locks. `lock` excludes other processes, but a second attempt on it from this process would release it:
- * POSIX drops a process's lock when any descriptor of the file is closed. So only the holder of `gate` tries. `gate`
- * relies only on LevelDB's in-process list of locked paths, which all threads share.
+ * Locks the directory in two steps. `gate` excludes other openers in this process, through LevelDB's in-process list of
+ * locked paths, which all threads share. Only its holder then takes `lock`, which excludes other processes. Without
+ * `gate`, a second attempt from this process would release `lock`, because POSIX drops a process's lock when any
+ * descriptor of the file is closed.
  */
 async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))
@@ -73,7 +77,7 @@ async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   return () => lock.close().finally(() => gate.close())
 }
 
-/** An empty LevelDB, for its lock: the system releases it when the process ends, however that happens. */
+/** Opens an empty LevelDB just for its file lock, which the OS releases however the process exits. */
 async function openLock(directory: string, name: string): Promise<Level> {
   const lock = new Level(join(directory, name))
   try {

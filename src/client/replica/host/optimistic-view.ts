@@ -15,7 +15,7 @@ import { selectAll, statement } from './local-tables.ts'
 import { WriteFilters } from './write-filters.ts'
 import type { ReplicaWrite } from './write-queue.ts'
 
-/** Who runs statements, and which parts of the tables the replica has. */
+/** The caller that runs statements, and the subset of each table that the replica syncs. */
 export interface ViewContext {
   readonly caller?: RowCaller | undefined
   readonly tables?: readonly CopiedTable[]
@@ -28,7 +28,7 @@ export class OptimisticView {
   #database: LocalDatabase | undefined
   /** Pending writes that fail on the current confirmed state. */
   readonly #hidden = new Set<string>()
-  /** See `WriteRun`. */
+  /** Maps the hash of a row's key to the pending write that assigned the key. See `WriteRun`. */
   readonly #origins = new Map<number, string>()
   readonly #columns = new Map<string, readonly string[]>()
   /** The scope of the last call, reused for rebases. It has no filters, because statements see all rows of the device. */
@@ -45,7 +45,8 @@ export class OptimisticView {
       const conflict = layoutConflict(write.effects?.layouts ?? [], write.statements, (table) =>
         this.#columnsOf(branch, table),
       )
-      // A write that fails now may still succeed in the cluster, which is authoritative. It stays hidden until then.
+      // A write that fails locally may still succeed in the cluster, which is authoritative. So it stays pending, but
+      // is hidden from reads.
       const results = this.#apply(branch, write, new WriteRun({ expected: write.effects, conflict }))
       if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
     }
@@ -68,7 +69,7 @@ export class OptimisticView {
       filters.widen(view)
       run = new WriteRun({ origins: this.#origins })
       results = this.#apply(view, write, run)
-      filters.widen(view) // for rows that one statement has moved, and a later one uses
+      filters.widen(view) // covers rows that one statement moved outside a filter and a later one uses
     }
     const parts = [...filters.parts, ...this.#scope.parts]
     const names = write.statements.map(({ sql }) => namesIn(sql))
@@ -92,7 +93,7 @@ export class OptimisticView {
     return columns
   }
 
-  /** The view, unless the next read has to rebase. */
+  /** The view's database, or undefined if the next read has to rebase first. */
   get current(): LocalDatabase | undefined {
     return this.#database
   }
@@ -107,7 +108,7 @@ export class OptimisticView {
     return this.database(confirmed, pending, context).read(statements, { scope: this.#scope })
   }
 
-  /** The view itself, in which omitted columns can be read. Valid until the next change. */
+  /** Direct access to the view's database, in which omitted columns can be read. Valid until the next change. */
   database(confirmed: LocalDatabase, pending: readonly ReplicaWrite[], context: ViewContext): LocalDatabase {
     this.#use(context)
     const isConfirmed = this.#database === undefined && pending.length === 0
@@ -140,7 +141,10 @@ export class OptimisticView {
     return !this.#hidden.has(id)
   }
 
-  /** Call this when the confirmed state or the pending writes have changed. `isLost`: the store has abandoned its databases. */
+  /**
+   * Drops the view. Call this when the confirmed state or the pending writes have changed. Set `isLost` if the store
+   * has already abandoned its databases.
+   */
   invalidate({ isLost = false } = {}): void {
     if (!isLost) this.#database?.discard()
     this.#database = undefined

@@ -63,10 +63,10 @@ export class RecordFile {
     this.#current = next
     this.#generation++
     this.#end = HEADER_BYTES + packed.length
-    this.#files[next === 0 ? 1 : 0].truncate(0) // it is no longer needed, whether or not this becomes durable
+    this.#files[next === 0 ? 1 : 0].truncate(0) // the old file is obsolete, so this needs no fsync
   }
 
-  /** Adds records, which are durable after {@link flush}. If it throws, none of them is there. */
+  /** Appends records, which are durable after {@link flush}. If this throws, no record was appended. */
   append(records: readonly Uint8Array[]): void {
     const file = this.#files[this.#current]
     const packed = packedRecords(records)
@@ -98,7 +98,7 @@ function packedRecords(records: readonly Uint8Array[]): Uint8Array {
   return packed
 }
 
-/** Undefined if the file is not complete. */
+/** Parses a record file. Returns undefined if the file is incomplete. */
 function contentOf(file: DeviceFile): Content | undefined {
   const bytes = new Uint8Array(file.size)
   if (bytes.length < HEADER_BYTES || file.read(bytes, 0) < bytes.length) return undefined
@@ -188,7 +188,7 @@ const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return rest
 })
 
-/** As in `node:zlib`, which browsers do not have. */
+/** Equivalent to `crc32` of `node:zlib`, which browsers lack. */
 export function crc32(bytes: Uint8Array, before = 0): number {
   let sum = ~before
   for (let i = 0; i < bytes.length; i++) {

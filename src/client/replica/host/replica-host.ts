@@ -1,4 +1,4 @@
-/** The thread with a replica: serves the pages of the app, and keeps the replica in sync with the cluster. */
+/** The thread that hosts a replica: serves the app's tabs, and keeps the replica in sync with the cluster. */
 
 import type { CopiedTable } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
@@ -27,24 +27,27 @@ interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
   readonly random?: () => number
 }
 
-/** Changes from the cluster are stored within this time. After a crash, they would be fetched again. */
+/** Changes from the cluster are persisted within this time. Any that a crash loses are fetched again. */
 const SAVE_MS = 2_000
 /** The retry delay after a failed save, for example on a full device. */
 const SAVE_AGAIN_MS = 30_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
 
-/** Set by the first tab that opens the replica. Other tabs must match it. */
+/** The replica's owner, tables and schema, as set by the first tab that opens it. Other tabs must pass the same values. */
 export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables' | 'schema'> {
-  /** How often `setTables` has been called. Pages are told, so that the next thread continues with the newest tables. */
+  /**
+   * Number of `setTables` calls so far. It is sent to all tabs, so that a thread that takes over continues with the
+   * newest tables.
+   */
   readonly revision?: number
   /** The tables before the first `setTables`. New tabs still open the replica with these. */
   readonly first?: readonly CopiedTable[]
 }
 
-/** The calls of the host to a page. */
+/** The methods that the host can call on a tab. */
 type PageHandlers = ClusterHandlers & { identity(what: ReplicaIdentity): void }
 
-/** The calls of a page to the host. All others are rejected until `open` has succeeded. */
+/** The methods that a tab can call on the host. Until `open` has succeeded, the other methods are rejected. */
 export interface HostHandlers {
   open(what: ReplicaIdentity): void
   read: ReplicaState['read']
@@ -59,7 +62,7 @@ export interface HostHandlers {
   waiting: ReplicaState['waiting']
   refused(): readonly ReplicaWrite[]
   seen(ids: readonly string[]): Promise<void>
-  /** Responds when the status differs from the known one. */
+  /** Long poll: resolves when the status differs from `known`. */
   status(known: ReplicaStatus | undefined, signal: AbortSignal): Promise<ReplicaStatus>
   hurry(): void
   remove(): Promise<void>
@@ -93,7 +96,7 @@ export class ReplicaHost {
   /** Resolves when the replica was closed or removed. */
   readonly ended: Promise<void> = this.#ended.promise
 
-  /** The replica is opened when the first page says which one it wants. */
+  /** Does not open the replica yet: that happens when the first tab calls `open`. */
   constructor(init: ReplicaHostInit) {
     this.#init = init
     this.#sleep = init.sleep ?? sleep
@@ -146,7 +149,7 @@ export class ReplicaHost {
     return this.#opened
   }
 
-  /** Connects a page, which can use the replica from then on, and offers its connection to the cluster. */
+  /** Connects a tab. The tab can then use the replica, and the host can use the tab's connection to the cluster. */
   attach(channel: Channel): void {
     const page = new ChannelCalls<PageHandlers>(channel, (closed) => this.#handlers(closed))
     this.#pages.add(page)
@@ -163,7 +166,7 @@ export class ReplicaHost {
     await this.#closing
   }
 
-  /** Resolves when the files are gone. */
+  /** Deletes the replica. Resolves when its files are gone. */
   async remove(): Promise<void> {
     if (this.#closing !== undefined) throw threadEnded()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -174,7 +177,7 @@ export class ReplicaHost {
     await promise
   }
 
-  /** `reason`: the error for calls in progress. */
+  /** Shuts the host down. Calls in flight fail with `reason`. */
   async #close(reason: DebrosError, finish: () => Promise<void>): Promise<void> {
     this.#lifetime.abort(reason)
     try {
@@ -222,7 +225,7 @@ export class ReplicaHost {
       'file/keep': async (file) => {
         this.#lifetime.signal.throwIfAborted()
         this.#parts.copy.keepFile(file)
-        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // which retries, and reports it
+        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // retries the save, and reports errors
       },
       write: (write) => this.#write(write),
       outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.copy.queue.outcomeOf(write)),
@@ -286,7 +289,7 @@ export class ReplicaHost {
       if (write === undefined) return false
       const { number, outcome } = write
       if (outcome !== undefined) return outcome.kind === 'refused' && outcome.code === CANCELLED.code
-      // The call in progress may still fail without an effect.
+      // A sent write cannot be cancelled. But a send in flight may still fail without effect, so wait for its result.
       if (number <= copy.queue.sentThrough) return sync.isSending ? undefined : false
       this.#touch(copy.refuse(number, CANCELLED))
       return true
@@ -333,7 +336,7 @@ export class ReplicaHost {
     }
   }
 
-  /** Resolves with the first value that is not undefined. */
+  /** Resolves with the first result of `probe` that is not undefined. */
   async #waitFor<T>(signal: AbortSignal, probe: () => T | undefined): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const check = (): void => {

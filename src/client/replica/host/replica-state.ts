@@ -1,18 +1,20 @@
 /**
  * The state of a local replica, without connections and timers.
  *
- * - The **confirmed state** is the cluster's, up to a cursor. Only it is stored.
- * - The **optimistic view** is a branch of it with the pending writes on top. Apps read the view.
+ * - The **confirmed state** is the cluster's data, up to a cursor. It is persisted, unlike the view.
+ * - The **optimistic view** is a branch of the confirmed state with the pending writes on top. Apps read the view.
  *
- * Events from the cluster change the confirmed state. If writes are still pending, the next read rebases them: it branches
- * the new state and runs them again. The event that decides a write also has the rows that it changed, so a write is never
- * missing, and never there twice.
+ * Events from the cluster change the confirmed state. If writes are still pending, the next read rebases them: it
+ * branches the new state and runs them again. A write's outcome arrives in the same event as the rows it changed, so
+ * the view shows each write exactly once.
  *
- * A catch-up after a long time is first staged in a branch of the confirmed state, because it is only consistent at its end.
- * After an interruption, the digests of the staged rows let it resume. The first download is also stored as it arrives.
+ * A catch-up after a long time offline is only consistent once complete, so it is staged in a branch of the confirmed
+ * state. If interrupted, it resumes from the digests of the staged rows. The first download is also persisted as it
+ * arrives.
  *
- * A table that is added, or gets another filter, has a **side load**: a second subscription stages it, while the first keeps the
- * other tables live, in both states. The next subscription joins their cursors, so no transaction is torn.
+ * A table that is added, or gets another filter, is fetched by a **side load**: a second subscription stages it, while
+ * the main subscription keeps the other tables live in both the confirmed and the staged state. The next subscription
+ * brings all tables to one cursor, so no transaction is torn.
  */
 import type {
   ClosedTable,
@@ -54,7 +56,7 @@ export interface ReplicaStateInit {
   readonly storage: DeviceStorage
   readonly sqlite: SqliteBinary
   readonly tables: readonly CopiedTable[]
-  /** See `ReplicaOptions`. */
+  /** CREATE statements for local-only objects. See `ReplicaOptions`. */
   readonly schema?: readonly string[] | undefined
   /** The replica's owner. */
   readonly owner: string
@@ -62,9 +64,9 @@ export interface ReplicaStateInit {
   readonly now?: () => number
   /** Bytes for new keys and random values. @default from the system */
   readonly randomBytes?: (count: number) => Uint8Array
-  /** Called when the replica has to be fetched again. */
+  /** Called when the replica is corrupt and has to be fetched again. */
   readonly onDamaged?: () => void
-  /** See `RowParts`. */
+  /** Creates the SHA-256 hash for row digests. See `RowParts`. */
   readonly createHash?: RowPartsInit['createHash']
 }
 
@@ -93,16 +95,16 @@ export class ReplicaState {
   #cursor: Cursor | undefined
   #cursorMs = 0
   #device = NOTHING_DECIDED
-  /** The catch-up since the last subscription, until it is complete. */
+  /** The branch in which a catch-up is staged until it is complete. */
   #staged: Copied | undefined
-  /** The staged tables that are being filled from their first row on, in lower case. */
+  /** Lower-case names of the staged tables that are being downloaded from scratch. */
   readonly #filling = new Set<string>()
   /** Whether the subscription has yet to reach the cluster's present state. */
   #isBehind = true
   #progress: ReplicaProgress | undefined
   #caller: RowCaller | undefined
   #closed: readonly ClosedTable[] = []
-  /** The names in the statements of the pending writes, whose effects may change with a rebase. */
+  /** The identifiers in the pending writes' statements. A rebase may change any table named here. */
   #pendingNames: Set<string> | undefined
   readonly #view = new OptimisticView()
   #tables: TableSet
@@ -118,7 +120,7 @@ export class ReplicaState {
   #isStored = false
   #saving: Promise<void> | undefined
 
-  /** Throws `REPLICA_VERSION_NEWER` and `REPLICA_OWNER_OTHER`, and leaves the files as they are then. */
+  /** Loads the stored replica. May throw `REPLICA_VERSION_NEWER` or `REPLICA_OWNER_OTHER`, leaving the files untouched. */
   constructor(init: ReplicaStateInit) {
     this.#init = init
     const { files } = init.storage
@@ -140,7 +142,8 @@ export class ReplicaState {
       this.#closed = closed
       this.#isStored = this.isComplete
     }
-    // The queue may have been stored under a new id, and the replica not yet.
+    // The queue may have been saved under a new sync client id before the replica was. The stored outcomes then belong
+    // to the old id.
     if (deviceId === this.queue.device) this.#decide(device)
   }
 
@@ -173,7 +176,7 @@ export class ReplicaState {
     }
   }
 
-  /** Undefined if the stored database is corrupt. */
+  /** Restores the confirmed state from storage. Returns undefined if the stored database is corrupt. */
   #restored({ database, state }: StoredReplica): Copied | undefined {
     try {
       if (database === undefined) return undefined
@@ -230,7 +233,7 @@ export class ReplicaState {
     return undefined
   }
 
-  /** Changes nothing, whatever the statements are. The results show all writes of this device. */
+  /** Runs statements read-only against the optimistic view, so the results reflect all writes of this device. */
   read(statements: readonly SqlStatement[]): readonly SqlResult[] {
     if (!this.isComplete) throw notComplete()
     const results = this.#checked(() =>
@@ -248,14 +251,17 @@ export class ReplicaState {
     })
   }
 
-  /** Caches a download, unless the file has been set since it was looked up. */
+  /** Caches a downloaded file, unless its value has changed since the lookup that caused the download. */
   keepFile(file: FetchedFile): void {
     const now = this.file(file.ref)
     if (!('place' in now) || now.id !== file.id) return
     this.#checked(() => this.#cache([file]))
   }
 
-  /** Leaves room for pending writes: a checkpoint that does not fit the device would store no rows either. */
+  /**
+   * Caches files only if that leaves room on the device for pending writes. Files share a checkpoint with the rows, so
+   * if they did not fit, no rows could be stored either.
+   */
   #cache(files: readonly CacheEntry[]): void {
     const needed = files.reduce<number>(
       (sum, { bytes }) => sum + (bytes?.length ?? 0),
@@ -284,10 +290,10 @@ export class ReplicaState {
     }
   }
 
-  /** Throws the reason if SQLite's error is about a table that the replica should have. */
+  /** If SQLite reports a missing table that the replica should have, throws an error that explains why it is missing. */
   #checkTable({ message, details }: SqlFailure): void {
     if (details?.reason !== 'no-such-table') return
-    // Only the message has the name.
+    // The table name is only available in the error message.
     const name = /: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
     if (this.#missing.some((table) => table.toLowerCase() === name)) throw notComplete(`the rows of ${name}`)
     const closed = this.#closed.find(({ table }) => table.toLowerCase() === name)
@@ -320,7 +326,7 @@ export class ReplicaState {
    * happened then.
    */
   write({ id, statements }: NewWrite): {
-    /** Undefined for local-only tables. */
+    /** The queued write. Undefined for local-only tables, whose writes are never sent. */
     readonly write?: ReplicaWrite
     readonly results: readonly SqlResult[]
     readonly stored: Promise<void>
@@ -379,9 +385,12 @@ export class ReplicaState {
     return { caller: this.#caller, tables: this.#tables.loaded, schema: this.#confirmed.tables.schema }
   }
 
-  /** The pending writes. `isShown`: whether reads show it. One that fails now may still succeed in the cluster. */
+  /**
+   * The pending writes. `isShown` is false for a write that fails locally and is hidden from reads; it may still
+   * succeed in the cluster.
+   */
   waiting(): readonly (ReplicaWrite & { readonly isShown: boolean })[] {
-    if (this.isComplete) this.read([]) // rebases
+    if (this.isComplete) this.read([]) // forces a rebase, which updates `isShown`
     return this.queue.waiting.map((write) => ({
       ...write,
       isShown: this.isComplete && this.#view.isShown(write.id),
@@ -389,8 +398,8 @@ export class ReplicaState {
   }
 
   /**
-   * The request for the next subscription. `isCompared`: the cluster does not have the changes since the cursor. `isNew`: the replica is
-   * fetched from scratch.
+   * Builds the request for the next subscription. Set `isCompared` to sync by comparing digests, as when the cluster no
+   * longer has the changes since the cursor. Set `isNew` to fetch the replica from scratch.
    */
   request({ isCompared = false, isNew = false } = {}): CopyRequest {
     const { loaded, missing, wanted } = this.#tables
@@ -398,7 +407,7 @@ export class ReplicaState {
     this.#isBehind = true
     this.#isJoining = false
     if (isNew || !this.#tables.mayKeepLoading(this.#side?.tables ?? [])) this.#unstage()
-    // Without a side load, staged rows are from no single point in time.
+    // Unless they come from a side load, staged rows reflect no single point in time, so a cursor cannot resume them.
     const resumes = from !== undefined && !isCompared && !isNew && (this.#side !== undefined || !this.#staged)
     if (!resumes || !(this.hasAllTables || isJoinable(from))) {
       this.#side = undefined
@@ -420,7 +429,7 @@ export class ReplicaState {
       const known = named(schema, table.name)
       return { ...table, ...(known && { schema: known.digest }) }
     })
-    // Before the first sync, a missing table is most likely a typo.
+    // Tolerate unavailable tables only after the first sync. Before it, a missing table is most likely a typo.
     const acceptsClosed = this.#cursorMs > 0 || this.queue.sentThrough > 0
     return { device: this.queue.device, tables, acceptsClosed, acceptsVectors: true }
   }
@@ -437,7 +446,8 @@ export class ReplicaState {
   }
 
   /**
-   * The request of a side load. Call this when the subscription is live, but lacks tables. Undefined: subscribe again instead.
+   * Builds the request for a side load. Call this when the main subscription is live but lacks tables. If it returns
+   * undefined, resubscribe instead.
    */
   sideRequest(): CopyRequest | undefined {
     if (!isJoinable(this.#cursor) || this.#missing.length === 0) return undefined
@@ -465,8 +475,8 @@ export class ReplicaState {
   }
 
   /**
-   * Applies an event from the cluster. If the queue has another `device` afterwards, subscribe again. Throws
-   * `REPLICA_DIFFERS` if the event does not fit; resubscribe with `isCompared`.
+   * Applies an event from the cluster. If that changes the sync client id (`queue.device`), resubscribe. Throws
+   * `REPLICA_DIFFERS` if the event conflicts with the local rows; then resubscribe with `isCompared`.
    */
   receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
     return this.#checked(() => this.#receive(event))
@@ -474,7 +484,7 @@ export class ReplicaState {
 
   #receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
     if (event.type === 'changes' && this.#isJoining) {
-      this.#side = undefined // its cursor no longer holds
+      this.#side = undefined // these changes make the side load's cursor stale
       this.#staging().tables.apply(event.changes)
       return NOTHING
     }
@@ -551,7 +561,7 @@ export class ReplicaState {
     const touched = isAllNew ? 'all' : names
     if (device === undefined) return touched
     if (device.last > Math.max(this.queue.sentThrough, REGISTRATION) || !this.queue.isOwn(device)) {
-      if (this.#isBehind) return touched // the clone may have sent more of the pending writes
+      if (this.#isBehind) return touched // catch up first: a clone may have sent more of the pending writes
       const reason = 'a clone or a later state of this local replica has written under the same id'
       return this.renew(reason, { through: this.queue.sharedThrough(device) })
     }
@@ -578,8 +588,9 @@ export class ReplicaState {
 
   /**
    * Continues under a new sync client id. Writes that were sent under the old id, or are numbered up to `through`, get
-   * an unknown outcome. If the cluster `mayBeRestored` to before this client registered, confirmed writes do too,
-   * unless they are old enough for the client's record to have expired.
+   * an unknown outcome. `mayBeRestored` means that the cluster may have been restored to before this client registered.
+   * Confirmed writes then become unknown too, unless they are old enough for the client's record to have simply
+   * expired.
    */
   renew(reason: string, { through = 0, mayBeRestored = false } = {}): Touched {
     this.#view.invalidate()
@@ -596,7 +607,7 @@ export class ReplicaState {
     return 'all'
   }
 
-  /** Stores tables that have just arrived. Without them, the next thread could show nothing offline. */
+  /** Persists newly downloaded tables. Otherwise, a thread that takes over while offline would have nothing to show. */
   async saveNew(): Promise<void> {
     if (this.isComplete && !this.#isStored) await this.save().catch(() => {}) // the host retries, and reports it
   }
@@ -654,7 +665,7 @@ function filesIn({ database, tables }: Copied): FileCache {
   return new FileCache(database, tables.schema)
 }
 
-/** The tables that the statements write are among these names. */
+/** All identifiers in the statements: a superset of the tables that they write. */
 export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
   return new Set(statements.flatMap(({ sql }) => [...namesIn(sql)]))
 }

@@ -19,7 +19,7 @@ interface StoredState {
   readonly owner: string
   readonly tables: readonly CopiedTable[]
   readonly schema: readonly CopiedSchema[]
-  /** Undefined during the first download. */
+  /** The change feed position that the stored rows reflect. Undefined during the first download. */
   readonly cursor: Cursor | undefined
   /** When the replica was at the cursor. */
   readonly cursorMs: number
@@ -68,7 +68,7 @@ export class ReplicaStore {
     return this.#scratch.create()
   }
 
-  /** The last stored state. Throws `REPLICA_VERSION_NEWER` and `REPLICA_OWNER_OTHER`; nothing has changed then. */
+  /** Loads the last stored state. May throw `REPLICA_VERSION_NEWER` or `REPLICA_OWNER_OTHER`, without changing anything. */
   load(): StoredReplica | undefined {
     const [header, pages] = this.#file.first
     if (header === undefined || pages === undefined) return undefined
@@ -98,9 +98,9 @@ export class ReplicaStore {
     return this.#disk.damagedSlot !== undefined
   }
 
-  /** Abandons all databases, with their local-only tables. The next ones get a new file. */
+  /** Abandons all databases, including their local-only tables. Later databases start with a fresh page file. */
   startOver(): void {
-    // After a read that failed, the pages may well be intact.
+    // A read error does not prove corruption, so do not discard pages that may be intact.
     if (!this.isDamaged && this.#disk.readError !== undefined) throw this.#disk.readError
     this.hasStartedOver = true
     this.#disk = new DeviceDisk(this.#init.storage.files.pages)
@@ -114,7 +114,7 @@ export class ReplicaStore {
 }
 
 const ID_BYTES = 16
-/** The first slot's position. */
+/** Size of the page file's header, and thus the offset of the first slot. */
 const PAGES_HEADER_BYTES = 4096
 const USES_MAX = 255
 

@@ -1,6 +1,6 @@
 /**
- * Keeps a replica in sync with the cluster: subscribes to the tables, and sends the pending writes in their order. Both go on until the
- * replica is closed, whatever fails.
+ * Keeps a replica in sync with the cluster: one loop subscribes to the tables, and another sends the pending writes in
+ * order. Both retry after any failure, until the replica is closed.
  */
 import type { ClusterSide, CopyRequest, DeviceWrite } from '../../../api/index.ts'
 import {
@@ -33,7 +33,7 @@ const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
 /** These codes concern the caller or the connection: the write itself may be valid. */
 const CONNECTION_ERROR = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
-/** Ends a subscription without the replica counting as disconnected. */
+/** The abort reason for a deliberate resubscription, during which the replica still counts as connected. */
 const REFRESH = new DebrosError('CALL_ABORTED', 'the local replica subscribes again')
 
 export class ReplicaSync {
@@ -41,18 +41,24 @@ export class ReplicaSync {
   readonly #lifetime = new AbortController()
   /** Ends the current subscription. */
   #subscription = new AbortController()
-  /** Ends a backoff, because a retry may succeed now. */
+  /** Aborted to cut the current backoff short, when a retry may succeed. */
   #backoff = new AbortController()
   #isLive = false
   /** The cluster has applied or rejected all writes up to this number. The outcomes arrive through the feed. */
   #decidedThrough = 0
-  /** Counts catch-ups. A response that predates a catch-up may cover writes that a restore has undone. */
+  /**
+   * Counts catch-ups, to detect stale responses: a response from before a catch-up may acknowledge writes that a
+   * cluster restore has since undone.
+   */
   #reloads = 0
   #problem: Error | undefined
   #sideProblem: Error | undefined
   #sendProblem: Error | undefined
   #isSending = false
-  /** Subscriptions are numbered: the current one, the last that has caught up, and the one that {@link refresh} awaits. */
+  /**
+   * Subscription sequence numbers: the current subscription, the last to have caught up, and the one that {@link
+   * refresh} awaits.
+   */
   readonly #rounds = { current: 0, caughtUp: 0, wanted: 0 }
   readonly #waker = new Waker()
   #ended: Promise<unknown> | undefined
@@ -89,8 +95,9 @@ export class ReplicaSync {
   }
 
   /**
-   * The returned function tells whether the replica has all that the cluster has committed by now. Only a new subscription
-   * proves that, because it starts with a linearizable read. A download in progress is completed first.
+   * Requests a new subscription, and returns a predicate: does the replica have everything that the cluster had
+   * committed at this call? Only a new subscription proves that, because it starts with a linearizable read. A download
+   * in progress is completed first.
    */
   refresh(): () => boolean {
     const rounds = this.#rounds
@@ -138,7 +145,7 @@ export class ReplicaSync {
       } catch (error) {
         if (hasErrorCode(error, 'REPLICA_DIFFERS'))
           next = how.isCompared ? { isNew: true } : { isCompared: true }
-        else if ((copy.status.progress?.rows ?? 0) > rows) backoff.reset() // the download resumes
+        else if ((copy.status.progress?.rows ?? 0) > rows) backoff.reset() // the download made progress
         if (hasErrorCode(error, 'DEVICE_TAKEN')) this.#renew(error)
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
@@ -173,7 +180,7 @@ export class ReplicaSync {
       try {
         return await this.#loadSideOnce(signal)
       } catch (error) {
-        // Only an error in the replica itself should interrupt the live tables.
+        // A failed side load must not interrupt the tables that are already live, unless the replica itself has failed.
         if (signal.aborted || !(error instanceof DebrosError) || error.code.startsWith('REPLICA')) throw error
         this.#sideProblem = error
         this.#init.onStatus()
@@ -209,8 +216,8 @@ export class ReplicaSync {
       else if (event.type === 'live') {
         if (!this.#isLive) this.retryNow() // pending writes need not wait out their backoff
         this.#isLive = true
-        // Only `live` reliably reports the cluster's last write, even after a restore. Replayed changes report older
-        // ones.
+        // Only the `live` event reliably reports the last write that the cluster has decided, even after a restore.
+        // Replayed `changes` events report older writes.
         this.#decidedThrough = copy.device.last
         if (touched === 'all') this.#reloads++
         if (copy.hasAllTables) {
@@ -235,7 +242,10 @@ export class ReplicaSync {
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     /** The number of writes still to send one by one, after the cluster rejected their batch. */
     let alone = 0
-    /** An interrupted upload only resumes if the retry has the same writes. */
+    /**
+     * The batch size limit. A retry must not add writes, because an interrupted upload only resumes if the batch is
+     * identical.
+     */
     let writesMax: number = BATCH.writes
     while (!signal.aborted) {
       const batch = this.#isLive ? this.#batch(alone > 0 ? 1 : writesMax) : []
@@ -260,7 +270,7 @@ export class ReplicaSync {
           continue
         }
         if (hasErrorCode(error, 'DEVICE_GAP'))
-          this.#subscription.abort() // `live` will say what the cluster has
+          this.#subscription.abort() // resubscribe, to learn which writes the cluster has
         else if (isUnapplied(error) && !error.retryable && isWriteError(error.code) && last > REGISTRATION) {
           const { code, message, details } = error
           const codes = sqlCodesFor(code, message, details)
@@ -332,7 +342,7 @@ export class ReplicaSync {
     try {
       await sleep(ms, AbortSignal.any([this.#lifetime.signal, this.#backoff.signal]))
     } catch {
-      // Retry now, or end.
+      // The sleep was aborted, either to retry now or to shut down.
     }
   }
 }

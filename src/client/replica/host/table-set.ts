@@ -21,7 +21,7 @@ export class TableSet {
     return this.loaded === this.wanted
   }
 
-  /** The missing tables that the app waits for, or else the first background table. */
+  /** The tables to load next: the missing ones that the app waits for, or else the first missing background table. */
   get next(): Tables {
     return firstToLoad(this.missing)
   }

@@ -1,7 +1,8 @@
 /**
- * The filters that limit a write of a partial replica in the cluster. The device also shows rows that pending writes have
- * moved outside a filter, and a write must reach those, for example to undo the move. Finding them takes a table scan, so
- * a write first runs with `traps`, which fail on such a row.
+ * The row filters to which the cluster confines a partial replica's write. Locally, rows stay visible after pending
+ * writes have moved them outside a filter, and a later write must be able to reach them, for example to undo the move.
+ * Finding such rows takes a table scan, so a write first runs with `traps`: conditions that raise an error if the write
+ * meets one.
  */
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { TablePart } from '../../../sql/index.ts'
@@ -14,7 +15,7 @@ const OUTSIDE_MAX = 1_000
 export class WriteFilters {
   readonly parts: { readonly table: string; where: string }[] = []
   readonly traps: TablePart[] = []
-  /** An expression for a row's key as text, for the tables whose filter the device can evaluate. */
+  /** For each table whose filter can be evaluated locally, an SQL expression that formats a row's key as a string. */
   readonly #ids = new Map<string, string>()
 
   constructor({ tables = [], schema = [] }: ViewContext) {
@@ -29,7 +30,7 @@ export class WriteFilters {
     }
   }
 
-  /** Adds the rows that are outside the filters now. */
+  /** Widens the filters to include the local rows that currently fall outside them. */
   widen(view: LocalDatabase): void {
     for (const part of this.parts.filter(({ table }) => this.#ids.has(table))) {
       const id = this.#ids.get(part.table)

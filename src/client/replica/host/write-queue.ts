@@ -2,11 +2,12 @@
  * A sync client's write queue: the pending writes, and the latest decided (applied or rejected) ones. Every change is
  * logged to a file, and replaying the log restores the queue.
  *
- * A decision is only recorded once the replica that contains it is durable. Until then, the write would be needed again after a
- * crash.
+ * A write's outcome is only logged once the confirmed state that reflects it is durable. Until then, the write would be
+ * needed again after a crash.
  *
- * The cluster records a write's number and its mark, the first bytes of its seed. A seed starts with the time of the latest
- * write, so a mark also tells a device that was restored from a backup which of its writes the cluster cannot have.
+ * The cluster records a write's number and its "mark", the first bytes of its random seed. A seed starts with the
+ * timestamp of the latest write. So a device that was restored from a backup can tell from the mark which of its writes
+ * are too new for the cluster to have.
  */
 
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
@@ -16,7 +17,10 @@ import { tagOf } from '../../../sql/embedded.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
-  /** `counts`: the rows that each statement changed in the cluster. Missing if the replica no longer has the write. */
+  /**
+   * The cluster applied the write. `counts` has the number of rows that each statement changed there, and is missing if
+   * the replica has evicted the write.
+   */
   | { readonly kind: 'done'; readonly counts?: readonly number[] }
   /** The cluster rejected the write, or the app cancelled it. */
   | ({ readonly kind: 'refused'; readonly code: string; readonly message: string } & SqlCodes)
@@ -28,7 +32,7 @@ export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   readonly id: string
   /** Size on the device. */
   readonly bytes: number
-  /** Undefined while it is pending. */
+  /** The write's outcome. Undefined while the write is pending. */
   readonly outcome?: WriteOutcome
   /** Whether the app has dismissed this rejected write. */
   readonly isDismissed?: boolean
@@ -43,12 +47,15 @@ type QueueRecord =
       readonly known: number
       readonly sent: number
       readonly forgotten?: number
-      /** Missing until the cluster has named the caller, and in files of earlier versions. */
+      /**
+       * The caller that owns the queue. Missing until the cluster has identified the caller, and in files of earlier
+       * versions.
+       */
       readonly caller?: string
     }
   | { readonly type: 'write'; readonly write: ReplicaWrite }
   | { readonly type: 'sent'; readonly through: number }
-  /** All writes up to this one have an outcome. Unlisted writes were applied, with the local counts. */
+  /** All writes up to `through` have an outcome. Those not listed were applied, with the same row counts as locally. */
   | {
       readonly type: 'decided'
       readonly through: number
@@ -56,13 +63,13 @@ type QueueRecord =
     }
   | { readonly type: 'seen'; readonly ids: readonly string[] }
 
-/** The first write only registers the device. */
+/** The number of a sync client's first write, which only registers the client with the cluster. */
 export const REGISTRATION = 1
 export const QUEUE_LIMITS = Object.freeze({
-  /** Pending writes, and rejected ones until they are dismissed. */
+  /** The limit on pending writes plus rejected writes that have not been dismissed. */
   writesMax: 20_000,
   waitingBytesMax: 64 * 1024 * 1024,
-  /** Decided writes that are retained, to deduplicate retries, and to send them again to a restored cluster. */
+  /** How many decided writes are retained, to deduplicate retries and to resend them after a cluster restore. */
   doneMax: 1_000,
   doneBytesMax: 32 * 1024 * 1024,
 })
@@ -80,19 +87,22 @@ export class ReplicaWriteQueue {
   #device = newDevice()
   #caller: string | undefined
   #next = REGISTRATION + 1
-  /** Up to this number, the outcomes are durable here. */
+  /** The outcomes of all writes up to this number are durable on this device. */
   #known = 0
   #sentThrough = 0
   /** The number of the last applied write that was evicted. */
   #forgotten = 0
-  /** The latest time of any write. Unlike the clock, it never decreases. */
+  /** High-water mark of the writes' timestamps. Unlike the clock, it never decreases. */
   #latestMs = 0
   /** Every evicted write made after this time was applied. */
   #doneAfterMs: number | undefined
   #waiting: ReplicaWrite[] = []
-  /** Oldest first. */
+  /** The retained writes that have an outcome, oldest first. */
   #decided: ReplicaWrite[] = []
-  /** Undefined after a change. Apps may await thousands of outcomes, and each is looked up after each event. */
+  /**
+   * Index of writes by id, rebuilt lazily after a change. Apps may await thousands of outcomes, and each is looked up
+   * after every event.
+   */
   #byId: Map<string, ReplicaWrite> | undefined
   readonly #unwritten: (PromiseWithResolvers<void> & { readonly record: QueueRecord })[] = []
   #isWriting = false
@@ -117,7 +127,7 @@ export class ReplicaWriteQueue {
     return this.#caller
   }
 
-  /** Stored with the next change, or by {@link save}. */
+  /** The new value is persisted with the next change, or by {@link save}. */
   set caller(caller: string) {
     this.#caller = caller
     this.#needsRewrite = true
@@ -132,7 +142,7 @@ export class ReplicaWriteQueue {
     return this.#sentThrough
   }
 
-  /** In the order in which they were made. */
+  /** The pending writes, oldest first. */
   get waiting(): readonly ReplicaWrite[] {
     return this.#waiting
   }
@@ -155,7 +165,7 @@ export class ReplicaWriteQueue {
     return { kind: 'unknown', message: 'the local replica no longer has this write' }
   }
 
-  /** Throws `REPLICA_QUEUE_FULL`. */
+  /** Throws `REPLICA_QUEUE_FULL` if there is no room for another write. */
   checkRoom(): void {
     const kept = [...this.#waiting, ...this.refused]
     const bytes = kept.reduce((sum, write) => sum + write.bytes, 0)
@@ -171,7 +181,10 @@ export class ReplicaWriteQueue {
     return random
   }
 
-  /** Adds a pending write. `stored` rejects if the device cannot keep it; call {@link takeBack} then. */
+  /**
+   * Adds a pending write. `stored` rejects if the write cannot be persisted; the caller must then call {@link
+   * takeBack}.
+   */
   add(write: Pick<ReplicaWrite, 'id' | 'timeMs' | 'seed' | 'statements' | 'effects'>): {
     readonly write: ReplicaWrite
     readonly stored: Promise<void>
@@ -190,8 +203,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Durably marks writes as sent, so that after a crash they are not mistaken for unsent, nor skipped writes for
-   * applied.
+   * Durably marks the writes up to `through` as sent. Otherwise, after a crash, sent writes could be mistaken for
+   * unsent, and skipped writes for applied.
    */
   async sending(through: number): Promise<void> {
     if (through > this.#sentThrough) await this.#change({ type: 'sent', through })
@@ -205,8 +218,9 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Rejects a pending write that the cluster has not applied, and later writes that depend on rows it inserted: the
-   * cluster may have other rows with these keys. The next write skips their numbers.
+   * Rejects a pending write that the cluster has not applied. Also rejects later writes that depend on rows it
+   * inserted, because the cluster may have different rows under those keys. The next write that is sent skips the
+   * rejected numbers.
    */
   refuse(number: number, outcome: WriteOutcome): void {
     const lost = new Set<string>()
@@ -224,13 +238,19 @@ export class ReplicaWriteQueue {
     this.#needsRewrite = true
   }
 
-  /** Whether the cluster's last decided write matches the local write with that number, rather than a clone's. */
+  /**
+   * Whether the cluster's last decided write is this queue's write of that number, rather than one from a clone of this
+   * replica.
+   */
   isOwn({ last, mark }: DeviceState): boolean {
     const own = this.#waiting.find(({ number }) => number === last)
     return own === undefined || mark === '' || mark === bytesToHex(own.seed.subarray(0, mark.length / 2))
   }
 
-  /** The last pending write that a clone may have sent before the write that the cluster has recorded. */
+  /**
+   * The number of the last pending write that a clone of this replica may also have sent, judging by the cluster's last
+   * recorded write.
+   */
   sharedThrough(device: DeviceState): number {
     const markMs = Number.parseInt(device.mark.slice(0, 2 * MARK_TIME_BYTES), 16)
     const later = this.#waiting.find(({ timeMs }) => timeMs > markMs)?.number ?? Number.POSITIVE_INFINITY
@@ -246,7 +266,8 @@ export class ReplicaWriteQueue {
       const codes = extendedCode === undefined ? {} : sqlCodesFor(code, message, details)
       if (number <= last) outcomes.set(number, { kind: 'refused', code, message, ...codes })
     }
-    // A write that was resent after a restore is `done` again if the device crashed before it had stored the rejection.
+    // A write that was resent after a restore may have been rejected. If the device crashed before storing that
+    // rejection, the write still shows its old outcome, `done`, so correct it.
     this.#decided = this.#decided.map((write) => {
       const outcome = outcomes.get(write.number)
       if (write.outcome?.kind !== 'done' || outcome?.kind !== 'refused') return write
@@ -281,7 +302,8 @@ export class ReplicaWriteQueue {
   rewind(last: number, timeMs: number): void {
     const lost = this.#decided.filter(({ number, outcome }) => number > last && outcome?.kind === 'done')
     const isLost = new Set(lost)
-    // The cluster skips the numbers of the rejected writes, so no later decision would settle them.
+    // Reset the numbers of rejected writes after `last`. The cluster will skip those numbers, so no later decision
+    // would settle the writes.
     this.#decided = this.#decided
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))
@@ -336,7 +358,7 @@ export class ReplicaWriteQueue {
         return
       case 'write': {
         const { write } = record
-        if (this.find(write.id) !== undefined) return // it is in the first records, too
+        if (this.find(write.id) !== undefined) return // already in the compacted records
         this.#byId?.set(write.id, write)
         if (write.outcome === undefined) this.#waiting.push(write)
         else this.#decided.push(write)
@@ -414,14 +436,14 @@ export class ReplicaWriteQueue {
         for (const { resolve } of taken) resolve()
       } catch (error) {
         this.#needsRewrite = true
-        // Later changes fail too: they could store and send a write that is about to be rolled back.
+        // Fail the queued changes too: they could persist and send a write that is about to be rolled back.
         for (const { reject } of [...taken, ...this.#unwritten.splice(0)]) reject(error)
       }
     }
     this.#isWriting = false
   }
 
-  /** The current state as records. Only settled outcomes are included. */
+  /** Serializes the queue as log records. Only outcomes that {@link settle} has recorded are included. */
   #records(): Uint8Array[] {
     const device = {
       type: 'device',
@@ -445,12 +467,18 @@ function isListed({ outcome, isDismissed }: ReplicaWrite): boolean {
   return outcome?.kind !== 'done' && isDismissed !== true
 }
 
-/** The cluster only reports counts that differ from the local ones. */
+/**
+ * The default outcome of an applied write. It uses the local row counts, because the cluster only reports counts that
+ * differ.
+ */
 function done({ effects }: ReplicaWrite): WriteOutcome {
   return { kind: 'done', ...(effects && { counts: effects.counts }) }
 }
 
-/** A rewound write can turn out to be done after all, and the cluster does not report its counts twice. */
+/**
+ * Copies the cluster's row counts into the write's effects. A write that is requeued after a restore may turn out to be
+ * applied already, and the cluster does not report its counts twice.
+ */
 function withClusterCounts(write: ReplicaWrite): ReplicaWrite {
   const { effects, outcome } = write
   const counts = outcome?.kind === 'done' ? outcome.counts : undefined

@@ -1,6 +1,6 @@
 /**
- * A replica in IndexedDB, for windows without OPFS. IndexedDB cannot be read synchronously, so the files are in memory,
- * and `flush` stores the blocks that have changed, of all files in one transaction.
+ * Stores a replica in IndexedDB, for browser windows without OPFS. IndexedDB cannot be read synchronously, so the files
+ * are held in memory, and `flush` writes the dirty blocks of all files in one transaction.
  */
 import {
   DEVICE_FILES,
@@ -12,9 +12,9 @@ import {
 } from '../device-storage.ts'
 
 const BLOCK_BYTES = 32 * 1024
-/** Blocks by file and number. */
+/** The object store for blocks, keyed by file and block number. */
 const BLOCKS = 'blocks'
-/** Sizes by file. */
+/** The object store for file sizes, keyed by file. */
 const SIZES = 'sizes'
 
 type Block = Uint8Array<ArrayBuffer>
@@ -36,7 +36,8 @@ export async function openIndexedFiles(name: string, onCleared = (): void => {})
       opening.result.createObjectStore(SIZES)
     }
     const database = await done(opening)
-    // The browser also closes it after an I/O error, which must not delete the pending writes.
+    // The browser closes the database when site data is cleared, but also after an I/O error. Check that it is really
+    // gone, so that an I/O error does not delete the pending writes.
     database.onclose = async () => {
       const databases = await indexedDB.databases().catch(() => undefined)
       if (databases?.every((one) => one.name !== databaseName(name))) onCleared()
@@ -59,7 +60,7 @@ export async function openIndexedFiles(name: string, onCleared = (): void => {})
 class IndexedFiles {
   readonly #database: IDBDatabase
   readonly files = deviceFiles(() => new BlockMap(() => this.#flush()))
-  /** The transaction that is being stored, and the one after it, for which several callers can wait. */
+  /** The flush in flight, and the next flush, which all callers arriving meanwhile share. */
   #storing: Promise<void> = Promise.resolve()
   #next: Promise<void> | undefined
 
@@ -83,7 +84,7 @@ class IndexedFiles {
 
   #flush(): Promise<void> {
     this.#next ??= this.#storing
-      .catch(() => {}) // its callers were told
+      .catch(() => {}) // the previous flush's callers got the error
       .then(() => {
         this.#next = undefined
         this.#storing = this.#store()
@@ -120,7 +121,7 @@ class IndexedFiles {
 
 interface Changed {
   readonly size: number
-  /** An undefined block was deleted. */
+  /** The changed blocks with their numbers. Undefined marks a deleted block. */
   readonly blocks: readonly (readonly [number, Block | undefined])[]
 }
 
@@ -176,7 +177,7 @@ class BlockMap implements DeviceFile {
       this.#blocks.delete(number)
       this.#changed.add(number)
     }
-    // If the file grows again, it has zeros there.
+    // Zero the tail of the last block, so that it reads as zeros if the file grows again.
     const last = this.#blocks.get(kept - 1)
     if (last !== undefined && size < this.#size && size % BLOCK_BYTES > 0) {
       last.fill(0, size % BLOCK_BYTES)
@@ -190,7 +191,7 @@ class BlockMap implements DeviceFile {
     this.#hasNewSize = true
   }
 
-  /** The changes since the last call. The caller stores them, or gives them back. */
+  /** Takes the changes made since the last call. The caller must persist them, or give them back on failure. */
   take(): Changed | undefined {
     if (this.#changed.size === 0 && !this.#hasNewSize) return undefined
     const blocks = [...this.#changed].map((number) => [number, this.#blocks.get(number)] as const)

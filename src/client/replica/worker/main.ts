@@ -38,13 +38,13 @@ globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
 
 async function start({ protocol, copy, tab, worker, port }: StartWorker): Promise<void> {
   if (protocol !== PROTOCOL) throw wrongVersion()
-  const wasm = sqliteWasm() // while the files are opened
+  const wasm = sqliteWasm() // loads in parallel with opening the files
   if (tab !== undefined && !(await isHeld(lifeLock(tab)))) throw replicaRemoved() // the tab's locks are stale
   await markAlive(worker)
   tell({ type: 'living' })
   let isRemoved = false
   let isCleared = false
-  // A logout may have cleared the site's data, so the replica ends in all tabs instead of being stored again.
+  // Site data may have been cleared by a logout, so remove the replica in all tabs instead of storing it again.
   const onCleared = (): void => {
     if (!isCleared) announceRemoval(copy, worker) // first, because the browser may stall storage calls now
     isCleared = true
@@ -66,8 +66,8 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
     copy,
     worker,
     async admits(other) {
-      await (await opening).verify?.().catch(() => {}) // it calls `onCleared`
-      return (await isHeld(lifeLock(other))) && !isCleared // a tab with stale locks starts a worker, which tells it
+      await (await opening).verify?.().catch(() => {}) // calls `onCleared` if the files are gone
+      return (await isHeld(lifeLock(other))) && !isCleared // a tab with stale locks finds out from its own worker
     },
     attach: (one) => host.attach(one),
     onNewer: () => void host.close(),
@@ -81,7 +81,7 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
   tell({ type: 'ended' })
 }
 
-/** SQLite, from the text that the bundle contains. */
+/** Decodes SQLite's WebAssembly binary from the gzipped base64 string in the bundle. */
 async function sqliteWasm(): Promise<Uint8Array<ArrayBuffer>> {
   const bytes = Uint8Array.from(atob(compressed), (character) => character.charCodeAt(0))
   const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'))
@@ -101,11 +101,12 @@ function wrongVersion(): DebrosError {
 }
 
 /**
- * Opens the storage of a replica, which nobody else may have open. Private files are faster, and need not fit in memory. But a
- * replica that began in IndexedDB stays there once the browser supports them: it may hold pending writes.
+ * Opens a replica's storage, which nobody else may have open. OPFS is preferred: it is faster, and the files need not
+ * fit in memory. But a replica that was created in IndexedDB stays there even once OPFS is available, because it may
+ * hold pending writes.
  */
 async function openStorage(name: string, onCleared: () => void): Promise<DeviceStorage> {
-  await markAlive(`files/${name}`) // a terminated worker may run a little longer, and IndexedDB would let it write
+  await markAlive(`files/${name}`) // waits out a terminated worker, which could still write to IndexedDB
   const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name, onCleared)
   return stored ?? (await openIndexedFiles(name, onCleared))
 }

@@ -1,6 +1,6 @@
 /**
- * The parts of Node that `src/sql` uses, for the worker of a web page: the bundle has this module in place of `node:…` and of Node's
- * globals. Whatever needs files or threads is missing, so bundling fails if it is used.
+ * Browser shims for the Node APIs that `src/sql` uses. The worker's bundle substitutes this module for `node:…` imports
+ * and Node's globals. APIs that need files or threads are left out, so using one makes bundling fail.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'

@@ -1,6 +1,6 @@
 /**
- * A replica in the browser's private file system (OPFS). Each replica is a directory. A file can have one handle at a time, in all
- * tabs together.
+ * Stores a replica in the browser's private file system (OPFS), one directory per replica. A file can have only one
+ * open handle across all tabs.
  */
 import {
   DEVICE_FILES,
@@ -13,18 +13,21 @@ import {
 
 const DIRECTORY = 'debros'
 const MARKER = 'id-'
-/** The worker of a tab that was just closed may still be ending. */
+/** How long to wait for a file to be released. The worker of a tab that was just closed may still hold it. */
 const RELEASE_MS = 10_000
 const RETRY_MS = 20
 const VERIFY_MS = 5_000
-/** The errors for a file that has another handle: the standard's, and Safari's. */
+/** The errors for a file that is already open elsewhere: the standard one, and Safari's. */
 const HELD = ['NoModificationAllowedError', 'InvalidStateError']
-/** Chromium can return its error number -8, unsigned, as the count of bytes written. */
+/** Chromium's out-of-space error, -8, which a write can return as an unsigned byte count. */
 const NO_SPACE = 2 ** 32 - 8
 
 type Files = Readonly<Record<DeviceFileName, DeviceFile>>
 
-/** Undefined if this browser or window has no private files. `onCleared`: the browser has deleted them. */
+/**
+ * Opens a replica's files in OPFS. Resolves with undefined if OPFS is unavailable. `onCleared` is called if the browser
+ * deletes the files.
+ */
 export async function openPrivateFiles(
   name: string,
   onCleared = (): void => {},
@@ -70,7 +73,7 @@ export async function openPrivateFiles(
     }
     watch = setInterval(() => verify().catch(() => {}), VERIFY_MS) // the next flush reports other errors
     return {
-      files: files as Files, // all of them
+      files: files as Files, // every file is open by now
       verify,
       close,
       remove: async () => {
@@ -84,12 +87,15 @@ export async function openPrivateFiles(
   }
 }
 
-/** An empty file whose name distinguishes this directory from one that another tab creates after site data was cleared. */
+/**
+ * Finds or creates the marker: an empty file whose random name distinguishes this directory from one that another tab
+ * recreates after site data was cleared.
+ */
 async function markerIn(directory: FileSystemDirectoryHandle): Promise<string> {
   for await (const name of directory.keys()) if (name.startsWith(MARKER)) return name
   return await directory.getFileHandle(MARKER + crypto.randomUUID(), { create: true }).then(
     ({ name }) => name,
-    (): DeviceFileName => 'pages', // a full device must still open its replica
+    (): DeviceFileName => 'pages', // fall back to a regular file, so that a full device can still open its replica
   )
 }
 
@@ -99,11 +105,11 @@ async function parentDirectory(): Promise<FileSystemDirectoryHandle | undefined>
     const root = await navigator.storage.getDirectory()
     return await root.getDirectoryHandle(DIRECTORY, { create: true })
   } catch {
-    return undefined // in private windows of some browsers
+    return undefined // some browsers deny OPFS in private windows
   }
 }
 
-/** Any name is allowed for a replica, but not for a file. */
+/** Escapes a replica's name, which may contain characters that file names cannot. */
 function directoryName(name: string): string {
   return encodeURIComponent(name).replaceAll('.', '%2E').replaceAll('*', '%2A')
 }
@@ -121,7 +127,7 @@ async function openExclusively(file: FileSystemFileHandle): Promise<FileSystemSy
   }
 }
 
-/** Browsers do not always throw when a call fails, so every result is checked. */
+/** A file in OPFS. Browsers do not always throw when a call fails, so every result is checked. */
 class PrivateFile implements DeviceFile {
   readonly #handle: FileSystemSyncAccessHandle
   readonly #verify: () => Promise<void>
@@ -141,7 +147,8 @@ class PrivateFile implements DeviceFile {
 
   read(target: Uint8Array<ArrayBuffer>, position: number): number {
     const count = attempt(() => this.#handle.read(target, { at: position }))
-    // A short read would pass for a file that a crash has cut off, and its pending writes would be dropped.
+    // Treat a short read as an error. It would otherwise look like a file truncated by a crash, and pending writes
+    // would be dropped.
     const expected = Math.max(0, Math.min(target.length, this.#size - position))
     if (count >= expected && count <= target.length) return expected
     throw storageFailure(`read ${count} of ${expected} bytes`)
@@ -163,7 +170,10 @@ class PrivateFile implements DeviceFile {
     if (this.#size !== size) throw storageFailure(`a file has ${this.#size} bytes instead of ${size}`)
   }
 
-  /** Growing a file checks the quota, which `navigator.storage.estimate` may disguise. */
+  /**
+   * Tests the quota by growing the file temporarily, because `navigator.storage.estimate` may not report the real
+   * quota.
+   */
   hasRoom(bytes: number): boolean {
     const { size } = this
     try {
