@@ -153,7 +153,10 @@ export type { KvExpectation, KvOperation } from './kv/operations/index.ts'
 export type { SqlParameter, SqlResult, SqlStatement, SqlValue } from './sql/index.ts'
 export type { RowCaller } from './sql/portable/index.ts'
 
-/** Applications identify users by their credentials. Only servers use principals. */
+/**
+ * The public form of an options type. It omits `principal`, which only servers use: applications identify users by
+ * their credentials.
+ */
 type OfProgram<Options> = Omit<Options, 'principal'>
 
 export type CallOptions = OfProgram<api.CallOptions>

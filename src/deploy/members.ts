@@ -25,7 +25,7 @@ interface MemberResponse<Name extends keyof Calls> {
 
 async function respond(app: HostedApp, name: keyof Calls, argument: unknown): Promise<object> {
   try {
-    return { result: await CALLS[name](app, argument as never) } // from `callMembers`
+    return { result: await CALLS[name](app, argument as never) } // `callMembers` has type-checked it
   } catch (error) {
     return { error: errorMessage(error) }
   }
@@ -39,7 +39,10 @@ export function serveMembers({ rpc }: HostingNode, apps: ReadonlyMap<string, Hos
   })
 }
 
-/** Includes this node. Leaves out members that do not respond, or do not host the app. */
+/**
+ * Makes the call on every member, including this node. The result omits members that do not respond or do not host the
+ * app.
+ */
 export async function callMembers<Name extends keyof Calls>(
   app: HostedApp,
   name: Name,

@@ -3,12 +3,15 @@ import { pause } from '../base/system/index.ts'
 import { seal, unseal } from './format/index.ts'
 import type { HostingNode } from './types.ts'
 
-/** A holder stops well before others take over. Each measures on its own monotonic clock. */
+/**
+ * Lock timing. A holder that cannot renew stops (`hold`) well before other nodes may take the lock (`takeOver`). Each
+ * node measures on its own monotonic clock.
+ */
 const LOCK_MS = { renew: 2_000, hold: 12_000, takeOver: 16_000 }
 
 export interface Versioned<T> {
   readonly version: number
-  /** Undefined if there is none, or if it was encrypted under another cluster secret. */
+  /** The decrypted value. Undefined if the record does not exist, or was encrypted under another cluster secret. */
   readonly value: T | undefined
 }
 
@@ -49,10 +52,10 @@ export class AppRecords {
   }
 
   get<T>(name: string): Versioned<T> {
-    return (this.#known.get(name) as Versioned<T>) ?? { version: 0, value: undefined } // only members can seal one
+    return (this.#known.get(name) as Versioned<T>) ?? { version: 0, value: undefined } // only members can encrypt records
   }
 
-  /** Returns false unless the record still has this version. */
+  /** Compare-and-swap: stores `value` if the record is still at `version`, and returns whether it did. */
   async swap<T>(name: string, version: number, value: T): Promise<boolean> {
     const app = this.#app
     const isDone = await this.#node.deployments.swap({
@@ -66,8 +69,9 @@ export class AppRecords {
   }
 
   /**
-   * Unless another node holds the record or has changed it, stores `meanwhile`, runs `work`, and stores its result. If this
-   * node fails or `work` rejects, `meanwhile` stays, and the lock expires.
+   * Locks the record, runs `work`, and stores the result. While `work` runs, the record's value is `meanwhile`; if this
+   * node fails or `work` rejects, that value stays and the lock expires. Does nothing if another node holds the lock or
+   * has changed the record.
    */
   async withLock<T extends Lockable>(
     name: string,
@@ -94,7 +98,8 @@ export class AppRecords {
     if (!(await renew())) return
     const renewing = (async () => {
       const signal = AbortSignal.any([lost.signal, finished.signal])
-      // A failed renewal is retried until the timer fires, because an election takes less time than that.
+      // Retry a failed renewal until the lock expires. The lock lasts longer than an election, so it survives a leader
+      // change.
       while (await pause(LOCK_MS.renew, signal)) if ((await renew().catch(() => undefined)) === false) lose()
     })()
     const result = await work({ signal: lost.signal, leftMs }).finally(() => finished.abort())

@@ -8,12 +8,15 @@ import type { Manifest } from './format/index.ts'
 const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
 /** The uptime after which the restart backoff is reset. */
 const STABLE_MS = 30_000
-/** How long a replaced version keeps running: for work after its last response, and for streams. */
+/**
+ * How long a replaced version keeps running: `idle` after its last response, for background work, and at most `max`,
+ * for open streams.
+ */
 const DRAIN_MS = { idle: 30_000, check: 1_000, max: 5 * 60_000 }
 
 interface ReleaseInit {
   readonly manifest: Manifest
-  /** Undefined without server code. */
+  /** Starts the app's process. Undefined if the app has no server code. */
   readonly spawn: ((signal: AbortSignal) => Promise<AppProcess>) | undefined
   readonly log: AppLog
 }
@@ -40,7 +43,7 @@ export class AppRelease {
     for (let delayMs = 0; ; delayMs = backoff.next()) {
       const sinceMs = performance.now()
       this.#process = pause(delayMs, signal).then(() => spawn(signal))
-      // Its last output is in the log already.
+      // Keep only the first line of the reason: the process's last output is already in the log.
       const why = await this.#process.then(async ({ ended }) => (await ended).split('\n')[0], errorMessage)
       if (signal.aborted) return
       log.add(`debros: the server code failed: ${why}`)
@@ -53,7 +56,7 @@ export class AppRelease {
     return this.#inFlight
   }
 
-  /** Call the result when the request has ended. */
+  /** Counts a request as in flight. Call the returned function when the request has ended. */
   beginRequest(): () => void {
     this.#inFlight++
     return () => {
@@ -66,7 +69,10 @@ export class AppRelease {
     return performance.now() - this.#failedMs < 2 * STABLE_MS
   }
 
-  /** Waits for a start in progress, and rejects if that fails. Undefined without server code. */
+  /**
+   * Returns the app's process, or undefined if the app has no server code. Waits for a start in progress, and rejects
+   * if the start fails.
+   */
   async process(): Promise<AppProcess | undefined> {
     const known = this.#process
     const process = await known

@@ -6,14 +6,14 @@ import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { Lockable } from './records.ts'
 
-/** A tick that keeps killing its process must not block all later ones. */
+/** The limit on crashes per tick, so that a tick that keeps killing its process does not block all later ticks. */
 const CRASHES_MAX = 3
 const START_RETRY_MS = 10_000
 
 interface Progress extends Lockable {
   /** All ticks up to this time are done. */
   readonly throughMs: number
-  /** The tick that has begun. */
+  /** The scheduled time of the tick in progress. */
   readonly runningMs?: number
   readonly crashes?: number
   readonly last?: ScheduleRun | undefined
@@ -60,7 +60,7 @@ export async function runSchedule(
       if (error !== undefined) log.add(`debros: the schedule "${schedule.cron}" failed: ${error}`)
       return { throughMs: scheduledTime, last: { scheduledTime, node: node.selfId, error } }
     }
-    await app.sync() // the lock's entry may have come after a deployment
+    await app.sync() // a deployment may have been committed just before the lock was taken
     const { live } = app
     if (!live?.spawn || !live.manifest.schedules.some((one) => scheduleName(one) === name)) return progress
     let process: AppProcess | undefined

@@ -9,11 +9,17 @@ import type { HostedApp } from './hosted-app.ts'
 
 type StaticFile = Manifest['files'][string]
 
-/** Scripts, styles, fonts and images whose names may have a bundler's hash. Any other file is gone once a deployment omits it. */
+/**
+ * Matches scripts, styles, fonts and images whose names may contain a bundler's hash. Only these files are still served
+ * after a new deployment omits them.
+ */
 const HASHED =
   /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.][\w-]{8,}\.(?:png|jpe?g|svg|webp|avif|gif|[ot]tf)$/
 
-/** `path` is decoded. Returns false if there is no such file. `isApp`: other pages get `index.html`. */
+/**
+ * Serves the file at the URL-decoded `path`, or returns false if there is none. If `isApp` is set, unknown pages fall
+ * back to `index.html`, as in a single-page app.
+ */
 export async function serveFile(
   app: HostedApp,
   { files }: Manifest,
@@ -35,7 +41,10 @@ export async function serveFile(
   return file !== undefined
 }
 
-/** Open tabs still load the files of their version. */
+/**
+ * Looks for the file in the app's other versions, because open browser tabs still request the files of the version that
+ * they loaded.
+ */
 async function inOtherVersion(app: HostedApp, path: string): Promise<StaticFile | undefined> {
   let file = app.upcoming?.files[path]
   for (const { manifest } of app.state.versions.toReversed())

@@ -26,7 +26,7 @@ export interface HostingNode {
 /** An app that the operator has named. */
 export interface AppSite {
   readonly namespace: string
-  /** Its origin. */
+  /** The origin at which the app is served. */
   readonly url: string
 }
 

@@ -17,7 +17,7 @@ export const FEED_LIMITS = Object.freeze({
   pageBytesMax: 512 * 1024,
   /** Subscriptions per node. */
   subscribersMax: 50_000,
-  /** How often a subscriber without events gets a newer cursor, so that it does not fall out of the history. */
+  /** How often an idle subscriber gets a fresh cursor, so that its position stays within the retained history. */
   cursorIntervalMs: 30_000,
 })
 
@@ -34,31 +34,37 @@ export const KEY_HISTORY = Object.freeze({
 
 /** Limits for live queries, and for the rows of restricted callers. */
 export const LIVE_QUERY_LIMITS = Object.freeze({
-  /** Different queries per node. All subscribers of a query share it. */
+  /** Distinct live queries per node. A query counts once, however many subscribers it has. */
   queriesMax: 10_000,
-  /** Feeds per node whose rules cannot filter changes. */
+  /** Feeds per node that must reread their tables, because their security rules cannot be evaluated on change events. */
   rereadingMax: 1_000,
   rowsMax: 10_000,
   resultBytesMax: 4 * 1024 * 1024,
-  /** The row and byte limits for a restricted caller's rows if all their changes can be filtered. */
+  /** The row and byte limits for a restricted caller's feed when all its rules can be evaluated on change events. */
   ownRowsMax: 100_000,
   ownRowsBytesMax: 32 * 1024 * 1024,
-  /** Values of a team rule's subquery for one caller. With more, the caller's rows are read again after changes. */
+  /**
+   * The most values that a rule's subquery (such as a caller's team ids) may return. Above this, the feed rereads the
+   * caller's rows after changes instead of filtering the changes.
+   */
   setValuesMax: 10_000,
-  /** Like `setValuesMax`, for a live query, which is cheaper to run again than a large set is to maintain. */
+  /**
+   * Like `setValuesMax`, but for a live query. It is lower, because rerunning the query is cheaper than maintaining a
+   * large set.
+   */
   querySetValuesMax: 1_000,
   /**
-   * The memory of one share for subquery values, for the results of live queries, and for the rows that filtered feeds
-   * keep to compare.
+   * The memory limit per fair share (see `FairSlots`). It covers subquery values, the results of live queries, and the
+   * rows that filtered feeds cache for diffing.
    */
   feedMemoryBytesMax: 512 * 1024 * 1024,
   /** How long one run may take. */
   runMs: 5_000,
   /** The time limit of a run, including its wait for a thread. After a migration, all live queries run concurrently. */
   queuedMs: 60_000,
-  /** A query may run without pauses while one run takes no longer than this. */
+  /** A query is not throttled as long as a run takes no longer than this. */
   cheapMs: 10,
-  /** After a longer run, the query pauses for this many times as long. */
+  /** After a run longer than `cheapMs`, the query pauses for the run's duration times this factor. */
   restFactor: 10,
   /** The shortest pause between two runs of a query that reads virtual tables or the schema. */
   lookMs: 100,
@@ -68,13 +74,13 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   pageRowsMax: 1_000,
 })
 
-/** The memory budget for all feeds of this process. One share gets at most half. */
+/** The memory budget for all feeds of this process. No fair share gets more than half of it. */
 export const feedMemory = new FairSlots(2 * LIVE_QUERY_LIMITS.feedMemoryBytesMax)
 
 /** Limits for offline sync. */
 export const COPY_LIMITS = Object.freeze({
   copiedTablesMax: 100,
-  /** Parts of each table whose digests are compared. */
+  /** The most partitions into which a table is split for comparing digests. */
   partsMax: PARTS_MAX,
   /** Local replicas that are compared concurrently. The others wait. */
   comparingMax: 2,

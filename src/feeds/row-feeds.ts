@@ -76,7 +76,7 @@ export class RowFeeds implements DatabaseFeeds {
       await feed.start()
     } catch (error) {
       feed.fail(toError(error))
-      await feed.read() // throws what ended it first, such as the caller's signal
+      await feed.read() // throws the error that first ended the feed, such as the caller's abort
     }
     return feed
   }

@@ -1,6 +1,6 @@
 /**
- * Byte helpers. Unsigned integers are big-endian, and those of 8 bytes are exact in a number. Accessing single bytes
- * is faster than a BigInt, and than a `DataView` created for one value.
+ * Byte helpers. Unsigned integers are big-endian, and 8-byte values must fit a JavaScript number exactly. They are
+ * accessed byte by byte, which is faster than using a BigInt or creating a `DataView` for one value.
  */
 const TWO_POW_32 = 0x1_0000_0000
 
@@ -9,8 +9,9 @@ let slab = new ArrayBuffer(0)
 let slabUsed = 0
 
 /**
- * Zeroed bytes for short-lived keys and records, whose own `ArrayBuffer` would cost more than their checksum. Not from
- * Node's pool, where a buffered write would keep unrelated data alive.
+ * Allocates zeroed bytes from a slab, for short-lived keys and records: a separate `ArrayBuffer` for each would cost
+ * more than computing its checksum. Node's buffer pool is not used, because a buffered write would keep unrelated data
+ * in that pool alive.
  */
 export function pooledBytes(length: number): Uint8Array {
   if (length > SLAB_BYTES / 8) return new Uint8Array(length)

@@ -1,7 +1,7 @@
 /**
- * Keys in the database: `ns::<namespace>::` and the caller's bytes. Names of namespaces contain no `:`, so no
- * prefix starts with another one, and callers cannot reach outside of theirs. The machine's own keys start
- * with `meta::`, which sorts before every namespace.
+ * The key layout of the database: `ns::<namespace>::` followed by the caller's key. Namespace names contain no `:`, so
+ * no namespace's prefix starts with another's, and callers cannot reach outside their namespace. The state machine's
+ * internal keys start with `meta::`, which sorts before every namespace.
  */
 import { assert, DebrosError } from '../base/index.ts'
 import { pooledBytes, readUint64, writeUint64 } from './bytes.ts'
@@ -11,9 +11,9 @@ const encoder = new TextEncoder()
 export const APPLIED_KEY = encoder.encode('meta::applied')
 export const RESTORING_KEY = encoder.encode('meta::restoring')
 export const BOOT_KEY = encoder.encode('meta::boot')
-/** Log time in snapshots. The database stores it in the record under {@link APPLIED_KEY}. */
+/** The key under which snapshots store log time. The database instead stores it in the record under {@link APPLIED_KEY}. */
 export const CLOCK_KEY = encoder.encode('meta::clock')
-/** Outcomes up to this index have been evicted. Missing if none have. */
+/** The key that stores the log index up to which request outcomes have been evicted. Absent until the first eviction. */
 export const FORGOTTEN_KEY = encoder.encode('meta::history::forgotten')
 
 export interface KeyRange {
@@ -29,10 +29,13 @@ export const CALLERS_KEYS: readonly KeyRange[] = [
   { gte: encoder.encode('ns::'), lt: encoder.encode('ns::_') },
   { gte: encoder.encode('ns::`'), lt: ALL_NAMESPACES.lt },
 ]
-/** The history of outcomes. Part of the replicated state, like the namespaces. */
+/**
+ * The key range of the request outcomes, which are kept for deduplication. Part of the replicated state, like the
+ * namespaces.
+ */
 export const HISTORY: KeyRange = prefixRange(encoder.encode('meta::history::'))
 
-/** The keys that expire, by deadline. Derived from the namespaces. */
+/** The key range of the expiry index, which lists the keys with a TTL by deadline. Derived from the namespaces' data. */
 export const EXPIRY: KeyRange = prefixRange(encoder.encode('meta::expiry::'))
 
 /** The size of each namespace. Derived from the namespaces, see machine/sizes.ts. */
@@ -48,7 +51,7 @@ export function outcomeKey(index: number): Uint8Array {
   return key
 }
 
-/** The index of an {@link outcomeKey}. Undefined for other keys. */
+/** Extracts the log index from an {@link outcomeKey}. Returns undefined for other keys. */
 export function outcomeIndex(key: Uint8Array): number | undefined {
   const { byteLength } = OUTCOME_PREFIX
   if (key.byteLength !== byteLength + 8) return undefined
@@ -87,7 +90,7 @@ export function isNamespacedKey(key: Uint8Array): boolean {
   return isStorableNamespace(Buffer.from(key.subarray(4, end)).toString('latin1'))
 }
 
-/** Namespace and caller's key of a stored key, which {@link isNamespacedKey} accepts. */
+/** Splits a stored key into its namespace and the caller's key. The stored key must satisfy {@link isNamespacedKey}. */
 export function splitStoredKey(storedKey: Uint8Array): {
   readonly namespace: string
   readonly key: Uint8Array
@@ -104,10 +107,10 @@ export function describeKey(storedKey: Uint8Array): string {
   return `key ${describeBytes(key)} of namespace ${namespace}`
 }
 
-/** The most bytes of a key that messages contain. */
+/** The most bytes of a key that an error message shows. */
 const DESCRIBED_BYTES_MAX = 128
 
-/** The bytes for messages: as text if possible, and truncated if they are long. */
+/** Formats bytes for an error message: as text if possible, and truncated if they are long. */
 export function describeBytes(bytes: Uint8Array): string {
   const part = Buffer.from(bytes.subarray(0, DESCRIBED_BYTES_MAX))
   const rest = bytes.byteLength > part.byteLength ? ` (the first ${part.byteLength} bytes of it)` : ''
@@ -129,11 +132,11 @@ export function concat(prefix: Uint8Array, rest: Uint8Array): Uint8Array {
 
 /** All keys that begin with `prefix`, which must contain a byte below 0xff. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
-  // The first key after them: the last byte below 0xff is increased, and the rest removed.
+  // Compute the exclusive upper bound: increment the last byte below 0xff, and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff)
   assert(last !== -1, 'there is more after the prefix')
   const end = prefix.slice(0, last + 1)
-  end[last] = (prefix[last] as number) + 1 // `last` is a position in it
+  end[last] = (prefix[last] as number) + 1 // `last` is in bounds
   return { gte: prefix, lt: end }
 }
 

@@ -3,17 +3,17 @@ import { checkNamespace, DebrosError } from '../base/index.ts'
 import { checkKvOperation, definitionOf } from './operations/index.ts'
 import type { KvCommand } from './types.ts'
 
-/** Longest key, in bytes; the shortest has one. */
+/** The maximum key length in bytes. The minimum is 1. */
 export const KV_KEY_BYTES_MAX = 8 * 1024
 /** Largest value, in bytes. */
 export const KV_VALUE_BYTES_MAX = 1024 * 1024
-/** Operations of one command. */
+/** The most operations in one command. */
 export const KV_OPERATIONS_MAX = 1024
-/** Keys and values of one command together, in bytes: with their framing they fit in one log entry. */
+/** The maximum total bytes of a command's keys and values, chosen so that they fit in one log entry with their framing. */
 export const KV_COMMAND_BYTES_MAX = 4 * 1024 * 1024
 /** The most callers on one node that wait for a key to change. */
 export const KV_WAITS_MAX = 10_000
-/** Entries of one page. */
+/** The most entries in one page of a listing. */
 export const KV_LIST_LIMIT_MAX = 10_000
 export const KV_LIST_LIMIT_DEFAULT = 100
 /** A page ends early, with a cursor, once its keys and values are this many bytes. */

@@ -19,7 +19,10 @@ export class Damage extends Error {
   override name = 'Damage'
 }
 
-/** After an OS restart, any unsynced write may be missing, not only the last ones. */
+/**
+ * Thrown after an OS restart, which counts as corruption because any unsynced write may be missing, not only the
+ * latest.
+ */
 export class SystemRestarted extends Damage {
   constructor() {
     super('the system was restarted')
@@ -83,14 +86,14 @@ export function encodeStored(
   const record = pooledBytes(valueAt + value.byteLength)
   writeUint64(record, revision, CHECKSUM_BYTES)
   if (deadlineMs !== undefined) {
-    record[CHECKSUM_BYTES] = EXPIRES // no revision is that large
+    record[CHECKSUM_BYTES] = EXPIRES // the top byte of a revision is always 0
     writeUint64(record, deadlineMs, CHECKSUM_BYTES + REVISION_BYTES)
   }
   record.set(value, valueAt)
   return sealRecord(storedKey, record)
 }
 
-/** Throws {@link Damage}. */
+/** Verifies a record's checksum, and returns its content. Throws {@link Damage} on a mismatch. */
 export function openStored(storedKey: Uint8Array, record: Uint8Array): Uint8Array {
   const content = verifyRecord(storedKey, record)
   if (content !== undefined) return content
@@ -102,7 +105,7 @@ export function deadlineOf(content: Uint8Array): number | undefined {
   return expires(content) ? readUint64(content.subarray(REVISION_BYTES)) : undefined
 }
 
-/** The value is a view of the record. Throws {@link Damage}. */
+/** Verifies and decodes a record. The returned value shares the record's memory. Throws {@link Damage}. */
 export function decodeStored(storedKey: Uint8Array, key: Uint8Array, record: Uint8Array): KvEntry {
   return entryOf(key, openStored(storedKey, record))
 }
@@ -114,7 +117,7 @@ export function entryOf(key: Uint8Array, content: Uint8Array): KvEntry {
   return { key, value, revision: revisionOf(content) }
 }
 
-/** Whether a snapshot can contain this as the content of a record. */
+/** Whether these bytes from a snapshot are long enough to be the content of a record. */
 export function isStored(content: Uint8Array): boolean {
   return content.byteLength >= REVISION_BYTES + (expires(content) ? DEADLINE_BYTES : 0)
 }

@@ -10,7 +10,7 @@ export interface KvEntry {
   readonly value: Uint8Array
   /** Index of the log entry that last wrote this key. Grows with every write to it. */
   readonly revision: number
-  /** In lists: its remaining TTL, in log time. Undefined if it does not expire. */
+  /** The key's remaining TTL in log time, set only in listings. Undefined if the key does not expire. */
   readonly ttlMs?: number
 }
 
@@ -34,7 +34,10 @@ export type KvResult =
     }
   /** `operation` is the position of the first failed comparison, `actual` the current entry. */
   | { readonly kind: 'conflict'; readonly operation: number; readonly actual: KvEntry | undefined }
-  /** Every replica rejects it. Only happens if the proposer did not call `checkKvCommand`. */
+  /**
+   * The command is invalid, and every replica rejects it. This only happens if the proposer did not call
+   * `checkKvCommand`.
+   */
   | { readonly kind: 'invalid'; readonly code: string; readonly message: string }
 
 /** The results that callers get. An invalid command is an error for them. */
@@ -43,7 +46,7 @@ export type KvAnswer = Exclude<KvResult, { kind: 'invalid' }>
 /** Starts the history of a namespace's keys, or renews its lease. See key-history.ts. */
 export interface KeysFollowed {
   readonly namespace: string
-  /** How long the history is kept from then on, in log time. */
+  /** How long the history is kept after this entry, in log time. */
   readonly leaseMs: number
   readonly limits: StreamLimits
 }
@@ -59,21 +62,21 @@ export interface KvKeyChange {
 export interface KvApplyItem {
   /** Log index; becomes the revision of the keys it writes. */
   readonly index: number
-  /** Undefined for other entries, which only advance the applied index. */
+  /** The key-value command. Undefined for other kinds of entry; unrelated entries only advance the applied index. */
   readonly command: KvCommand | undefined
-  /** A command for streams, in place of one for keys. Always has a stamp. */
+  /** A command for streams, in place of `command`. Always comes with a `stamp`. */
   readonly streams?: StreamCommand
   /** A lease on a key history, in place of `command` or `streams`. */
   readonly followed?: KeysFollowed
-  /** Always with a stamp. A deletion starts a purge, see purge.ts. */
+  /** A change to a namespace. Always comes with a `stamp`. Deleting a namespace starts a purge, see purge.ts. */
   readonly change?: NamespaceChange
   /** When the entry was proposed, in milliseconds since the epoch, for readers of streams. @default 0 */
   readonly timeMs?: number
   /** If several entries have the same request, only the first is applied. */
   readonly request?: RequestTag | undefined
   /**
-   * Advances log time. Every command that sets a TTL has a stamp. An item without a command deletes expired keys,
-   * a limited number at a time.
+   * The proposer's clock reading, which advances log time. Every command that sets a TTL has one. A stamped item
+   * without a command deletes a bounded number of expired keys.
    */
   readonly stamp?: KvStamp | undefined
   /** Outcomes of requests up to this index are evicted. @default none */
@@ -92,16 +95,17 @@ export interface KvListOptions {
 
 export interface KvPage {
   readonly entries: readonly KvEntry[]
-  /** Pass it on to get the next page. Undefined on the last one. */
+  /** The cursor for requesting the next page. Undefined on the last page. */
   readonly cursor: Uint8Array | undefined
 }
 
 /**
- * Namespaced keys in LevelDB. The applied index and the outcomes of requests are written in the same atomic batch as the
- * data, so a restart replays exactly what is missing. Writes are not synced: the Raft log is the durable copy. After a crash
- * of the whole system, or of the process in the middle of a restore, the machine continues from its last checkpoint. Without
- * one, it starts empty, at applied index 0. Before anything is applied, it must therefore be restored if its applied index
- * is below the snapshot's, and must not be if it is above.
+ * Namespaced keys in LevelDB. The applied index and the request outcomes are written in the same atomic batch as the
+ * data, so a restart replays exactly what is missing. Writes are not fsynced: the Raft log is the durable copy.
+ *
+ * After an OS crash, or a process crash during a restore, the state machine continues from its last checkpoint. Without
+ * a checkpoint, it starts empty, at applied index 0. So before applying anything, the caller must restore the Raft
+ * snapshot if the applied index is below the snapshot's index, and must not restore it if the applied index is higher.
  */
 export interface KvMachine {
   start(): Promise<void>
@@ -119,11 +123,12 @@ export interface KvMachine {
   list(namespace: string, options?: KvListOptions): Promise<KvPage>
   /** Whether the outcome of this request is recorded. */
   hasApplied(requestId: string): boolean
-  /** Whether any namespace of callers has keys. */
+  /** Whether any non-reserved namespace has keys. */
   hasKeys(): Promise<boolean>
   /**
-   * The sizes of the namespaces that are not empty. The map reflects later writes, until a `restore`. The first call
-   * may have to read the whole database. `maySave`: no version from before feature level 5 will open it again.
+   * The sizes of the non-empty namespaces. The map reflects later writes, until a `restore`. The first call may have to
+   * read the whole database. `maySave` allows persisting the sizes: set it only if no version from before feature level
+   * 5 will open the database again.
    */
   sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>>
   /** Log time. Undefined until the first key has had a TTL. */
@@ -147,11 +152,11 @@ export interface KvMachine {
    */
   restore(chunks: AsyncIterable<Uint8Array>, appliedIndex: number): Promise<void>
   /**
-   * Makes the present state durable, and resolves with its applied index when it is on disk. Call this between changes,
-   * like `snapshot`; later calls can run immediately. After a crash of the whole system, or corruption, the machine
-   * continues from the last such state. Only costs what has changed since then. Rejects with `KV_CHECKPOINT_FAILED` if
-   * it fails, for example on a full disk; the previous checkpoint then remains. In memory, nothing outlives the
-   * process.
+   * Makes the current state durable, and resolves with its applied index once it is on disk. Like `snapshot`, call this
+   * between changes; later calls need not wait for it. After an OS crash or corruption, the state machine continues
+   * from the last checkpoint. The cost depends only on what has changed since the previous checkpoint. On failure, such
+   * as a full disk, rejects with `KV_CHECKPOINT_FAILED` and keeps the previous checkpoint. An in-memory store's
+   * checkpoint does not outlive the process.
    */
   checkpoint(): Promise<number>
   /**
@@ -159,18 +164,18 @@ export interface KvMachine {
    * rewritten.
    */
   rewrite?(signal: AbortSignal): Promise<void>
-  /** Reads the whole database slowly, while later calls run. */
+  /** Hashes the whole database at a throttled pace, without blocking later calls. */
   digest(): Promise<KvDigest>
 }
 
-/** In bytes, see machine/sizes.ts. */
+/** The size of a namespace's keys and durable topics, in bytes. See machine/sizes.ts. */
 export interface KvSizes {
   readonly keys: number
   readonly topics: number
 }
 
 export interface KvView {
-  /** Includes every change of keys up to this index. Later entries may have been applied, but did not change any. */
+  /** The view includes every key change up to this index. Later entries may have been applied, but changed no keys. */
   readonly appliedIndex: number
   readonly pages: AsyncIterable<readonly KvEntry[]>
   /** Idempotent. */
@@ -205,14 +210,14 @@ export type KvContent =
       readonly namespace: string
       readonly key: Uint8Array
       readonly value: Uint8Array
-      /** Its remaining TTL, at least a millisecond. Undefined if it does not expire. */
+      /** The key's remaining TTL, at least a millisecond. Undefined if the key does not expire. */
       readonly ttlMs: number | undefined
     }
   | ({ readonly kind: 'stream'; readonly stream: StreamName } & Pick<
       StreamPage,
       'limits' | 'since' | 'first'
     >)
-  /** Records follow their stream, oldest first. */
+  /** A record of a stream. Records come after their `stream` item, oldest first. */
   | {
       readonly kind: 'record'
       readonly stream: StreamName
@@ -224,7 +229,8 @@ export type KvContent =
 export interface KvOrigin {
   readonly snapshot: { readonly appliedIndex: number; readonly chunks: AsyncIterable<Uint8Array> } | undefined
   /**
-   * Without a snapshot: the index after which `items` begin. The state up to it comes from the machine's checkpoint.
+   * The index after which `items` begin if there is no snapshot. The state up to this index then comes from the state
+   * machine's checkpoint.
    * @default 0
    */
   readonly since?: number
@@ -233,8 +239,8 @@ export interface KvOrigin {
   /** The highest available index. */
   readonly through: number
   /**
-   * Returns the index up to which the commands are known. Those after it will be passed to `apply` again, because the
-   * node is replaying its log. @default all are known
+   * Returns the index up to which `items` can supply commands. Later commands will be passed to `apply` again, because
+   * the node is still replaying its log. @default all commands are available
    */
   readonly knownThrough?: (index: number) => number
   /** Call this once at the end. */
@@ -247,7 +253,10 @@ export interface KvOrigin {
  */
 export interface StreamName {
   readonly namespace: string
-  /** Any string of up to 64 KiB, chosen by the user of the stream: the kind of its content, then what it belongs to. */
+  /**
+   * Any string of up to 64 KiB, chosen by the code that uses the stream. It names the kind of content first, then the
+   * owner.
+   */
   readonly name: string
 }
 
@@ -256,14 +265,17 @@ export interface StreamLimits {
   readonly count: number
   /** The maximum age of records, in log time. @default as old as the other limits allow */
   readonly ageMs?: number | undefined
-  /** The maximum size of all records together. The last group always stays. */
+  /**
+   * The maximum total size of the records. Records are trimmed in groups, and this limit never removes the newest
+   * group.
+   */
   readonly bytes: number
 }
 
 export interface StreamRecord {
-  /** The log entry that added it. Several records may share one. */
+  /** The index of the log entry that added the record. One entry may add several records. */
   readonly index: number
-  /** Its number in the stream. */
+  /** The record's sequence number in the stream. */
   readonly offset: number
   /** When the entry was proposed, in milliseconds since the epoch. */
   readonly timeMs: number
@@ -282,23 +294,29 @@ export type StreamOperation =
       readonly kind: 'append'
       readonly stream: string
       readonly data: Uint8Array
-      /** Create the stream if it does not exist. @default the whole command is rejected */
+      /**
+       * The limits with which to create the stream if it does not exist. @default a missing stream fails the whole
+       * command
+       */
       readonly orKeep?: StreamLimits
     }
 
 export interface StreamPosition {
-  /** After all records of log entries up to this one. */
+  /** A log index. The position is after all records that entries up to this index have added. */
   readonly index: number
-  /** If set, only after this record of the entry. */
+  /** If set, the position is instead right after the record with this offset, within that entry. */
   readonly offset?: number | undefined
 }
 
 export interface StreamQuery {
   /** Read the records after this position. */
   readonly after?: StreamPosition | undefined
-  /** Read the last records before this offset instead. @default with neither, from the oldest */
+  /**
+   * Read the last records before this offset, as an alternative to `after`. @default with neither, read from the oldest
+   * record
+   */
   readonly before?: number | undefined
-  /** At least 1. More are returned if they came with the same log entry. */
+  /** The most records to return, at least 1. It is exceeded rather than splitting the records of one log entry. */
   readonly limit: number
   /** A page ends early once its data has this many bytes. */
   readonly bytesMax: number
@@ -310,11 +328,11 @@ export interface StreamPage {
   /** The offset of the oldest existing record, and that of the next one to be added. */
   readonly first: number
   readonly next: number
-  /** The stream has everything after this log index. */
+  /** The log index after which the stream is complete. */
   readonly since: number
-  /** With `after`: whether nothing is missing between that position and the first record. */
+  /** For a query with `after`: true if no record is missing between that position and the page's first record. */
   readonly isComplete: boolean
-  /** With `after`: everything up to this log index was read. */
+  /** For a query with `after`: the last log index that this page covers. */
   readonly through: number
   readonly limits: StreamLimits
 }

@@ -19,7 +19,7 @@ const METHOD = 'namespaces/erase'
 /** Members give up after this fraction of the timeout, so that their errors reach the caller in time. */
 const MEMBER_TIMEOUT_FRACTION = 0.8
 const RETRY_MS = 100
-/** Each FTS5 table has a shadow table `NAME_config`, and each FTS3 or FTS4 table `NAME_segdir`. */
+/** Lists the full-text tables by their shadow tables: `NAME_config` for FTS5, and `NAME_segdir` for FTS3 and FTS4. */
 const FTS_TABLES = `SELECT substr(name, 1, length(name) - 7) FROM pragma_table_list
   WHERE type = 'shadow' AND substr(name, -7) IN ('_config', '_segdir')`
 
@@ -80,7 +80,10 @@ export class Erasure {
     return { remaining: [...new Map(remaining.map((one) => [one.location + one.reason, one])).values()] }
   }
 
-  /** Despite `secure_delete`, splitting a page leaves old copies of rows, and full-text indexes keep deleted terms. */
+  /**
+   * Removes the traces of deleted rows that `secure_delete` misses: page splits leave old copies of rows, and full-text
+   * indexes keep deleted terms.
+   */
   async #vacuum(namespace: string, { timeoutMs, signal }: CallLimits): Promise<void> {
     const { raft, database } = this.#components
     if (
@@ -127,7 +130,10 @@ export class Erasure {
     return { remaining, cleared: cleared ?? '' }
   }
 
-  /** The page and key-value stores retain data for their last two snapshots, and the log retains entries for followers. */
+  /**
+   * Takes snapshots until no old file retains the erased data. One is not enough: the page and key-value stores retain
+   * data for their last two snapshots, and the log retains entries for followers.
+   */
   async #replaceSnapshots(index: number, limits: Deadline): Promise<void> {
     const { raft, system, dataDir } = this.#components
     const { consensus, stateMachine, sql } = raft

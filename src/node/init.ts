@@ -64,7 +64,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
    * @default the stored secret; a node that bootstraps a cluster generates one
    */
   readonly clusterSecret?: string
-  /** False for a secret that is publicly known, which is then not stored. @default true */
+  /** Whether to store the cluster secret. Set it to false for a secret that is publicly known. @default true */
   readonly keepClusterSecret?: boolean
   /**
    * Present this certificate to other nodes, and verify theirs, in addition to keys and the secret. Give all nodes
@@ -80,7 +80,10 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly servers?: readonly CreateServer[]
   /** Starts after `servers`, and stops before them. Its URL is the node's `gatewayUrl`. @default none */
   readonly gateway?: CreateServer
-  /** @internal @deprecated For servers: threads that also accept clients. `threads`: see `http.threads`. @default none */
+  /**
+   * @internal @deprecated I/O workers that accept client connections for the servers. For `threads`, see the
+   * `http.threads` setting. @default none
+   */
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
   /** The apps that this node hosts. CLI only, because app code runs in child processes of `debros`. @default none */
   readonly hosting?: Hosting
@@ -146,7 +149,7 @@ export interface ResolvedNodeInit
   readonly timing: Timing
 }
 
-/** Printable, and short enough to appear in every message. */
+/** A valid node id is printable, and short enough to appear in every message. */
 export const NODE_ID_PATTERN = /^[\x21-\x7e]{1,128}$/
 
 /** Fills in defaults and validates. Throws `NODE_INIT_INVALID`. */

@@ -34,7 +34,10 @@ import { recoverAtStart } from './recovery/recovery.ts'
 
 /** Caps the wait for a leadership transfer. The driver gives up after two election timeouts, which may be longer. */
 const TRANSFER_TIMEOUT_MS = 10_000
-/** Wait before closing: the new leader may need this node's vote and acknowledgement, and may share its CPU. */
+/**
+ * How long to wait after a leadership transfer before closing. The new leader may need this node's vote and
+ * acknowledgement, and may share a CPU with it.
+ */
 const SUCCESSOR_WAIT_MS = 250
 
 /** Properties of a node that exist only while it runs. Otherwise, reading one throws `NODE_NOT_STARTED`. */
@@ -147,7 +150,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     } catch (error) {
       // Failures to close have been logged. The reason why the start failed matters more.
       await this.stop().catch(() => {})
-      // A fatal error during startup closes the node while other parts are still opening, so clean up again.
+      // A fatal error during startup closes the node while some components are still opening. Clean up again to close
+      // those too.
       await this.#cleanup.run()
       throw this.#fatal ?? error
     } finally {
@@ -216,7 +220,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const services = await openServices(opened, init, {
       ...place,
       apiUrl: () => this.#servers.url,
-      // Consoles trust the origins of gateways, and this one may serve an app's scripts.
+      // Do not advertise a gateway that hosts apps: consoles trust gateway origins, and so would trust the apps'
+      // scripts.
       gatewayUrl: () => (init.hosting ? undefined : this.#gateway.url),
       seeds: () => this.#joinAddresses.now(),
     })
@@ -368,7 +373,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #stop(): Promise<void> {
     this.#lifetime.abort(new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true }))
-    // Otherwise, leadership could return while this node drains its requests.
+    // Stop the leader-priority job first, or it could bring leadership back while this node drains its requests.
     void this.#services?.leaderPriority.stop()
     // Transfer leadership while still serving requests, so that clients find a new leader when they fail over.
     const isFollower = await this.#transferLeadership()

@@ -13,7 +13,7 @@ import { PeerThreads } from '../server/workers/index.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import type { Cleanup } from './lifecycle.ts'
 
-/** The parts that exist before the node knows its cluster. */
+/** The networking components, which exist before the node knows its cluster. */
 export interface Network {
   readonly host: PeerHost
   readonly rpc: RpcService
@@ -60,7 +60,7 @@ export async function openNetwork(
     { listenAddresses, trustedOrigins, nodeAddress, strangersMax, threads },
   )
   const members = new MemberTable()
-  // Counted like rqlite does: a pooled connection was found dead and replaced.
+  // Like rqlite, count each time that a pooled connection is found dead and replaced.
   const onReconnected = () => init.counters.add('cluster', 'num_client_force_new_conn')
   const rpc = new RpcService({ host, members, logger, onReconnected })
   // Register before listening: an early join request would be rejected permanently, and not be retried.

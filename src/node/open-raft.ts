@@ -69,7 +69,10 @@ export interface Raft {
   readonly sql: SqlMachine
   readonly kv: KvMachine
   readonly listeners: RaftListeners
-  /** See `SegmentFiles.retire`. Includes the catch-up log. */
+  /**
+   * For erasure: stops writing to the current log files, including the catch-up log's. The returned function says
+   * whether all of them have been deleted. See `SegmentFiles.retire`.
+   */
   readonly retireLog: () => () => boolean
   /** Undefined if archiving is disabled, or the node runs in memory. */
   readonly archive: Archive | undefined
@@ -134,7 +137,7 @@ export async function openRaft(
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left)
   })
   await sql.start()
-  cleanup.add('sql', () => sql.stop()) // again, because it was restarted if the node was stopped meanwhile
+  cleanup.add('sql', () => sql.stop()) // added again: `start` above may have undone a concurrent stop
   const kv = createKvMachine(
     {
       database: dataDir.kvDatabase,
@@ -322,7 +325,7 @@ const NAMES = {
   restored: 'num_restores_start',
 } as const
 
-/** Never increases: a snapshot that exists at the start is always restored. */
+/** A counter that always stays 0, because a snapshot that exists at startup is always restored. */
 const SKIPPED = 'num_restores_start_skipped'
 
 /** Counts Raft's events under the names that rqlite's clients expect. */

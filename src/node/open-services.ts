@@ -237,7 +237,7 @@ function createData(
   const lookups = new Lookups(core, servedBy)
   const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
-  // The same services for the node's own calls.
+  // Variants of these services for calls made within the node's own process.
   const embedded = {
     database: new EmbeddedDatabase(database, embeddedBatches(batches)),
     batches: embeddedBatches(batches),
@@ -425,7 +425,7 @@ function createPeers(
   { authorizer, bootstrapPeers, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
   { self: { address }, clusterId, seeds }: OpenServicesInit,
 ) {
-  // Members authenticate each other by their keys, even without the secret.
+  // Without a cluster secret, a random one will do: members still authenticate each other by their keys.
   const secret = clusterSecret.value ?? randomUUID()
   const book = new PeerBook({ store: dataDir.seenNodes, logger: network.logger })
   const discovery = new Discovery(

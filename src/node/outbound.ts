@@ -33,7 +33,7 @@ export interface OutboundComponents {
   readonly sql: SqlMachine
   readonly database: Pick<DatabaseService, 'backup' | 'load'>
   readonly dbAppliedIndex: () => number
-  /** The backups of the whole cluster. */
+  /** Backs up and restores the whole cluster. */
   readonly backups: Pick<ClusterService, 'backup' | 'restore'>
   /** Index of the last log entry that has changed anything. */
   readonly changedIndex: () => number
@@ -55,11 +55,17 @@ export interface OutboundInit extends Omit<Owners, 'takeOver'> {
   readonly changeCapture: ChangeCaptureConfig | 'off' | undefined
 }
 
-/** Minimum interval between full backups, which cost more than backing up one database every few minutes. */
+/**
+ * The minimum interval between full-cluster backups. They cost more than single-database backups, which may run every
+ * few minutes.
+ */
 const FULL_BACKUP_MS_MIN = 3_600_000
 
 const READ_NOTHING = { bytesMax: 0, messagesMax: 0 }
-/** Status must stay available while the SQL thread is busy. After this timeout, it reports the previous CDC figures. */
+/**
+ * How long a status request waits for a busy SQL thread. After that it reports the previous CDC figures, so that status
+ * stays available.
+ */
 const STATUS_WAIT_MS = 500
 
 export class Outbound {
@@ -160,7 +166,7 @@ export class Outbound {
     this.#changes?.resume()
   }
 
-  /** Why the last automatic backup failed, until one succeeds or another node leads. */
+  /** Why the last automatic backup failed. Cleared when a backup succeeds or another node becomes leader. */
   get backupFailure(): string | undefined {
     return this.#backup?.status.failure ?? this.#fullBackup?.status.failure
   }
@@ -170,7 +176,7 @@ export class Outbound {
     return (this.#fullBackup ?? this.#backup)?.status.newestMs
   }
 
-  /** Each kind of automatic backup, as far as this node knows. */
+  /** The state of each kind of automatic backup, as far as this node knows. */
   get backups(): readonly BackupState[] {
     return [
       ...(this.#fullBackup === undefined ? [] : [{ isFull: true, ...this.#fullBackup.state }]),
@@ -229,7 +235,7 @@ export class Outbound {
     return new AutoBackup(
       {
         store: this.#createStore(own, 'METADATA-CLUSTER.json'),
-        check: async () => {}, // it was checked before it was encrypted
+        check: async () => {}, // the backup was verified before encryption
         isLeader: () => consensus.isLeader,
         logIndex: () => consensus.commitIndex,
         dbAppliedIndex: changedIndex,

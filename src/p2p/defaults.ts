@@ -14,7 +14,7 @@ export const HOST_DEFAULTS = Object.freeze({
    */
   handshakesUnpaced: 8,
   handshakesMax: 32,
-  /** A handshake stops counting after this time, so that silent peers cannot block the port. */
+  /** A handshake gives up its concurrency slot after this time, so that silent peers cannot block the port. */
   handshakeSlotMs: 1_000,
   /** The pause between the starts of waiting handshakes. */
   handshakeGapMs: 5,
@@ -22,23 +22,27 @@ export const HOST_DEFAULTS = Object.freeze({
   dialQueueMax: 1_000,
   dialTimeoutMs: 5_000,
   negotiationTimeoutMs: 5_000,
-  /** For peers that connect. libp2p's default. */
+  /** The handshake timeout for inbound connections. Same as libp2p's default. */
   handshakeTimeoutMs: 10_000,
   /**
-   * Connections are pinged every second between members and every 15 s otherwise. Pings stop after an unanswered one,
-   * so the socket goes idle. Until this timeout, a client whose machine has vanished still appears on its topics.
+   * The idle timeout that closes dead connections. Connections are pinged every second between members and every 15 s
+   * otherwise, but pings stop after an unanswered one, so a dead peer's socket goes idle. Until the timeout, a client
+   * whose machine has vanished still appears on its topics.
    */
   socketInactivityMs: 30_000,
   tcpKeepAliveMs: 10_000,
-  /** Clients send at most 128 KiB per message. */
+  /** The size limit for a WebSocket message. Clients send at most 128 KiB per message. */
   webMessageBytesMax: 1024 * 1024,
   muxerKeepAliveMs: 15_000,
   muxerStreamsMax: 256,
   /** The most data in flight on one stream. Only members can get more, see `windows.ts`. */
   streamWindowBytesMax: 1024 * 1024,
-  /** More than the window, so that a stream that nobody reads yet is not reset. */
+  /**
+   * A stream's read buffer is larger than its flow-control window, so that a stream without a reader yet does not
+   * overflow and get reset.
+   */
   streamReadBufferBytesMax: 2 * 1024 * 1024,
-  /** Well-behaved writers stop earlier. This ends a stream whose writer does not. */
+  /** A hard limit that ends a stream whose writer ignores backpressure. Well-behaved writers pause earlier. */
   streamWriteBufferBytesMax: 4 * 1024 * 1024,
 })
 
@@ -97,18 +101,16 @@ export const LINK_TIMINGS: LinkTimings = Object.freeze({
 export const SNAPSHOT_REREAD_BYTES_PER_SECOND = 8 * 1024 * 1024
 
 /**
- * How long a paced transfer may send without a pause after being idle. Within this time, a late timer does
- * not reduce its speed.
+ * The burst allowance of a rate-limited transfer: how much idle time it may make up for by sending without a pause. A
+ * timer that is late by less than this does not reduce throughput.
  */
 export const SNAPSHOT_BURST_MS = 100
 
-/**
- * Bytes waiting for a member, per class of frame. Beyond them, frames are dropped, and Raft sends them again.
- */
+/** The most bytes queued for one member, per class of frame. Further frames are dropped, and Raft resends them. */
 export const OUTBOUND_BYTES_MAX = Object.freeze({ control: 1024 * 1024, append: 24 * 1024 * 1024 })
 
 export const JOIN_DEFAULTS = Object.freeze({
-  /** How long a challenge is valid. It is answered immediately or not at all. */
+  /** How long a join challenge is valid. This can be short, because a joining node responds immediately or not at all. */
   challengeLifetimeMs: 30_000,
   challengesMax: 256,
   challengesPerHostMax: 16,
@@ -120,11 +122,11 @@ export const JOIN_DEFAULTS = Object.freeze({
 })
 
 export const DISCOVERY_LIMITS = Object.freeze({
-  /** Nodes whose addresses are remembered. Those seen longest ago are forgotten first. */
+  /** The most nodes whose addresses are stored. The least recently seen are evicted first. */
   peersMax: 1_000,
   /** Addresses remembered for each node. */
   addressesMax: 4,
-  /** Nodes in one response. */
+  /** The most nodes listed in one discovery response. */
   toldMax: 256,
   /** Nodes dialed at the same time. */
   dialsMax: 8,

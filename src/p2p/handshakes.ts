@@ -1,17 +1,17 @@
 /**
- * Paces the handshakes of inbound connections. Each takes milliseconds of CPU time, so thousands of clients that reconnect
- * together would stall the event loop for longer than an election timeout.
+ * Paces the handshakes of inbound connections. Each takes milliseconds of CPU time, so thousands of clients that
+ * reconnect together would stall the event loop for longer than an election timeout.
  *
- * Addresses take turns, so that one cannot lock out the others. Within an address the newest connection goes first: under
- * overload, older ones are about to time out, and their handshakes would be wasted. Waiting is cheaper than a rejection,
- * which the client would retry within a second.
+ * Source addresses are served round-robin, so that no address can starve the others. Each address's queue is LIFO:
+ * under overload, older connections are about to time out, and their handshakes would be wasted. Queueing is cheaper
+ * than a rejection, which the client would retry within a second.
  */
 import { readFileSync } from 'node:fs'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import { HOST_DEFAULTS } from './defaults.ts'
 
 const { handshakeGapMs, handshakesMax, handshakesUnpaced, handshakeTimeoutMs, strangersMax } = HOST_DEFAULTS
-/** Far more than a peer sends before our first response. */
+/** The read buffer limit of a queued connection: far more than a peer sends before our first response. */
 const WAITING_BYTES_MAX = 4_096
 
 /** The process's limit on file descriptors. Node raises it to the hard limit. Only known on Linux. */
@@ -44,13 +44,16 @@ export class HandshakeQueue {
   #running = 0
   #timer: NodeJS.Timeout | undefined
 
-  /** `threads`: how many threads share the port. Each of their connections also loads the main thread. */
+  /**
+   * `threads` is how many threads share the port. With more threads, each paces more slowly, because every connection
+   * also loads the main thread.
+   */
   constructor(threads = 1) {
     this.#gapMs = handshakeGapMs * Math.ceil(threads / 4)
     this.#waitingMax = Math.min(strangersMax, openFilesMax() / 4) / threads
   }
 
-  /** If it rejects, the listener resets the connection. */
+  /** Runs the handshake, after queueing it if necessary. If this rejects, the listener resets the connection. */
   async run(socket: MultiaddrConnection, handshake: () => Promise<void>): Promise<void> {
     if (this.#waiting > 0 || this.#running >= handshakesUnpaced) await this.#untilTurn(socket)
     this.#running++

@@ -48,16 +48,16 @@ export interface PeerHostComponents {
   readonly identity: PeerIdentity
   readonly logger: Logger
   readonly linkFilter?: LinkFilter
-  /** Keeps out peers without a trusted certificate. @default keys are enough */
+  /** Rejects peers without a trusted certificate. @default peers are authenticated by their keys alone */
   readonly guard?: CertificateGuard
   /** Connect through this proxy. @default direct connections */
   readonly proxy?: SocksProxy
 }
 
 export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
-  /** Multiaddrs to listen on for peers and clients, and with `/ws` at the end for web pages; may be empty. */
+  /** Multiaddrs to listen on for peers and clients; may be empty. An address that ends with `/ws` accepts browsers. */
   readonly listenAddresses: readonly string[]
-  /** See {@link pageTransport}. @default none */
+  /** Browser origins that are trusted like local applications. See {@link pageTransport}. @default none */
   readonly trustedOrigins?: readonly string[]
   /** `host:port` to listen on for other nodes. Port 0 takes a free one. */
   readonly nodeAddress: string
@@ -74,7 +74,7 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
 
 /** I/O workers that share the host's client ports, and hand it the connections that they accept. */
 export interface HostThreads {
-  /** Makes a transport listen so that the workers can share its ports, except the one at `own`. */
+  /** Wraps a transport so that the workers can share its listening ports, except for the port of the address `own`. */
   share(transport: Transport, own: Multiaddr): Transport
   /** Starts as many workers as this many client connections need. */
   provideFor(connections: number): void
@@ -84,6 +84,7 @@ export interface HostThreads {
 }
 
 /**
+ * A connection has opened or closed.
  * - `direction`: who dialed;
  * - `by`: who ended the connection, this process or the other side (or the network in between);
  * - `remaining`: connections to the peer that are still open.
@@ -98,7 +99,7 @@ export type ConnectionEvent =
     }
 
 export interface ProtocolLimits {
-  /** Streams of the protocol per connection, each way. */
+  /** The most streams of this protocol per connection, in each direction. */
   readonly streamsMax: number
 }
 
@@ -117,7 +118,7 @@ type Transports = NonNullable<Libp2pOptions['transports']>
 export class PeerHost<Services extends ServiceMap = ServiceMap> implements AsyncDisposable {
   readonly peerId: string
   status: 'stopped' | 'starting' | 'started' | 'stopping' = 'stopped'
-  /** Called while a protected peer sends bulk data, see {@link watchBulkData}. */
+  /** Called while a protected peer (a cluster member) sends bulk data, see {@link watchBulkData}. */
   onBulkData: ((peerId: string, connection: Connection) => void) | undefined
 
   readonly #components: PeerHostComponents
@@ -125,9 +126,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   readonly #handlers = new Map<string, { handler: StreamHandler; limits: ProtocolLimits }>()
   readonly #listeners = new Set<(event: ConnectionEvent) => void>()
   #protectedPeers = new Set<string>()
-  /** libp2p's own list takes quadratic time to build. */
+  /** All open connections. Tracked here, because libp2p takes quadratic time to build its own list. */
   readonly #open = new Set<Connection>()
-  /** Inbound connections of peers that are not protected. */
+  /** Inbound connections from non-members, that is, peers not passed to `setProtectedPeers`. */
   readonly #strangers = new Set<Connection>()
   readonly #preferred = new WeakSet<Connection>()
   readonly #dedicated = new Set<Connection>()
@@ -181,7 +182,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     return this.#transition
   }
 
-  /** Closes everything in order; safe to repeat, and a stopped host can be started again. */
+  /** Shuts down gracefully. Idempotent, and a stopped host can be started again. */
   stop(): Promise<void> {
     if (this.status === 'stopped') return Promise.resolve()
     if (this.status === 'stopping') return this.#transition
@@ -256,7 +257,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       connectionEncrypters: [encryption],
       streamMuxers: [muxer],
       connectionManager: {
-        // libp2p would list all connections to check its limits. The host and its handshake queues have their own.
+        // Bypass libp2p's limits, because checking them lists all connections. The host and its handshake queues
+        // enforce their own limits.
         allow: ['/ip4/0.0.0.0/ipcidr/0', '/ip6/::/ipcidr/0'],
         maxConnections: Number.POSITIVE_INFINITY,
         maxParallelDials: HOST_DEFAULTS.parallelDialsMax,
@@ -283,8 +285,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Registers a protocol, now or for the next start. `refuse` handles web pages, and peers that the guard keeps out.
-   * @default their streams are reset
+   * Registers a protocol, now or for the next start. Streams from browsers, and from peers that the certificate guard
+   * rejects, go to `refuse` instead of `accept`.
+   * @default `refuse` resets the stream
    */
   async handle(
     protocol: string,
@@ -314,8 +317,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Keeps new streams on a connection that the caller monitors, since a newer one may turn out to be dedicated. Returns a
-   * function that ends the preference.
+   * Routes new streams to this connection, which the caller monitors, rather than to the newest: a newer connection may
+   * turn out to be reserved for a transfer (see {@link dedicate}). Returns a function that ends the preference.
    */
   prefer(connection: Connection): () => void {
     this.#preferred.add(connection)
@@ -331,7 +334,10 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     this.#endOrphans()
   }
 
-  /** Closes dedicated connections to peers that have no other, or libp2p would reuse them for the next dial. */
+  /**
+   * Closes the dedicated connections of peers that have no regular connection left. Otherwise libp2p would reuse them
+   * for the next dial.
+   */
   #endOrphans(): void {
     for (const connection of this.#dedicated) {
       if (this.connection(connection.remotePeer.toString()) !== undefined) continue
@@ -389,7 +395,10 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     }
   }
 
-  /** Replaces `strangersMax`. Open connections stay open. Half of the file descriptors are left for other uses. */
+  /**
+   * Sets the limit on inbound connections from non-members, capped at half of the file descriptor limit. Open
+   * connections stay open.
+   */
   limitStrangers(max: number): void {
     this.#strangersMax = Math.min(max, Math.floor(openFilesMax() / 2))
     if (this.#strangersMax === max) return
@@ -413,7 +422,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     }
   }
 
-  /** Whether the fault hook lets frames pass; true without one. */
+  /** Whether the tests' `linkFilter` lets frames pass. Always true without a filter. */
   allows(peerId: string, direction: 'inbound' | 'outbound'): boolean {
     return this.#components.linkFilter?.(peerId, direction) ?? true
   }
@@ -483,7 +492,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
 }
 
 const OWN_SERVICES = Object.freeze({
-  // Never identify peers: that would cost a stream and an unused peer store record per client.
+  // Do not run libp2p's identify protocol on new connections: it would cost a stream and an unused peer store record
+  // per client.
   identify: identify({ runOnConnectionOpen: false }),
   ping: ping(),
   withoutPruner,
@@ -525,14 +535,17 @@ function tcpMultiaddr(text: string): Multiaddr {
 }
 
 /**
- * libp2p reports a reset by the other side as its own abort. So the type of the error decides: none for an
- * orderly end, or one from the operating system.
+ * Whether the remote side ended the connection. libp2p reports a remote reset as a local abort, so this goes by the
+ * error instead: a remote close has either no error (if orderly) or an operating system error.
  */
 function endedByThem(event: StreamCloseEvent): boolean {
   return event.error === undefined || isSystemError(event.error)
 }
 
-/** libp2p refuses to connect a node to itself once it knows the key. There is no error code for that. */
+/**
+ * Whether the error is libp2p's refusal to connect a node to itself, which happens once it learns the remote key. That
+ * error has no code.
+ */
 function isSelf(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.some(isSelf)
   return (

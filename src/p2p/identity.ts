@@ -6,9 +6,9 @@ import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
 import { DebrosError, errorMessage, hasErrorCode, type Logger, syncDirectory } from '../base/index.ts'
 
-/** The size of each half of an Ed25519 key. */
+/** The size of an Ed25519 private key, and of a public key. */
 const KEY_BYTES = 32
-/** Precedes the private half in a PKCS #8 file (RFC 8410, section 7). */
+/** The bytes that precede an Ed25519 private key in a PKCS #8 file (RFC 8410, section 7). */
 const PKCS8_HEADER = Buffer.from('302e020100300506032b657004220420', 'hex')
 
 /** A node's key, and the peer id derived from it. */
@@ -77,7 +77,7 @@ async function parse(path: string, bytes: Uint8Array): Promise<PeerIdentity> {
     throw invalid(path, 'it holds no libp2p private key', error)
   }
   if (key.type !== 'Ed25519') throw invalid(path, `its key is of type ${key.type}, expected Ed25519`)
-  // The file contains both halves of the key. libp2p would accept a corrupt one, and then fail every
+  // Check that the file's public key matches its private key. libp2p would accept a corrupt pair, and then fail every
   // handshake.
   if (!publicKeyOf(key.raw.subarray(0, KEY_BYTES)).equals(key.raw.subarray(KEY_BYTES))) {
     throw invalid(path, 'its public key does not belong to its private key')
@@ -85,7 +85,7 @@ async function parse(path: string, bytes: Uint8Array): Promise<PeerIdentity> {
   return identityOf(key)
 }
 
-/** libp2p can compute it, too, but that takes 50 ms of every start. */
+/** Derives the public key with node:crypto. Using libp2p for this would add 50 ms to every start. */
 function publicKeyOf(privateKey: Uint8Array): Buffer {
   const key = createPrivateKey({
     key: Buffer.concat([PKCS8_HEADER, privateKey]),
@@ -125,7 +125,8 @@ async function restrictPermissions(path: string, logger: Logger): Promise<void> 
 }
 
 /**
- * Written completely under another name first, so that a crash leaves either no identity or a complete one.
+ * Creates the identity file atomically, through a temporary file, so that a crash leaves either no identity or a
+ * complete one.
  */
 async function createAt(path: string): Promise<PeerIdentity> {
   const identity = await createIdentity()

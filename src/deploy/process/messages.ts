@@ -1,7 +1,10 @@
 /** Messages between a node and the process that runs its app's server code. */
 import type { ScheduledEvent } from '../../client/index.ts'
 
-/** The verified caller of a request, as JSON in base64. The node overwrites it. */
+/**
+ * The header that carries a request's verified caller, as base64-encoded JSON. The node overwrites any value that a
+ * client sent.
+ */
 export const CALLER_HEADER = 'x-debros-caller'
 /** The files in the process's private directory. The single executable can only `import()` from a real file. */
 export const APP_FILES = { bundle: 'server.mjs', loader: 'load.cjs', socket: 'http' } as const
@@ -24,7 +27,10 @@ export type ToApp =
   /** The process kills itself unless the lease is renewed in time, in case its node is frozen. */
   | { readonly type: 'lease'; readonly untilMs: number }
 
-/** A monotonic clock that both processes share, because a message may wait behind blocking code. */
+/**
+ * Reads a monotonic clock that the node and the app process share. Deadlines on it stay correct even if blocking code
+ * delays the message that carries them.
+ */
 export function machineMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n)
 }

@@ -21,7 +21,7 @@ export function runAppProcess(): Promise<never> {
   let app: ReturnType<typeof start>
   let watchdog: ReturnType<typeof startWatchdog>
   process.on('disconnect', () => process.exit())
-  // A service manager signals all processes, but the node still needs this one for its last requests.
+  // Ignore SIGTERM: a service manager sends it to all processes, but the node needs this one to drain its requests.
   process.on('SIGTERM', () => {})
   // An unhandled rejection in one request must not fail all others.
   process.on('unhandledRejection', printError)
@@ -51,7 +51,8 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   }
   Object.assign(process.env, secrets)
   describeDecodedBodies()
-  // Before the bundle loads, because this replaces the global Request and Response with faster ones.
+  // Create the listener before loading the bundle, because doing so replaces the global Request and Response with
+  // faster implementations.
   const listener = getRequestListener(
     (request, { incoming }) => {
       const header = incoming.headers[CALLER_HEADER]
@@ -83,7 +84,10 @@ async function runTick(server: AppServer, event: ScheduledEvent, env: AppEnv): P
   for (const work of pending) await work
 }
 
-/** Node's `fetch` decompresses a body but keeps its headers, so `return fetch(url)` would be unreadable. */
+/**
+ * Patches `fetch` so that response headers match the decoded body. Node decompresses a body but keeps its original
+ * headers, so clients could not read the response of `return fetch(url)`.
+ */
 function describeDecodedBodies(): void {
   const { fetch } = globalThis
   globalThis.fetch = async (...call) => {

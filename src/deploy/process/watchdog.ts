@@ -4,7 +4,10 @@ import { Worker } from 'node:worker_threads'
 const CHECK_MS = 100
 const BLOCKED_MS_MAX = 10_000
 
-/** It counts checks instead of time, so that a suspended machine does not look like a loop. */
+/**
+ * The source of the watchdog thread. It detects a blocked event loop by counting checks instead of elapsed time, so
+ * that a suspended machine does not look like an endless loop.
+ */
 const PROGRAM = `
 const { workerData: { checks, parent, memoryMiB }, parentPort } = process.getBuiltinModule('node:worker_threads')
 const end = (why) => {

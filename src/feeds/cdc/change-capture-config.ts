@@ -58,7 +58,7 @@ const DEFAULTS = {
   backoffMaxMs: 30_000,
 } as const satisfies Partial<ChangeCaptureConfig>
 
-/** A batch must not exceed what an endpoint accepts or this node's memory. */
+/** The upper bound for the configured batch size, so that a batch fits both an endpoint's limits and this node's memory. */
 const BATCH_SIZE_MAX = 10_000
 
 const text = () => z.string({ error: 'must be text' })
@@ -86,12 +86,12 @@ const SCHEMA = z
       row_ids_only: flag(),
       table_filter: text().optional(),
       tls: z.object(TLS_MEMBERS, { error: 'must be an object' }).nullish(),
-      ...TLS_MEMBERS, // older versions have them here
+      ...TLS_MEMBERS, // older versions have the TLS fields at the top level
       max_batch_size: count(0, BATCH_SIZE_MAX).optional(),
       max_batch_delay: duration().optional(),
       transmit_timeout: duration().optional(),
       transmit_max_retries: count(0, Number.MAX_SAFE_INTEGER).nullish(),
-      transmit_retry_policy: z.unknown().optional(), // was ignored, so nothing is rejected
+      transmit_retry_policy: z.unknown().optional(), // used to be ignored, so any value is accepted
       transmit_min_backoff: duration().optional(),
       transmit_max_backoff: duration().optional(),
     },
@@ -153,7 +153,7 @@ function tlsOf(members: TlsMembers): ChangeCaptureTls | undefined {
   return Object.keys(tls).length === 0 ? undefined : tls
 }
 
-/** `value`: a URL, `stdout`, or the path of a file. */
+/** Reads the configuration from `value`, which is a URL, `stdout`, or the path of a file. */
 export async function readChangeCaptureConfig(value: string, env: Environment): Promise<ChangeCaptureConfig> {
   const isUrl = isDestination(value) || /^https?:/.test(value)
   return createChangeCaptureConfig(isUrl ? value : await readServiceFile('change capture', value), env)

@@ -8,7 +8,7 @@ import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
 import type { ChangeCaptureConfig, ChangeCaptureTls } from './change-capture-config.ts'
 
 export interface ChangeEndpoint {
-  /** For display, without a password. */
+  /** The endpoint's display name, without any password. */
   readonly name: string
   /** Resolves once the endpoint has accepted the batch. Rejects with an Error if that is not certain. */
   send(body: Uint8Array, signal: AbortSignal): Promise<void>
@@ -46,14 +46,14 @@ export async function openChangeEndpoint(
   const post = (to: URL, body: Uint8Array, signal: AbortSignal, again: boolean): Promise<URL | undefined> =>
     new Promise((resolve, reject) => {
       const headers = { 'Content-Type': 'application/json', 'Content-Length': body.length }
-      const isOwn = to.host === url.host // others must not learn the password
+      const isOwn = to.host === url.host // never send the password to another host
       const options = { method: 'POST', agent: agentFor(to), headers, signal, ...(isOwn && auth && { auth }) }
       const request = to.protocol === 'https:' ? requestHttps : requestHttp
       const sent = request(withoutCredentials(to), options, (response) => {
         readResponse(response, to).then(resolve, reject)
       })
       sent.on('error', (error) => {
-        // The endpoint had closed an idle connection. That is not an error.
+        // The endpoint had closed this idle keep-alive connection, so retry once instead of failing.
         if (again && sent.reusedSocket && hasErrorCode(error, 'ECONNRESET')) {
           post(to, body, signal, false).then(resolve, reject)
         } else reject(error)
@@ -90,7 +90,7 @@ async function readResponse(response: IncomingMessage, from: URL): Promise<URL |
     if (REDIRECTED.has(status) && location !== undefined) return redirected(location, from)
     throw new Error(`the endpoint responded with ${status} ${response.statusMessage ?? ''}`.trimEnd())
   }
-  // Only the status matters, so an error after it does not.
+  // Only the status code matters, so ignore errors while draining the body.
   await finished(response).catch(() => {})
   return undefined
 }

@@ -28,7 +28,7 @@ type Name = (typeof NAMES)[number]
 const BATCH_BYTES_MAX = 4 * 1024 * 1024
 /** The pause after a failure that is not the endpoint's fault. */
 const RESTART_DELAY_MS = 1_000
-/** How long a batch that is being sent may take when leadership is transferred. */
+/** How long a leadership transfer waits for the batch in flight. */
 const HANDOVER_GRACE_MS = 2_000
 
 export interface ChangeSenderComponents {
@@ -111,7 +111,7 @@ export class ChangeSender extends BackgroundJob {
     this.#waker.wake()
     const grace = new AbortController()
     await Promise.race([
-      this.#sending?.catch(() => {}), // it is reported elsewhere
+      this.#sending?.catch(() => {}), // the send loop reports the error
       pause(HANDOVER_GRACE_MS, grace.signal),
     ])
     grace.abort()
@@ -237,7 +237,7 @@ export class ChangeSender extends BackgroundJob {
     }
   }
 
-  /** An erasure may have redacted the batch while the endpoint was down. */
+  /** Reads the batch again, because a data erasure may have redacted its messages while the endpoint was down. */
   async #reread(batch: readonly ChangeMessage[], after: number): Promise<readonly ChangeMessage[]> {
     const limits = { messagesMax: batch.length, bytesMax: Number.MAX_SAFE_INTEGER }
     const { messages } = await this.#components.sql.changes(after, limits)
@@ -290,7 +290,10 @@ interface EnvelopeInit {
   readonly nodeId: string
 }
 
-/** Formats a batch like rqlite. `index` identifies the message, whichever node sends it, and however often. */
+/**
+ * Formats a batch like rqlite. A message keeps its `index` across retries and sending nodes, so the index identifies
+ * it.
+ */
 export function encodeEnvelope(
   { serviceId, nodeId }: EnvelopeInit,
   messages: readonly ChangeMessage[],
@@ -326,7 +329,10 @@ class DeliveryCursor {
     this.#components = components
   }
 
-  /** Everything up to `through` is already delivered. The signal cancels the commits that `advance` starts. */
+  /**
+   * Starts tracking at `through`, the last index already delivered. The signal cancels the commits that `advance`
+   * starts.
+   */
   begin(through: number, signal: AbortSignal): void {
     this.#delivered = through
     this.#committed = through
@@ -372,7 +378,7 @@ class DeliveryCursor {
         counters.add(CHANGE_COUNTERS, 'num_cursor_commits' satisfies Name)
         if (signal === this.#signal) this.#committed = through
       } catch (error) {
-        // The next attempt, or the next leader, will record it.
+        // The next attempt, or the next leader, will commit the cursor.
         logger.debug({ error: errorMessage(error) }, 'committing the CDC cursor failed')
         if (this.#flushNow.signal.aborted) return
       }

@@ -1,7 +1,7 @@
 /**
- * A cursor is a log index, which means the same on every node, and names the log: a recovery may lose the end of a log,
- * and then writes other entries with the same indexes. A cursor that ends with `+` was given out before the whole state
- * had arrived, so a subscriber cannot continue from it.
+ * A cursor consists of a log index, which means the same on every node, and the name of the log. The name is needed
+ * because a recovery may lose the end of a log and then reuse its indexes for other entries. A cursor that ends with
+ * `+` was issued before the subscriber had the whole initial state, so the subscriber cannot resume from it.
  */
 import { hash } from 'node:crypto'
 import type { Cursor } from '../../api/index.ts'
@@ -11,13 +11,13 @@ const CURSOR = /^(\d{1,16})(?:\.([0-9a-f]{8}))?(\+?)$/
 
 export interface Position {
   readonly index: number
-  /** See {@link logName}. Undefined: any log. */
+  /** The log that the index belongs to (see {@link logName}). Undefined matches any log. */
   readonly log: string | undefined
-  /** Only part of the state at this index had arrived. */
+  /** Whether the subscriber had received only part of the state at this index. */
   readonly isPartial: boolean
 }
 
-/** Includes the cluster's id, which changes with a recovery. */
+/** The name that identifies a log in cursors. It is derived from the cluster id, so a recovery changes it. */
 export function logName(clusterId: string): string {
   return hash('sha256', clusterId).slice(0, 8)
 }

@@ -22,7 +22,10 @@ export interface FeedsComponents {
   readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'logins' | 'tenants' | 'watch' | 'watchRight'>
 }
 
-/** How often to renew the node's reader status, which lasts a second and makes it apply entries without delay. */
+/**
+ * How often to mark this node as having readers. The mark lasts a second, during which the node applies entries without
+ * delay.
+ */
 const READING_MS = 500
 
 interface FeedAccess {
@@ -48,13 +51,13 @@ export interface FeedSpec<Item, Change> extends FeedAccess {
   readonly state?: (since: number) => Promise<FeedState<Item>>
   /** Called before the subscription becomes live, for example to start a history. */
   readonly prepare?: (options: FollowOptions) => Promise<void>
-  /** Called when everything acknowledged before has been applied here. The subscription begins afterwards. */
+  /** Called before the subscription begins, once this node has applied all previously acknowledged writes. */
   readonly check?: () => Promise<void>
 }
 
 export class Feeds {
   readonly #components: FeedsComponents
-  /** The log's name in cursors. */
+  /** The name that identifies this cluster's log in cursors. */
   readonly log: string
   readonly #histories = new Map<string, FeedHistory<never>>()
   readonly #subscribers = feedLimit(FEED_LIMITS.subscribersMax, 'subscriptions')
@@ -146,7 +149,7 @@ export class Feeds {
   }
 
   #historyOf<Item, Change>({ history: name, source }: FeedSpec<Item, Change>): FeedHistory<Change> {
-    // The name determines the type of the changes.
+    // The cast is safe, because a history's name determines the type of its changes.
     const known = this.#histories.get(name) as FeedHistory<Change> | undefined
     if (known !== undefined) return known
     const history = new FeedHistory<Change>({ source: source(), log: this.log })
@@ -199,7 +202,7 @@ export class Feeds {
     if (signal?.aborted === true) abort()
   }
 
-  /** Ends all feeds, so that their owners move to another node. */
+  /** Ends all feeds, so that their subscribers reconnect to another node. */
   end(): void {
     this.#end = new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
     for (const history of [...this.#histories.values()]) history.fail(this.#end)

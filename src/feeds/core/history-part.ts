@@ -1,4 +1,4 @@
-/** A part of a history, read and decoded once for all its subscribers. */
+/** A contiguous range of a change history, read and decoded once for all subscribers. */
 
 import { assert } from '../../base/index.ts'
 import type { FeedEntry, FeedPage, FeedReadLimits } from './source.ts'
@@ -6,12 +6,12 @@ import type { FeedEntry, FeedPage, FeedReadLimits } from './source.ts'
 export class HistoryPart<Change> {
   readonly #limits: FeedReadLimits
   #entries: FeedEntry<Change>[] = []
-  /** Position of the first valid entry. Older ones are removed now and then. */
+  /** The array position of the first retained entry. The evicted entries before it are removed in batches. */
   #first = 0
   #bytes = 0
-  /** Holds all entries after this index. */
+  /** The log index at which the cached range starts (exclusive). */
   since: number
-  /** Holds all entries up to this index. */
+  /** The log index at which the cached range ends (inclusive). */
   through: number
 
   constructor(index: number, limits: FeedReadLimits) {
@@ -23,7 +23,7 @@ export class HistoryPart<Change> {
   /** The page must begin right after `through`. */
   push({ entries, through, completeSince }: FeedPage<Change>): void {
     if (completeSince > this.through) {
-      // Entries before the gap are useless.
+      // There is a gap before this page. The cached range must be contiguous, so drop the older entries.
       this.#entries = []
       this.#first = 0
       this.#bytes = 0
@@ -50,12 +50,12 @@ export class HistoryPart<Change> {
     this.#first = 0
   }
 
-  /** Whether it has all entries after this index. */
+  /** Whether a subscriber at this index can continue from the cached range without a gap. */
   covers(index: number): boolean {
     return index >= this.since && index < this.through
   }
 
-  /** The entries after this index, which it must cover. */
+  /** Yields the entries after `index`, which must be within the cached range. */
   *after(index: number): Generator<FeedEntry<Change>, void> {
     assert(index >= this.since, 'no entry after the index was dropped')
     let low = this.#first

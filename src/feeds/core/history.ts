@@ -25,22 +25,25 @@ export interface SubscribeInit<Item, Change> {
    * acknowledged from now on comes later.
    */
   readonly since: number
-  /** Continue after this. @default `since` */
+  /** The cursor after which to resume. @default `since` */
   readonly from?: Cursor | undefined
   /**
-   * The changes that concern the subscriber. Called once for each entry. If all do, return `entry.changes` itself, so
-   * that subscribers share the event. An error ends the feed.
+   * Returns the changes of an entry that concern the subscriber. Called once per entry. If every change matches, return
+   * `entry.changes` itself, so that subscribers share the event. Throwing ends the feed.
    */
   readonly select: (entry: FeedEntry<Change>) => readonly Change[]
-  /** Only changes that match one of these can be selected. They may change only between reads of the feed. */
+  /**
+   * A prefilter: only changes that match one of these interests can be selected. The interests may change only between
+   * reads of the feed.
+   */
   readonly interests?: (() => readonly Interest<Change>[]) | undefined
-  /** Reads the initial state, again after each reset. Its index must not be below `since`. */
+  /** Reads the initial state, and is called again after each reset. The state's index must not be below `since`. */
   readonly state?: (() => Promise<FeedState<Item>>) | undefined
 }
 
 export interface FeedHistoryComponents<Change> {
   readonly source: FeedSource<Change>
-  /** The log's name in cursors. */
+  /** The name that identifies this cluster's log in cursors. */
   readonly log?: string
 }
 
@@ -120,20 +123,24 @@ export class FeedHistory<Change> {
     if (!this.#isReading) this.#tail = new HistoryPart(this.#applied, TAIL_LIMITS)
   }
 
-  /** For subscribers: a part of the history that covers the index. Undefined if there is nothing newer. */
+  /**
+   * Returns a range of the history from which a subscriber at `index` can continue, or undefined if there is nothing
+   * newer.
+   */
   partAfter(index: number): HistoryPart<Change> | Promise<HistoryPart<Change>> | undefined {
     if (this.#tail.covers(index)) return this.#tail
     if (index >= this.#tail.through) return undefined
     return this.#pages.read(index)
   }
 
-  /** For subscribers: calls `offer` when there is more. */
+  /** Registers a subscriber as waiting at `index`. Its `offer` method is called when newer entries arrive. */
   wait(subscriber: Subscriber<unknown, Change>, index: number): void {
     assert(
       this.#subscribers.has(subscriber) && !this.#asleep.has(subscriber),
       'only an awake subscriber begins to wait',
     )
-    // Nobody needs the entries in between.
+    // If this subscriber is ahead of the cached tail and no other is waiting, skip the entries in between: nobody needs
+    // them.
     const isAhead = index > this.#tail.through && !this.#isAwaited
     if (isAhead && !this.#isReading) this.#tail = new HistoryPart(Math.min(index, this.#applied), TAIL_LIMITS)
     this.#waiting.add(subscriber)
@@ -149,7 +156,7 @@ export class FeedHistory<Change> {
     return this.#waiting.size + this.#asleep.size > 0
   }
 
-  /** Wakes sleeping subscribers. Nothing up to `index` may be pending for them. */
+  /** Wakes sleeping subscribers and advances them to `index`. They must have no undelivered changes up to that index. */
   #wake(subscribers: readonly Subscriber<unknown, Change>[], index: number): void {
     for (const subscriber of subscribers) {
       if (!this.#asleep.delete(subscriber)) continue
@@ -158,7 +165,10 @@ export class FeedHistory<Change> {
     }
   }
 
-  /** `entries` were just appended to the tail, which ended at `after`. */
+  /**
+   * Notifies subscribers of `entries`, which were just appended to the tail. `after` is the index at which the tail
+   * ended before.
+   */
   #notify(tail: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
     if (tail.since > after || entries.some(({ reset }) => reset !== undefined))
       this.#wake([...this.#asleep], after)
@@ -227,7 +237,10 @@ class PageCache<Change> {
     this.#source = source
   }
 
-  /** A part that covers the index, or one that begins after it if the changes in between are gone. */
+  /**
+   * Returns a range of the history that covers `index`, or that begins later if the changes in between are no longer
+   * retained.
+   */
   async read(index: number): Promise<HistoryPart<Change>> {
     for (const { after, page } of this.#readings) {
       // Wait for a read in flight that probably covers this index.

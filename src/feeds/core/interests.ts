@@ -1,6 +1,6 @@
 /**
- * Finds the subscribers that a change may concern, without looking at the others: a change matches few of what may be
- * thousands.
+ * An index from changes to the subscribers that they may concern. There may be thousands of subscribers and a change
+ * matches few, so this avoids scanning them all.
  */
 
 /** A subscriber is interested in the changes that have one of these keys. */
@@ -36,7 +36,7 @@ export class InterestIndex<T, Change> {
     }
   }
 
-  /** May list a subscriber more than once. */
+  /** Returns the subscribers that are interested in these changes, possibly with duplicates. */
   of(changes: readonly Change[]): T[] {
     const found = new Set<Set<T> | undefined>()
     for (const { keysOf, byKey } of this.#byName.values()) {

@@ -21,7 +21,7 @@ export interface LeaseComponents {
 
 /** A kind of history: of keys, or of rows. */
 interface LeaseKind {
-  /** The feature that needs it, for messages. */
+  /** The name of the feature that needs this history, for error messages. */
   readonly what: string
   /** The RPC method with which other nodes request a lease from the leader. */
   readonly method: string
@@ -60,7 +60,7 @@ export class Leases {
     clearInterval(this.#timer)
   }
 
-  /** Proposes a lease, unless a recent one is in force. `usedMs`: when it last had a subscriber. */
+  /** Proposes a lease, unless a recent one is in force. `usedMs` is when the namespace last had a subscriber. */
   async ensure(namespace: string, limits: CallLimits, usedMs = performance.now()): Promise<void> {
     const { consensus, featureLevel, router, rpc } = this.#components
     const { encode, entryOf, exists, method, renewMs, what } = this.#kind

@@ -7,7 +7,7 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
   #end: { readonly error: Error | undefined } | undefined
   readonly #onEnd: (() => void)[] = []
 
-  /** Waits for events. May return none: it is called again then, unless the feed has ended. */
+  /** Waits for events. If it returns an empty array, it is called again, unless the feed has ended. */
   protected abstract next(): Promise<readonly Event[]>
 
   /** Called once, however the feed ends. Must wake the reader. */
@@ -27,7 +27,7 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
         if (events.length > 0 && !this.hasEnded) return events
       }
     } catch (error) {
-      this.fail(toError(error)) // no effect if it failed because the feed has ended
+      this.fail(toError(error)) // a no-op if the feed has already ended
     } finally {
       this.#isReading = false
     }

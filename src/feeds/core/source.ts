@@ -19,7 +19,7 @@ export interface FeedEntry<Change> {
 export interface FeedPage<Change> {
   /** In log order, and all after the requested index. */
   readonly entries: readonly FeedEntry<Change>[]
-  /** Nothing else happened up to this index. Not below the requested index. */
+  /** The last log index that this page covers. Never below the requested index. */
   readonly through: number
   /** The history is complete after this index. If that is above the requested index, changes are missing. */
   readonly completeSince: number
@@ -38,7 +38,7 @@ export interface FeedReadLimits {
 /** Everything that exists at one index. */
 export interface FeedState<Item> {
   readonly index: number
-  /** Can be read once. */
+  /** The items, page by page. Can be iterated only once. */
   readonly pages: AsyncIterable<readonly Item[]>
   /** Called at the end, even if not everything was read. */
   readonly release?: () => void

@@ -47,7 +47,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   #liveAt: number | undefined
   #needsState = false
   #state: OpenState<Item> | undefined
-  /** The next part of the state, read ahead because events say whether they are the last part. */
+  /** The next page of the initial state. It is read ahead, because each event must say whether its page is the last. */
   #part: readonly Item[] | undefined
   #wake: ((events: readonly FeedEvent<Item, Change>[]) => void) | undefined
   /** Resets to report before anything else. */
@@ -91,31 +91,37 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     return this.#init.interests?.()
   }
 
-  /** Reports `live` on reaching `liveAt`. Continues after `index`, which may be given only between reads. */
+  /**
+   * Repositions the subscriber to continue after `index`, and to emit `live` on reaching `liveAt`. Pass `index` only
+   * between reads.
+   */
   seek(liveAt: number | undefined, index = this.#index): void {
     this.#liveAt = liveAt
     this.#index = index
     this.#awake([])
   }
 
-  /** Whether it is live and positioned exactly at this index. */
+  /** Whether the subscriber is live and positioned exactly at this index. */
   hasSeen(index: number): boolean {
     return this.#index === index && this.#liveAt === undefined
   }
 
-  /** Nothing up to this index concerns the subscriber. */
+  /** Advances to `index`. The caller guarantees that no skipped entry concerns the subscriber. */
   skipTo(index: number): void {
     this.#index = Math.max(this.#index, index)
   }
 
-  /** Called when entries arrive while the subscriber waits. `entries` are those of `part` after `after`. */
+  /**
+   * Called when entries arrive while the subscriber waits. `entries` are the entries of `part` with an index above
+   * `after`.
+   */
   offer(part: HistoryPart<Change>, after: number, entries: readonly FeedEntry<Change>[]): void {
     if (part.since > this.#index) {
       this.#awake([])
       return
     }
     try {
-      // Most subscribers are up to date, which saves the search for their position.
+      // Most subscribers are up to date, so they can take `entries` directly without searching for their position.
       const events = this.#take(part, this.#index === after ? entries : undefined)
       if (events.length > 0) this.#awake(events)
     } catch (error) {
@@ -155,7 +161,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     return liveEvent(this.#cursorAt(this.#index))
   }
 
-  /** `entries`: the entries of `part` that the subscriber has not seen. */
+  /** Turns `entries`, the entries of `part` that the subscriber has not seen yet, into events. */
   #take(
     part: HistoryPart<Change>,
     entries: Iterable<FeedEntry<Change>> = part.after(this.#index),
@@ -179,7 +185,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
       try {
         changes = this.#init.select(entry)
       } catch (error) {
-        if (events.length > 0) return events // the next read fails
+        if (events.length > 0) return events // deliver these first; the next read throws again
         throw error
       }
       this.#index = entry.index
@@ -193,7 +199,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     return events
   }
 
-  /** Continues with the whole state, or with what happens from now on. */
+  /** Restarts the subscription at the applied index. If it includes an initial state, the whole state is sent again. */
   #reset(reason: ResetReason, message: string): void {
     this.#index = this.#history.applied
     this.#needsState = this.#init.state !== undefined

@@ -77,7 +77,7 @@ export class KeyFeeds {
         interests: prefix.byteLength === 0 ? undefined : () => interests,
         state: async (since) => {
           const { appliedIndex, pages, release } = await kv.view(namespace, prefix)
-          // Unrelated entries do not advance the store's own index.
+          // Unrelated log entries do not advance the key-value store's applied index, so it may be below `since`.
           return { index: Math.max(appliedIndex, since), pages, release }
         },
       },
@@ -111,7 +111,10 @@ interface KeySourceComponents {
 export class KeySource implements FeedSource<KeyChange> {
   readonly #components: KeySourceComponents
   readonly #stream: ReturnType<typeof historyOfKeys>
-  /** Set while nothing has changed since the last read, so that entries about other things cost nothing. */
+  /**
+   * Set while the key history is unchanged since the last read, so that unrelated log entries cause no read of the
+   * store.
+   */
   #quiet: { readonly after: number; readonly completeSince: number } | undefined
   #unwatch: (() => void) | undefined
 

@@ -14,7 +14,7 @@ const SEARCH = { entriesMax: 1_000, bytesMax: 512 * 1024 }
 
 export interface LiveQueriesComponents {
   readonly sql: Pick<SqlMachine, 'queryAt' | 'rowHistory'>
-  /** The log's name in cursors. */
+  /** The name that identifies this cluster's log in cursors. */
   readonly log: string
   /** Everything up to this index has been applied. */
   readonly applied: () => number
@@ -83,7 +83,7 @@ export class LiveQueries {
   ): Promise<LiveFeedInit['has']> {
     const isOther = log !== undefined && log !== this.#components.log
     if (isOther || index > query.result.index) return 'other data'
-    // A restricted caller may have had other claims at the cursor, and so have seen other rows.
+    // A restricted caller's claims may have changed since the cursor was issued, so it may have seen different rows.
     const isSame = caller === undefined && !isPartial && (await this.#isUnchanged(query, namespace, index))
     return isSame ? 'this' : 'another one'
   }

@@ -1,7 +1,7 @@
 /**
- * A live query. It runs in the reader threads, and again after a commit that touched rows that it
- * can see, once for all its subscribers. A subscriber only remembers which result it saw last. So a slow reader costs
- * nothing, and gets the difference to the newest result.
+ * A live query. It runs in the reader threads, once for all its subscribers, and reruns after each commit that touches
+ * rows visible to it. A subscriber only remembers which result it saw last, so a slow subscriber costs nothing: it gets
+ * the diff to the newest result.
  *
  * A costly query pauses after each run, and its subscribers are told for how long.
  */
@@ -156,7 +156,7 @@ export class LiveQuery {
     return this.#rerun.reads.isSilent
   }
 
-  /** Subscribers that saw the same result share the difference. */
+  /** Returns the diff from an earlier result to the current one. Subscribers that saw the same result share the diff. */
   differenceFrom(from: RowList): readonly LiveChange[] {
     const to = this.result
     if (from.rows === to.rows) return []
@@ -172,7 +172,8 @@ export class LiveQuery {
     this.#preparedAt = this.#components.applied()
     await this.#rerun.prepareQuery(this.#init.statement.sql)
     this.#knowsTables = true
-    // The filter may drop changes from before it was made, so an earlier run is not enough.
+    // The new filter may drop changes that predate it, and a run already in flight may miss them too. So start a new
+    // run.
     await this.#running
     await this.#runShared(timeMs)
   }
@@ -229,7 +230,7 @@ export class LiveQuery {
     for (const feed of this.#feeds) feed.wake()
   }
 
-  /** Accounts for the memory of a result, in place of the last one. */
+  /** Reserves memory for a new result, and releases the reservation of the previous result. */
   #reserve({ keys }: RowList): void {
     const bytes = keys.reduce((sum, { length }) => sum + length, 0)
     if (bytes > resultBytesMax)
@@ -263,9 +264,9 @@ function failed(why: string, details?: SqlErrorDetails): DebrosError {
 type Event = FeedEvent<RowValues, LiveChange>
 
 export interface LiveFeedInit {
-  /** The consumer's state: nothing, the current result, another one, or a result from another cluster. */
+  /** The result that the consumer already has: none, the current one, a different one, or one from another cluster. */
   readonly has: 'nothing' | 'this' | 'another one' | 'other data'
-  /** The log's name in cursors. */
+  /** The name that identifies this cluster's log in cursors. */
   readonly log: string
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void

@@ -1,7 +1,7 @@
 /**
- * Subscribes to the rows that the rules let a caller read. A row that the caller may no longer read is deleted, and one
- * that it may read from now on is inserted, whatever has changed: the row, a rule, or another table that a rule reads.
- * Rows are only read again if the change events cannot decide their visibility.
+ * A feed of the rows that row-level security lets a caller read. A row that becomes hidden is reported as a delete, and
+ * a row that becomes visible as an insert, whether the cause is a change to the row, to a rule, or to another table
+ * that a rule reads. Rows are reread only if their visibility cannot be decided from the change events.
  */
 import {
   changesEvent,
@@ -33,7 +33,7 @@ export interface AllowedFeedInit extends AllowedRowsInit {
   /** The tables that the caller named. */
   readonly named: readonly string[] | undefined
   readonly wantsState: boolean
-  /** Whether the reader continues after a cursor. */
+  /** Whether the subscriber is resuming from a cursor. */
   readonly continues: boolean
 }
 
@@ -73,8 +73,8 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   /**
-   * Caches the rows if they fit. A rereading feed needs them, so it counts against the query limit, not the memory
-   * budget.
+   * Caches the rows if they fit. A feed that rereads its tables cannot work without this cache, so such a feed counts
+   * against the query limit instead of the memory budget.
    */
   #keep(rows: AllowedRows['rows'], bytes: number): void {
     const { isRereading } = this.#visible
@@ -97,7 +97,7 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     return events
   }
 
-  /** Undefined if the change events are not enough, and the rows must be read again. */
+  /** Derives the feed's events from the changes alone. Returns undefined if the rows must be reread instead. */
   #filtered({ changes, index, timeMs }: Extract<FeedStep, { type: 'changes' }>): Event[] | undefined {
     const changed = changedRows(changes, this.#tables.own)
     if (changed === undefined) return undefined
@@ -143,7 +143,10 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     return [...events, liveEvent(cursor)]
   }
 
-  /** Marked as partial, because the caller may be allowed to read more when it comes back, even everything. */
+  /**
+   * Returns a cursor that is marked as partial (not resumable), because by the time the caller reconnects, it may be
+   * allowed to read more rows, or even all.
+   */
   #cursorAt({ index }: Pick<AllowedRows, 'index'>): string {
     return cursorOf(index, { log: this.#init.log, isPartial: true })
   }

@@ -23,7 +23,7 @@ const { ownRowsBytesMax, ownRowsMax, resultBytesMax, rowsMax, runMs } = LIVE_QUE
 const RULES = 'SELECT on_table, action, allow FROM main.debros_rules ORDER BY on_table, action'
 
 export interface AllowedRow extends TableRow {
-  /** Two rows of a table have equal values exactly if their texts are equal. */
+  /** The row's values as a string. Two rows of a table have the same string if and only if their values are equal. */
   readonly text: string
 }
 
@@ -34,9 +34,9 @@ export interface AllowedRows {
   readonly rows: Map<string, AllowedRow>
   /** The columns of each table, as a string. */
   readonly columns: ReadonlyMap<string, string>
-  /** The tables whose changes alone show what the caller may read, by lower-case name. */
+  /** The tables for which a row's visibility can be decided from change events alone, by lower-case name. */
   readonly own: ReadonlyMap<string, OpenTable & KeyedTable>
-  /** The size of the rows' texts. */
+  /** The total size of the rows' `text` fields. */
   readonly bytes: number
   readonly costMs: number
 }
@@ -53,8 +53,8 @@ interface OpenTable extends DescribedTable {
 }
 
 /**
- * Rejects with `FEED_FILTER_INVALID`, or `FEED_QUERY_FAILED` if there are too many rows. `mustBeOpen`: each selected
- * table needs a read rule.
+ * Reads the rows that the caller may see. If `mustBeOpen` is set, each selected table must have a read rule. Rejects
+ * with `FEED_FILTER_INVALID`, or with `FEED_QUERY_FAILED` if there are too many rows.
  */
 export async function allowedRows(
   { sql, applied, namespace, schema, selection, caller }: AllowedRowsInit,
@@ -103,7 +103,10 @@ export async function allowedRows(
   throw changingTooQuickly()
 }
 
-/** The rules table is created with the first rule. Until then, nothing is readable. */
+/**
+ * Returns the rules in a query result. The rules table is created with the first rule, so a missing table means no
+ * rules, and nothing is readable.
+ */
 function rulesIn(result: SqlResult | undefined): ReturnType<typeof valuesOf> {
   return result?.kind === 'error' && detailsOf(result).reason === 'no-such-table' ? [] : valuesOf(result)
 }
@@ -119,7 +122,7 @@ function withKey(table: DescribedTable, [info, indexes]: readonly SqlResult[]): 
   const key = valuesOf(info)
     .filter(([, , , , , place]) => place !== 0)
     .map(([, name]) => table.columns.indexOf(String(name)))
-  // Every other primary key has an index.
+  // SQLite creates an index for every primary key except a rowid alias.
   const isRowId = key.length === 1 && !valuesOf(indexes).some(([, , , origin]) => origin === 'pk')
   return { ...table, key, isRowId }
 }
@@ -129,7 +132,10 @@ function selectAll({ name, columns }: DescribedTable): string {
   return `SELECT ${columns.map((column) => `${quoteIdentifier(name)}.${quoteIdentifier(column)}`).join()} FROM ${quoteIdentifier(name)}`
 }
 
-/** `isOwn`: the changes of all tables can be filtered (see `AllowedRows.own`), so higher limits apply. */
+/**
+ * Collects the rows of the query results. `isOwn` means that the changes of all tables can be filtered (see
+ * `AllowedRows.own`), in which case higher limits apply.
+ */
 function rowsOf(
   tables: readonly OpenTable[],
   results: readonly SqlResult[],
@@ -154,7 +160,8 @@ function rowsOf(
 }
 
 /**
- * Returns the row's identity and the row. Without a complete key, its values are the identity, which may not be unique.
+ * Returns the row's identity and the row. A row without a complete primary key is identified by its values, which may
+ * not be unique.
  */
 function allowedRow(
   { name, columns, key, isRowId }: OpenTable,

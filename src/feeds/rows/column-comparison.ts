@@ -1,6 +1,6 @@
 /**
- * Compares the value of a column with another one as SQLite's WHERE does, by the column's type and collation. Only NULL
- * is different: it equals NULL.
+ * Compares a column's value with another value as SQLite's WHERE does, using the column's affinity and collation. The
+ * only difference is that NULL equals NULL here.
  */
 import type { ColumnCondition } from '../../api/index.ts'
 import type { SqlValue } from '../../sql/index.ts'
@@ -29,7 +29,10 @@ export function convert(value: SqlValue, { affinity }: ColumnComparison): SqlVal
   return integer <= INTEGER_MAX && integer >= -INTEGER_MAX - 1n ? integer : number
 }
 
-/** As SQLite formats numbers, except that it may round a 17th digit differently. JavaScript would write `1e-7`. */
+/**
+ * Formats a number as SQLite does, which differs from JavaScript (`1e-7`, for example). A 17th digit may be rounded
+ * differently than in SQLite.
+ */
 function textOf(value: number | bigint): string {
   if (typeof value === 'bigint' || Number.isSafeInteger(value)) return String(value)
   if (!Number.isFinite(value)) return value < 0 ? '-Inf' : 'Inf'

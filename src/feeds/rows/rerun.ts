@@ -1,7 +1,8 @@
 /**
- * There are two kinds of row feed. One filters the history's changes. The other, this one, runs a read again and compares:
- * after a commit to a table that it reads, and at intervals if its rows can change without one. A costly read pauses
- * between runs. Live queries, restricted callers' feeds and local replicas each format the difference in their own way.
+ * Drives the row feeds that rerun a read and diff its results, as opposed to those that filter the history's changes.
+ * The read reruns after a commit to one of its tables, and periodically if its rows can change without such a commit. A
+ * costly read pauses between runs. Live queries, restricted callers' feeds and local replicas each format the diff in
+ * their own way.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FeedEvent } from '../../api/index.ts'
@@ -11,7 +12,7 @@ import type { HistoryReader } from '../core/subscriber.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 
 const { cheapMs, clockMs, lookMs, restFactor } = LIVE_QUERY_LIMITS
-/** The cost is the shortest of this many runs, because others may have waited for the CPU. */
+/** A read's cost is its shortest time over this many runs, because the slower runs may have waited for the CPU. */
 const RUNS = 3
 
 export class Rerun<Change> {
@@ -51,7 +52,7 @@ export class Rerun<Change> {
     this.#isExpired = false
     this.#costsMs = [...this.#costsMs, costMs].slice(-RUNS)
     const leastMs = Math.min(...this.#costsMs)
-    // Rounded to powers of two, so that subscribers are not notified after every run.
+    // Round up to a power of two, so that the interval rarely changes: subscribers are notified of each change.
     this.intervalMs = leastMs <= cheapMs ? 0 : 2 ** Math.ceil(Math.log2(leastMs * restFactor))
     clearInterval(this.#poll)
     const { isSilent, usesClock } = this.reads
@@ -68,7 +69,7 @@ export class Rerun<Change> {
     return this.#isExpired || (this.reads.isSilent && this.#applied() > this.index)
   }
 
-  /** Waits for history events. One arrives at the latest when a run {@link isDue}. */
+  /** Waits for history events. Resolves no later than when a rerun becomes due (see {@link isDue}). */
   async read(): Promise<readonly FeedEvent<never, Change>[]> {
     const events = (await this.changes?.read()) ?? []
     if (events.length > 0) return events

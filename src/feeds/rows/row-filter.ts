@@ -90,7 +90,10 @@ export function selectedTables({ tables }: SchemaDescription, { hasTable }: RowS
   return tables.filter(({ name, type, columns }) => type === 'table' && columns.length > 0 && hasTable(name))
 }
 
-/** Throws if these tables, which are all that the filter selects, never report a row that meets the conditions. */
+/**
+ * Throws if none of the tables can ever report a row that meets the conditions. `tables` are all the tables that the
+ * filter selects.
+ */
 function checkTables(
   tables: readonly DescribedTable[],
   { columns, isNamed }: { readonly columns: readonly string[]; readonly isNamed: boolean },
@@ -131,7 +134,7 @@ function checkNames(tables: RowFilter['tables']): void {
 
 const AS_ROW_ID: ColumnComparison = { affinity: 'number', collation: 'BINARY' }
 
-/** For a table that is not there any more, values are compared as they are. */
+/** Compiles a condition into a row predicate. If the table no longer exists, values are compared without conversion. */
 function conditionOn(table: DescribedTable | undefined, condition: RowCondition): Condition {
   if ('or' in condition) {
     const alternatives = condition.or.map((all) => [all].flat().map((one) => conditionOn(table, one)))
@@ -144,7 +147,7 @@ function conditionOn(table: DescribedTable | undefined, condition: RowCondition)
   const comparison = table?.comparisons.get(lower) ?? (canBeRowId ? AS_ROW_ID : NO_AFFINITY)
   const wanted = [condition.value].flat().map((value) => convert(value, comparison))
   return (values, rowId) => {
-    // The name is almost always written exactly like the column's.
+    // Fast path: the filter almost always spells the column name in the same case as the table.
     const name = Object.hasOwn(values, column)
       ? column
       : Object.keys(values).find((candidate) => candidate.toLowerCase() === lower)

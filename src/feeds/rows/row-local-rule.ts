@@ -12,17 +12,23 @@ import { plain } from './touched-rows.ts'
 
 type Row = readonly RowValue[]
 type Table = Pick<DescribedTable, 'name' | 'columns' | 'comparisons'>
-/** Undefined is NULL. */
+/** A value of SQL's three-valued logic; undefined stands for NULL. */
 type Truth = boolean | undefined
 /** A row predicate. It can only be true for rows that one of its `lookups` finds. */
 type Condition = ((row: Row) => Truth) & { readonly lookups?: readonly Lookup[] }
 
-/** Finds the rows whose column has one of these keys, see {@link keyOf}. Without a column, each row has the value 1. */
+/**
+ * Matches the rows whose value in `column` is one of `keys` (see {@link keyOf}). If `column` is undefined, every row is
+ * treated as having the value 1.
+ */
 export interface Lookup {
   readonly column?: number | undefined
   readonly collation: string
   readonly keys: Iterable<string>
-  /** Higher for keys that fewer callers are likely to share: 1 for a constant, 2 for the caller's, 3 for a set. */
+  /**
+   * Estimated selectivity, higher for keys that fewer callers share: 1 for a constant, 2 for the caller's id or claim,
+   * 3 for a subquery's result.
+   */
   readonly rank: number
 }
 
@@ -43,7 +49,7 @@ export interface CallerSet {
 
 export interface ReadRule extends RowMatch {
   readonly sets: readonly CallerSet[]
-  /** The sets stay the same while none of these rows changes. */
+  /** The rows that the rule's subqueries depend on. `sets` stay valid until one of these rows changes. */
   readonly members: readonly RowMatch[]
 }
 
@@ -55,7 +61,10 @@ type Operand =
 const MIRRORED = { '=': '=', '!=': '!=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const
 type Operator = keyof typeof MIRRORED
 
-/** Undefined if only SQLite can evaluate the rule. `schema`: the tables that subqueries can read. */
+/**
+ * Compiles a read rule for one caller, or returns undefined if only SQLite can evaluate it. `schema` lists the tables
+ * that subqueries can read.
+ */
 export function readRule(
   allow: string,
   table: Table,
@@ -142,7 +151,7 @@ class RuleReader {
     return condition
   }
 
-  /** Any other operator here would need SQLite's precedence rules. */
+  /** Requires the condition to end here. An operator other than AND or OR would need SQLite's precedence rules. */
   #end(): void {
     const { word = '', symbol = '' } = this.#words[this.#at] ?? {}
     const isEnd = this.#at >= this.#words.length || symbol === ')' || word === 'and' || word === 'or'
@@ -188,7 +197,7 @@ class RuleReader {
     return junction(parts, true)
   }
 
-  /** `left IN (…)`, or `EXISTS (…)` without `left`. */
+  /** Parses `left IN (…)`, or `EXISTS (…)` if `left` is undefined. */
   #inSet(left: Operand | undefined): Condition {
     if (!this.#takes('(')) throw UNKNOWN
     const [words = []] = split(this.#words.slice(this.#at), ')')
@@ -261,7 +270,7 @@ class RuleReader {
     return [start, end]
   }
 
-  /** `caller()` or `claim('…')`, after the parenthesis. */
+  /** Parses the rest of `caller()` or `claim('…')` after the opening parenthesis, and returns the call's value. */
   #called(name: string): SqlValue {
     if (name === 'caller' && this.#takes(')')) return this.#caller.id ?? null
     const argument = name === 'claim' ? this.#operand() : undefined
@@ -320,7 +329,7 @@ function junction(parts: readonly Condition[], decisive: boolean): Condition {
     return truth
   }
   const all = parts.map(({ lookups = ALL }) => lookups)
-  // For AND, the lookups of any part are enough.
+  // OR needs the lookups of all operands. For AND, any one operand's lookups suffice, so take the most selective.
   const best = all.reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a))
   return Object.assign(condition, { lookups: decisive ? all.flat() : best })
 }
@@ -341,17 +350,17 @@ function inverse(condition: Condition): Condition {
   }
 }
 
-/** `isNullEqual`: NULL equals NULL, as with IS. */
+/** Compiles a comparison. If `isNullEqual` is set, NULL equals NULL, as with IS. */
 function compare(left: Operand, operator: Operator, right: Operand, isNullEqual: boolean): Condition {
   if (left.column === undefined) {
     if (right.column !== undefined) return compare(right, MIRRORED[operator], left, isNullEqual)
     return constant(truthOfTwo(left.value, operator, right.value, NO_AFFINITY, isNullEqual))
   }
-  // Two columns can have different types.
+  // Leave a comparison of two columns to SQLite, because their types may differ.
   if (right.column !== undefined) throw UNKNOWN
   const { column, comparison } = left
   const isFraction = typeof right.value === 'number' && !Number.isInteger(right.value)
-  if (comparison.affinity === 'text' && isFraction) throw UNKNOWN // SQLite writes some of them in another way
+  if (comparison.affinity === 'text' && isFraction) throw UNKNOWN // SQLite formats some fractions differently
   const wanted = convert(right.value, comparison)
   const { collation } = comparison
   const lookup = { column, collation, keys: [keyOf(wanted, collation)], rank: right.isCallers ? 2 : 1 }

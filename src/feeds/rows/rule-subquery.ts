@@ -13,23 +13,26 @@ type Words = readonly SqlWord[]
 /** Thrown for a rule that only SQLite can evaluate. */
 export const UNKNOWN = new Error('only SQLite understands this')
 
-/** These change the affinity, the collation or the meaning of a rewritten query, or are not deterministic. */
+/**
+ * Keywords and functions that prevent rewriting a subquery: they change its affinity, collation or meaning, or are
+ * nondeterministic.
+ */
 const KEYWORDS = /^(?:union|intersect|except|values|with|group|having|window|order|limit|collate)$/
 const FUNCTIONS = /^(?:random|randomblob|changes|total_changes|last_insert_rowid)$/
 
 /** `SELECT result FROM sources WHERE conditions`, over ordinary tables. */
 export class Subquery {
-  /** The tables that it may read. */
+  /** The tables that the subquery may read. */
   readonly tables: readonly DescribedTable[]
-  /** Set if it selects from a single table. `alias` is that table's name in {@link where}. */
+  /** The subquery's table, if it selects from only one. `alias` is that table's name in {@link where}. */
   readonly source: { readonly table: DescribedTable; readonly alias: string } | undefined
   readonly #text: string
   readonly #sources: Words
   #result: Words
-  /** Joined by AND. */
+  /** The terms of the WHERE clause, which are joined by AND. */
   #conditions: readonly Words[]
 
-  /** `words` are part of `text`. Throws {@link UNKNOWN}. */
+  /** Parses the subquery from `words`, which are tokens of `text`. Throws {@link UNKNOWN}. */
   constructor(text: string, words: Words, schema: readonly DescribedTable[]) {
     this.#text = text
     const [[select, ...result] = [], rest = [], ...more] = split(words, 'from')
@@ -41,7 +44,7 @@ export class Subquery {
       more.length === 0 &&
       this.tables.every(({ type }) => type === 'table') &&
       !words.some(({ word, name }) => KEYWORDS.test(word) || FUNCTIONS.test(name)) &&
-      // The columns of subqueries and table-valued functions are not in the schema.
+      // Reject subqueries and table-valued functions in FROM, because the schema does not describe their columns.
       sources.every(
         ({ symbol }, i) => symbol !== '(' || /^(?:on|using|caller|claim)$/.test(sources[i - 1]?.word ?? ''),
       )
@@ -82,8 +85,9 @@ export class Subquery {
   }
 
   /**
-   * Selects the values as SQLite converts them to compare them with the `outer` column; without one, 1 if there is any
-   * row. Throws {@link UNKNOWN} if SQLite would convert the outer column instead, or might use another collation.
+   * Builds the query for the subquery's values, converted as SQLite would convert them for comparison with the `outer`
+   * column. Without `outer`, the query selects 1 if there is any row. Throws {@link UNKNOWN} if SQLite would convert
+   * the outer column instead, or might use another collation.
    */
   statement(outer: ColumnComparison | undefined, caller: RowCaller): SqlStatement {
     let value = '1'
@@ -102,7 +106,10 @@ export class Subquery {
     return bound(`SELECT DISTINCT ${value} COLLATE BINARY ${rows} LIMIT ${limit}`, caller)
   }
 
-  /** One comparison for each source with a column of this name. Undefined stands for generated columns and row ids. */
+  /**
+   * Returns the column's affinity and collation in each source table that has a column of this name. An element is
+   * undefined for a generated column or a rowid.
+   */
   #comparisonsOf(column: Words): (ColumnComparison | undefined)[] {
     const name = column.at(-1)?.name ?? ''
     return this.tables
@@ -140,7 +147,10 @@ export function claimOf({ claims = {} }: RowCaller, name: string): SqlValue {
   return typeof claim === 'boolean' ? Number(claim) : (claim ?? null)
 }
 
-/** Like a rule, the query must see all rows. So it runs unrestricted, with the caller's values as parameters. */
+/**
+ * Binds the caller's id and claims as parameters. The query has to run unrestricted, not as the caller, because like a
+ * rule it must see all rows.
+ */
 function bound(text: string, caller: RowCaller): SqlStatement {
   const words = wordsOf(text)
   const positional: SqlValue[] = []

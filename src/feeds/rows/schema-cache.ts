@@ -13,7 +13,7 @@ export interface ColumnComparison {
   readonly collation: string
 }
 
-/** For values without a column. */
+/** The comparison for values that do not come from a column. */
 export const NO_AFFINITY: ColumnComparison = { affinity: 'none', collation: 'BINARY' }
 
 export interface DescribedTable {
@@ -26,12 +26,12 @@ export interface DescribedTable {
   readonly generated: ReadonlySet<string>
   /** A usable rowid alias. Undefined for WITHOUT ROWID tables, or if columns shadow all aliases. */
   readonly rowId: string | undefined
-  /** By the names of the columns in lower case. */
+  /** The affinity and collation of each column, by lower-case name. */
   readonly comparisons: ReadonlyMap<string, ColumnComparison>
 }
 
 export interface SchemaDescription {
-  /** Changes with the schema. */
+  /** A value that changes whenever the schema does. */
   readonly version: SqlValue | undefined
   readonly tables: readonly DescribedTable[]
 }
@@ -49,7 +49,10 @@ export interface SchemaCacheComponents {
 export const ROW_IDS = ['rowid', '_rowid_', 'oid']
 /** How often a read is retried because tables or rules changed during it. */
 export const ATTEMPTS_MAX = 10
-/** Includes the DDL, because a restored database can have other tables with the same `schema_version`. */
+/**
+ * The query for the schema's version. The version includes the DDL, because a restored database can have different
+ * tables with the same `schema_version`.
+ */
 export const SCHEMA_VERSION =
   'SELECT schema_version || group_concat(sql) FROM pragma_schema_version, main.sqlite_schema'
 export const NO_SCHEMA: SchemaDescription = { version: undefined, tables: [] }
@@ -61,7 +64,8 @@ export class SchemaCache {
 
   constructor({ sql, applied }: SchemaCacheComponents, namespace: string) {
     this.query = async (statements) => {
-      // If the results have a lower index, no later entry has changed a database.
+      // The results are valid at this index even if they report a lower one: no entry in between has changed a
+      // database.
       const index = applied()
       const found = await sql.queryAt(namespace, statements.map(plainStatement))
       return { index: Math.max(index, found.index), results: found.results }
@@ -124,7 +128,7 @@ export class SchemaCache {
   }
 }
 
-/** Uses the rows of `PRAGMA table_xinfo`. */
+/** Extracts the names of the stored and the generated columns from the result of `PRAGMA table_xinfo`. */
 function columnsOf(info: SqlResult): Record<'stored' | 'generated', readonly string[]> {
   const columns = valuesOf(info).map(([, name, , , , , hidden]) => ({ name: String(name), hidden }))
   return {
@@ -142,7 +146,10 @@ function typeOf(name: string, type: unknown): DescribedTable['type'] {
   return type === 'view' || type === 'virtual' ? type : 'table'
 }
 
-/** Only the bytecode of a comparison reveals a column's collation. */
+/**
+ * Builds an EXPLAIN statement that compares each column, because only the bytecode of a comparison reveals a column's
+ * collation.
+ */
 function comparing(table: string, columns: readonly string[]): string {
   const comparisons = columns.map((column) => `${quoteIdentifier(column)} = ''`)
   return `EXPLAIN SELECT ${comparisons.join() || 'NULL'} FROM main.${quoteIdentifier(table)}`
@@ -151,12 +158,15 @@ function comparing(table: string, columns: readonly string[]): string {
 const AFFINITY_MASK = 0x47
 const TEXT_AFFINITY = 0x42
 
-/** The instructions compare the columns in the same order. */
+/**
+ * Extracts each column's affinity and collation from the bytecode, whose `Eq` instructions are in the order of
+ * `columns`.
+ */
 function comparisonsIn(
   program: SqlResult | undefined,
   columns: readonly string[],
 ): Map<string, ColumnComparison> {
-  const instructions = program?.kind === 'rows' ? program.values : [] // a loaded file may contain unusable tables
+  const instructions = program?.kind === 'rows' ? program.values : [] // an imported file may have unusable tables
   const comparisons = instructions.filter(([, instruction]) => instruction === 'Eq')
   return new Map(
     columns.map((column, i) => {

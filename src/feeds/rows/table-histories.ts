@@ -58,12 +58,15 @@ export class TableHistories {
     return schema
   }
 
-  /** For subscribers whose principal may read everything. */
+  /** Describes the row feed for unrestricted subscribers, who may read everything. */
   changes(namespace: string): RowFeedSpec<RowChange> {
     return this.#spec<RowChange>(historyNames(namespace)[0], namespace, rowEvents)
   }
 
-  /** The options for local replicas and restricted callers' feeds. They get the same changes with exact value types. */
+  /**
+   * Returns the options for local replicas and restricted callers' feeds, which read the variant of the history that
+   * preserves exact value types.
+   */
   visibleTo(access: RowFeedAccess, options: CallOptions): VisibleChangesInit {
     const { feeds, sql } = this.#components
     const { namespace } = access.resource

@@ -11,11 +11,14 @@ export interface KeyedTable {
   readonly key: readonly number[]
   /** Columns to leave out of `before` and `after`. A row whose other columns are unchanged is not reported. */
   readonly omitted?: readonly string[]
-  /** Whether the subscriber has such a row. */
+  /** Whether a row with these values belongs to the subscriber's subset of the table. */
   readonly has: (row: Row, rowId: RowValue) => boolean
 }
 
-/** A row by its key, before and after the entry. Undefined: there was none, or there is none now. */
+/**
+ * A row's key, and its values before and after a log entry. `before` or `after` is undefined if the row did not exist
+ * at that point.
+ */
 export interface TouchedRow {
   readonly key: Row
   readonly before: Row | undefined
@@ -40,7 +43,7 @@ export function touchedRows<Table extends KeyedTable>(
       if (whole === undefined || !table.has(whole, rowId)) return
       const key = table.key.map((place) => whole[place] ?? null)
       const row = omitted.length === 0 ? whole : whole.filter(isSent)
-      if (key.includes(null)) return // nothing tells such rows apart
+      if (key.includes(null)) return // a key with NULL does not identify a row
       const text = textOf(key)
       const known = rows.get(text)
       if (known !== undefined) known.after = isAfter ? row : undefined
@@ -66,7 +69,7 @@ export function plain(value: RowValue): SqlValue {
 
 const encoder = new RowEncoder()
 
-/** A map key that is equal exactly for identical values. */
+/** Encodes the values as a map key. Two keys are equal if and only if the values are identical. */
 function textOf(values: Row): string {
   encoder.clear()
   encoder.addRow(values)

@@ -1,10 +1,11 @@
 /**
- * Filters the history down to the rows that one caller may read, and says when its rows must be read again instead.
+ * Filters the history down to the rows that one caller may read, and signals when the rows must be reread instead.
  *
- * A team rule needs the caller's sets as they were at each entry, but SQLite can only query the current state. So sets
- * are valid for a range of the log only if no entry in it touches the rows that they derive from. After such an entry
- * they are computed again. If they are the same, they may still have differed in between, so the entries up to there
- * are merged into one step: both of its ends are filtered by the right sets.
+ * A rule with a subquery (a team rule) needs the subquery's result set as of each log entry, but SQLite can only query
+ * the current state. So the caller's sets are valid for a range of the log only if no entry in that range touches the
+ * rows that they derive from. After such an entry, the sets are recomputed. Even if they turn out unchanged, they may
+ * have differed in between. So all entries up to the recomputation are merged into one step, whose start and end are
+ * both filtered by the correct sets.
  */
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
@@ -37,7 +38,7 @@ import type { SchemaCache } from './schema-cache.ts'
 import { plain } from './touched-rows.ts'
 
 const { querySetValuesMax, rowsMax, runMs, setValuesMax } = LIVE_QUERY_LIMITS
-/** Roughly the memory that a set's value takes besides its text, including its place in the index. */
+/** The approximate memory overhead of each value in a subquery's result set, including its entry in the interest index. */
 const VALUE_BYTES = 200
 
 export interface VisibleChangesInit {
@@ -47,7 +48,7 @@ export interface VisibleChangesInit {
   /** Set if row-level security restricts the caller. */
   readonly caller: RowCaller | undefined
   readonly holder?: Holder
-  /** The log's name in cursors. */
+  /** The name that identifies this cluster's log in cursors. */
   readonly log: string
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void
@@ -55,11 +56,17 @@ export interface VisibleChangesInit {
   readonly applied: () => number
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
-  /** Counts the feed as a query while it reads tables again. Returns the release function, or throws `RPC_BUSY`. */
+  /**
+   * Takes a query slot, which a feed holds while it has to reread tables. Returns the release function, or throws
+   * `RPC_BUSY`.
+   */
   readonly takeQuery?: (() => () => void) | undefined
 }
 
-/** `stale`: the rows must be read again before the next call of `next`. */
+/**
+ * One step of the filtered history. After a `stale` step, the consumer must reread the rows before calling `next`
+ * again.
+ */
 export type FeedStep =
   | { readonly type: 'live'; readonly index: number }
   | { readonly type: 'stale'; readonly timeMs: number; readonly reason: string }
@@ -71,25 +78,28 @@ export type FeedStep =
     }
 
 export class VisibleChanges extends Rerun<CopiedEvent> {
-  /** The readable rows of the tables that are filtered, by lower-case name. */
+  /** The read rule of each table whose changes can be filtered, by lower-case table name. */
   rules: ReadonlyMap<string, RowMatch> = new Map()
-  /** Whether some table is not filtered, but read again after each change. */
+  /** Whether any table has to be reread after each change, because its changes cannot be filtered. */
   isRereading = false
   readonly #init: VisibleChangesInit
   readonly #hasTable: (name: string) => boolean
   /** The row of `debros_devices` to report, if any. */
   readonly #device: readonly RowMatch[]
   #sets: readonly CallerSet[] = []
-  /** The rows that the sets derive from. */
+  /** The rows that the subquery results in `#sets` depend on. */
   #members: readonly RowMatch[] = []
-  /** Everything that is selected, by lower-case table name. */
+  /** Matchers for all rows whose changes this feed selects from the history, by lower-case table name. */
   #matches = new Map<string, RowMatch[]>()
   #interests: readonly Interest<CopiedEvent>[] = []
-  /** The rules and sets were read at this index or later. Undefined once they are known to be valid at `index`. */
+  /**
+   * A lower bound for the index at which the rules and their subquery results were read. Undefined once they are known
+   * to be valid at `index`.
+   */
   #preparedAt: number | undefined
   #releases: ((() => void) | undefined)[] = []
 
-  /** `hasTable`: whether a change of this table's definition concerns the subscriber. */
+  /** `hasTable` tells whether a schema change of the named table concerns the subscriber. */
   constructor(init: VisibleChangesInit, hasTable: (name: string) => boolean, device?: string) {
     super(init.applied)
     this.#init = init
@@ -108,8 +118,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Call this before each read of these tables. `unfiltered` gets the tables whose rules only SQLite can evaluate, and
-   * returns all tables that must be read again after changes.
+   * Builds the change filter for these tables. Call this before each read of them. `unfiltered` receives the tables
+   * whose rules only SQLite can evaluate, and returns all tables that must be reread after changes.
    */
   async prepare(
     tables: readonly string[],
@@ -185,7 +195,10 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     ]
   }
 
-  /** A set is undefined if its query fails, or its values are too many or cannot be told apart. */
+  /**
+   * Runs the rules' subqueries. A result set is undefined if its query fails, it has too many values, or its values
+   * cannot be compared reliably.
+   */
   async #compute(
     sets: readonly CallerSet[],
     valuesMax: number = setValuesMax,
@@ -200,8 +213,9 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Resumes from the cursor index `from`, which must have been applied before `prepare`, without reading any rows.
-   * Returns false unless the history shows that rules and sets are unchanged since: a subscriber can forge a cursor.
+   * Resumes from the cursor index `from` without reading any rows. That index must have been applied before `prepare`.
+   * A subscriber can forge a cursor, so this returns false unless the history proves that the rules and their subquery
+   * results are unchanged since `from`.
    */
   async resume(from: number): Promise<boolean> {
     const through = this.index
@@ -220,7 +234,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     const stale = (reason: string, timeMs = Date.now()): FeedStep => ({ type: 'stale', timeMs, reason })
     const changed = 'the tables have changed, or what you may read of them'
     if (this.#preparedAt !== undefined) {
-      // The read has seen these entries, but `prepare` may not have.
+      // Entries applied between `prepare` and the read of the rows may have invalidated the filter, so check them.
       const holds = (change: CopiedEvent): boolean => !this.outdatesFilter(change)
       if (!(await this.#scan(this.#preparedAt, this.index, holds))) return [stale(changed)]
       this.#preparedAt = undefined
@@ -245,7 +259,10 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     return steps
   }
 
-  /** All later changes as one step. Undefined if the sets have changed, or the changes are too many. */
+  /**
+   * Merges all changes after index `after` into one step. Returns undefined if a subquery's result has changed, or
+   * there are too many changes.
+   */
   async #merged(after: number, timeMs: number): Promise<FeedStep | undefined> {
     const { index, found } = await this.#compute(this.#sets)
     if (!this.#sets.every(({ keys }, i) => found[i]?.symmetricDifference(keys).size === 0)) return undefined
@@ -256,7 +273,10 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     return { type: 'changes', index, timeMs, changes }
   }
 
-  /** Whether the history has this range, and all its selected changes pass. Reading continues after the range. */
+  /**
+   * Returns whether the history still covers this index range, and every selected change in it satisfies `passes`. The
+   * next read continues after the range.
+   */
   async #scan(after: number, through: number, passes: (change: CopiedEvent) => boolean): Promise<boolean> {
     this.changes?.seek(through, after)
     for (let index = after; index < through; ) {
@@ -273,7 +293,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
 
   #selects(change: CopiedEvent): boolean {
     if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
-    // A rule that only SQLite evaluates may depend on any view.
+    // A rereading feed selects every schema change, because a rule that only SQLite evaluates may depend on any view.
     const concerns = (name: string): boolean =>
       this.#hasTable(name) || (name !== DEVICES_TABLE && this.#matches.has(name.toLowerCase()))
     return this.isRereading || change.tables.some(concerns)
@@ -314,7 +334,8 @@ function keysIn(
 ): Set<string> | undefined {
   if (result?.kind !== 'rows' || result.values.length > valuesMax) return undefined
   const keys = result.values.map(([value = null]) => keyOf(value, collation))
-  // Invalid UTF-8 is decoded as U+FFFD, and NOCASE ignores what follows a NUL.
+  // Give up on values that cannot be compared reliably here: invalid UTF-8 is decoded as U+FFFD, and NOCASE ignores
+  // everything after a NUL.
   return keys.some((key) => key.includes('\uFFFD') || key.includes('\0')) ? undefined : new Set(keys)
 }
 

@@ -11,7 +11,7 @@ import type { RowFeedsComponents } from '../row-feeds.ts'
 import { CopyFeed, plainCursor } from './copy-feed.ts'
 
 const { copiedTablesMax, partsMax } = COPY_LIMITS
-/** 128 random bits. */
+/** The format of a sync client's id: 128 random bits in hex. */
 const DEVICE = /^[0-9a-f]{32}$/
 
 export class Copies implements CopyService {

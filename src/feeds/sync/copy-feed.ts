@@ -1,7 +1,8 @@
 /**
- * The feed that syncs a client's local replica. A reader thread compares digests of the tables' parts, and sends the
- * rows of those that differ; a client whose cursor the history still covers skips this. Then the client gets each
- * transaction's changes. If those cannot be filtered by the rules, the tables are compared again instead.
+ * The feed that syncs a client's local replica. First, a reader thread compares the digests of each table's partitions
+ * with the client's, and sends the rows of the partitions that differ. A client whose cursor is still within the
+ * history skips this step. Then the client gets each transaction's changes. If the security rules cannot be evaluated
+ * on the changes, the digests are compared again instead.
  */
 import { hash } from 'node:crypto'
 import type {
@@ -43,9 +44,12 @@ type Messages = AsyncGenerator<readonly CopyMessage[], void>
 type Changes = Extract<FeedStep, { readonly type: 'changes' }>
 
 const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
-/** 128 bits, so that the scopes of different callers do not collide. */
+/** The length of a scope hash (see `#scope`): 128 bits, so that the hashes of different callers do not collide. */
 const SCOPE_LENGTH = 32
-/** Shared messages, keyed by the first selected change of an entry, and then by scope. */
+/**
+ * Caches messages so that feeds can share them. Keyed by an entry's first selected change, and then by scope hash (see
+ * `#scope`).
+ */
 const SHARED = new WeakMap<CopiedEvent, Map<string, CopyMessage | undefined>>()
 
 export class CopyFeed extends LocalStream<CopyMessage> {
@@ -54,7 +58,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   readonly #messages = this.#run()
   /** The tables that the caller may read, by lower-case name. */
   readonly #tables = new Map<string, KeyedTable>()
-  /** The digest of each definition that the client has, by lower-case name. */
+  /** The digest of each table definition that the client has, by lower-case table name. */
   #schemas: Map<string, Uint8Array | undefined>
   /** The digests of the client's rows, by lower-case name. Undefined if only the client can compute them. */
   #digests: Map<string, TableDigests> | undefined
@@ -64,11 +68,14 @@ export class CopyFeed extends LocalStream<CopyMessage> {
    */
   #scope = ''
   readonly #callerScope: string
-  /** Tables whose changes the client has up to an index, by lower-case name. Empty once it is live. */
+  /**
+   * For a client that resumed with per-table cursors: the index up to which it already has each table's changes, by
+   * lower-case name. Empty once the feed is live.
+   */
   readonly #ahead = new Map<string, number>()
   #device = UNKNOWN
   #closed: readonly ClosedTable[] = []
-  /** The client needs no `live` up to this index. */
+  /** The last index reported to the client. No `live` message is sent for an index at or below it. */
   #reportedIndex = -1
 
   constructor(init: CopyFeedInit) {
@@ -126,8 +133,8 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const keepsRows = news.every(
       (one) => one.type === 'schema' && one.tables.every((table) => table.keepsRows),
     )
-    // With a cursor for each table, the client asserts that its conditions are unchanged. The history shows any change
-    // of a rule.
+    // A client that sends per-table cursors asserts that its conditions are unchanged, and any change of a rule shows
+    // up in the history. So in that case only the caller has to match, not the whole scope.
     const isSame =
       keepsRows &&
       this.#scope !== '' &&
@@ -166,7 +173,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     let before = 0
     const begin = async (): Promise<AsyncIterable<CopyPiece>> => {
       const names = [...this.#schemas.keys()]
-      // Digests are only kept up to date by reading all tables.
+      // If any table must be reread, reread all of them, because only a full read keeps the digests up to date.
       await visible.prepare(names, (others) => (others.length > 0 ? names : []))
       before = applied()
       return this.#pieces(onlyDescribes)
@@ -274,12 +281,15 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     return [cursorOf(index, { log: this.#init.log }), this.#scope, this.#callerScope].join(SCOPE_MARK)
   }
 
-  /** Undefined if the events do not concern the sync client's writes. */
+  /**
+   * Returns the sync client's new state from its row of `debros_devices`, or undefined if the events do not touch that
+   * row.
+   */
   #deviceIn(events: readonly CopiedEvent[]): DeviceState | undefined {
     const rows = events.filter((event) => event.kind === 'row').filter(({ table }) => table === DEVICES_TABLE)
     const { device } = this.#init.request
     const last = rows.findLast(({ before, after }) => before?.[0] === device || after?.[0] === device)
-    const after = last?.after as readonly SqlValue[] | undefined // there are no reals in it
+    const after = last?.after as readonly SqlValue[] | undefined // the table has no REAL values
     return last && this.#stateOf(after && deviceRowOf(byColumn(last.columns, after)))
   }
 
@@ -291,7 +301,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
 
   protected release(): void {
     this.#visible.stop()
-    // A generator that is left at a `yield` would keep its share of the read-ahead buffer forever.
+    // Close the generator: if it stayed suspended at a `yield`, it would never release its read-ahead memory.
     this.#messages.return().catch(() => {}) // nobody reads it any more
   }
 }

@@ -6,7 +6,7 @@ import { COPY_LIMITS } from '../limits.ts'
 const WAITING_MAX = 10_000
 const WAIT_MS = 600_000
 
-/** Shared by all sync feeds of this process. */
+/** Schedules the table comparisons of all sync feeds in this process. */
 const turns = turnsFor(COPY_LIMITS.comparingMax)
 
 export function turnsFor(count: number): FairScheduler {
@@ -22,9 +22,9 @@ export function turnsFor(count: number): FairScheduler {
 }
 
 /**
- * Limits how many local replicas are compared at a time, for each share. A comparison occupies a reader thread, and after an outage all
- * clients reconnect together, so other reads would find none. `begin` is called when a slot is free. The first rows
- * release it, because they flow at the client's pace.
+ * Limits how many local replicas are compared at a time, per fair share. Each comparison occupies a reader thread, so
+ * without a limit, clients that reconnect together after an outage would starve all other reads. `begin` is called when
+ * a slot is free. The slot is released with the first rows, because from then on the client sets the pace.
  */
 export async function* inTurn(
   begin: () => Promise<AsyncIterable<CopyPiece>>,
@@ -54,7 +54,7 @@ export async function* inTurn(
 /** The read-ahead bytes buffered by all sync feeds of this process. */
 export const ahead = { bytes: 0 }
 
-/** Buffers pieces for a slow client, because the reader thread is occupied until all are read. */
+/** Reads chunks ahead of a slow client, because the reader thread stays occupied until all chunks are read. */
 export async function* readAhead(
   pieces: AsyncIterable<CopyPiece>,
   { aheadBytesMax } = COPY_LIMITS,
@@ -69,7 +69,7 @@ export async function* readAhead(
       waiting.push(piece)
       ahead.bytes += sizeOf(piece)
       hasData.wake()
-      // Each feed may always buffer one piece, so that none starves.
+      // Apply backpressure when the shared buffer is full. Each feed may always buffer one chunk, so that none starves.
       while (end === undefined && waiting.length > 0 && ahead.bytes > aheadBytesMax) {
         await hasRoom.next()
       }

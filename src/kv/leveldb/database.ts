@@ -48,35 +48,41 @@ export interface KvDatabase {
   }
   /** Checks all files, and throws {@link Damage}. @default there is nothing to check */
   checkFiles?(): Promise<void>
-  /** See `KvMachine.rewrite`. Built from `reopen`, which needs the database idle, and `compact`. */
+  /**
+   * Rewrites the files without deleted data (see `KvMachine.rewrite`). Implemented with `reopen` and `compact`;
+   * `reopen` needs the database to be idle.
+   */
   rewrite?(signal: AbortSignal): Promise<void>
   reopen?(): Promise<void>
   compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */
   destroy?(): Promise<void>
-  /** @default no checkpoints, so nothing is sure to survive an OS crash */
+  /** The database's checkpoints. @default none, so nothing is sure to survive an OS crash */
   readonly checkpoints?: KvCheckpoints | undefined
 }
 
-/** Durable copies of a database. There is at most one, which the next replaces. */
+/**
+ * Manages checkpoints, which are durable copies of a database. There is at most one; each new checkpoint replaces the
+ * previous.
+ */
 export interface KvCheckpoints {
   /**
-   * Copies the open database as it is when this is called; later writes wait if they have to. `index`: the log index of
-   * its state.
+   * Checkpoints the open database as of this call, blocking later writes if necessary. `index` is the log index of the
+   * database's state.
    */
   take(index: number): KvCheckpoint
   exists(): Promise<boolean>
-  /** Throws {@link Damage} if the copy cannot be used. @default it always can */
+  /** Throws {@link Damage} if the checkpoint is unusable. @default it is always usable */
   check?(): Promise<void>
-  /** Replaces the content of the closed database by the copy, which remains. */
+  /** Replaces the content of the closed database with the checkpoint, and keeps the checkpoint. */
   revert(): Promise<void>
   drop(): Promise<void>
 }
 
 export interface KvCheckpoint {
-  /** Resolves when writes no longer wait. */
+  /** Resolves when the checkpoint no longer blocks writes. */
   readonly copied: Promise<void>
-  /** Resolves when the copy has replaced the earlier one. If it rejects, the earlier one remains. */
+  /** Resolves when the new checkpoint has replaced the previous one. On failure, the previous checkpoint remains. */
   readonly durable: Promise<void>
 }
 
@@ -125,7 +131,7 @@ export function isDamage(error: unknown): boolean {
 
 /** Converts an error of `open` for operators: `DATA_DIR_IN_USE` or `DATA_DIR_UNREADABLE`. */
 export function openError(location: string, error: unknown): DebrosError {
-  // abstract-level only reports "failed to open", and has the reason with its code as the cause.
+  // abstract-level only reports "failed to open". The underlying error and its code are in `cause`.
   const reason = error instanceof Error && error.cause instanceof Error ? error.cause : error
   if (hasErrorCode(reason, 'LEVEL_LOCKED')) {
     return new DebrosError(
@@ -142,7 +148,10 @@ export function openError(location: string, error: unknown): DebrosError {
   )
 }
 
-/** A database in memory whose checkpoint lasts as long as the object itself, for nodes that use it one after another. */
+/**
+ * An in-memory database. Its checkpoint lasts as long as this object, so successive incarnations of a node can reuse
+ * it.
+ */
 export class MemoryKvDatabase extends MemoryLevel<Uint8Array, Uint8Array> {
   #copy: [Uint8Array, Uint8Array][] | undefined
 

@@ -30,7 +30,7 @@ import { checkTableFile } from './table-file.ts'
 
 const STAGING = 'new'
 const CURRENT = 'CURRENT'
-/** Each attempt only copies what is new since the last one. */
+/** The most attempts to get a consistent copy of the files. Retries are cheap, because each copies only what is new. */
 const ATTEMPTS_MAX = 1_000
 /** The size of Node's thread pool for file I/O. */
 const PARALLEL_COPIES = 4
@@ -56,8 +56,8 @@ export class LevelCheckpoints {
   }
 
   /**
-   * Copies the database, to which nothing must be written until `copied` resolves, which never rejects. If another copy is
-   * still being synced, this one waits.
+   * Takes a checkpoint. Nothing may be written to the database until `copied` resolves; that promise never rejects.
+   * Waits for any previous checkpoint that is still being fsynced.
    */
   take(index: number): KvCheckpoint {
     const staging = join(this.#dir, STAGING)
@@ -77,10 +77,13 @@ export class LevelCheckpoints {
     return { copied: settled(copying), durable }
   }
 
-  /** Returns the names of the files that are not synced. */
+  /** Links or copies the database's files into `staging`, and returns the names of the files that still need an fsync. */
   async #copyInto(staging: string): Promise<readonly string[]> {
     const links = new Set<string>()
-    /** The copied files with their sizes, because LevelDB may still be writing a table that it will use later. */
+    /**
+     * The size of each copied file. LevelDB may still be writing a table, so a file whose size has changed is copied
+     * again.
+     */
     const copies = new Map<string, number>()
     const copy = async (name: string): Promise<void> => {
       const [from, to] = [join(this.#path, name), join(staging, name)]
@@ -106,7 +109,7 @@ export class LevelCheckpoints {
         for (const name of rest) await copy(name).catch(unlessMissing) // LevelDB has deleted it meanwhile
       }
       const copying = Array.from({ length: PARALLEL_COPIES }, copyRest)
-      await Promise.allSettled(copying) // after an error, none may go on and write into the next checkpoint
+      await Promise.allSettled(copying) // so that no copy outlives an error and writes into the next checkpoint
       await Promise.all(copying)
       if ((await sizeOf(join(this.#path, manifest))) !== sizeBytes) continue
       const unneeded = new Set([...links, ...copies.keys()]).difference(new Set(names))
@@ -177,12 +180,12 @@ export class LevelCheckpoints {
   }
 }
 
-/** Whether there is a durable copy of the database in the directory `path` that ends at this log index. */
+/** Whether the database in the directory `path` has a checkpoint at this log index. */
 export async function hasCheckpointAt(path: string, index: number): Promise<boolean> {
   return (await checkpointsIn(directoryOf(path))).some((each) => each.index === index)
 }
 
-/** Deletes the database in the directory `path`. The next start continues from the copy that ends at this log index. */
+/** Deletes the database in the directory `path`, so that the next start continues from the checkpoint at this log index. */
 export async function revertToCheckpointAt(path: string, index: number): Promise<void> {
   for (const each of await checkpointsIn(directoryOf(path))) {
     if (each.index !== index) await rm(each.path, { recursive: true, force: true })
@@ -190,12 +193,12 @@ export async function revertToCheckpointAt(path: string, index: number): Promise
   await rm(path, { recursive: true, force: true })
 }
 
-/** Where the durable copies of the database in the directory `path` are. */
+/** Returns the checkpoint directory of the database at `path`. */
 export function directoryOf(path: string): string {
   return `${path}.checkpoint`
 }
 
-/** Complete copies, oldest first. */
+/** Lists the complete checkpoints, oldest first. */
 async function checkpointsIn(dir: string): Promise<readonly Checkpoint[]> {
   const names = (await ifExists(readdir(dir))) ?? []
   const found = names.flatMap((name) => {

@@ -22,18 +22,18 @@ import { LevelCheckpoints } from './level-checkpoints.ts'
 import { checkTableFile } from './table-file.ts'
 
 /**
- * A file that exists while the database is open, and after a process that did not close it. That process may have
- * crashed because of the tables: LevelDB reacts to some kinds of corruption by aborting the process. So after the first
- * crash, the tables are checked while the database is already in use, and the file says {@link UNCHECKED} until then.
- * If the process crashes again before that, they are checked first.
+ * A marker file that exists while the database is open, and so remains after a crash. A corrupt table may have caused
+ * that crash, because LevelDB aborts the process on some kinds of corruption. So after a first crash, the tables are
+ * checked in the background, and the file contains {@link UNCHECKED} until the check is done. If the process crashes
+ * again before then, the next start checks the tables before using the database.
  */
 const OPEN_MARK = 'open'
 const UNCHECKED = 'unchecked'
-/** The pause between two tables, so that others can use the thread. */
+/** The pause between checking two table files, so that the event loop can run other work. */
 const CHECK_REST_MS = 10
 /** Contains the boot id under which LevelDB was written. After another boot, unsynced writes may be missing. */
 const BOOT_FILE = 'boot'
-/** A file that exists while all others are being deleted or replaced. */
+/** A marker file that exists while the database's other files are being deleted or replaced. */
 const REPLACING_MARK = 'replacing'
 
 /** Creates databases in the directory `path`, which is created when the database is opened. */
@@ -41,7 +41,7 @@ export function levelDatabase(path: string, { bootId = readBootId } = {}): () =>
   return () => new LevelFiles(path, bootId)
 }
 
-/** Missing from the types of `level`, because it does not exist in browsers. */
+/** Methods that the types of `level` omit, because they do not exist in browsers. */
 interface LevelOfNode extends Level<Uint8Array, Uint8Array> {
   getProperty(name: 'leveldb.sstables'): string
   compactRange(first: Uint8Array, last: Uint8Array): Promise<void>
@@ -52,7 +52,10 @@ class LevelFiles implements KvDatabase {
   readonly #bootId: () => Promise<string | undefined>
   readonly #copies: LevelCheckpoints
   #level: LevelOfNode | undefined
-  /** The background check of the tables, and the corruption it has found, after which reads and writes fail. */
+  /**
+   * The background check of the table files. Any corruption it finds is stored in `#damage`, and then reads and writes
+   * fail.
+   */
   #checking: Promise<void> | undefined
   #isChecked = true
   #damage: unknown
@@ -126,7 +129,7 @@ class LevelFiles implements KvDatabase {
     else await writeFile(join(this.#path, OPEN_MARK), '')
   }
 
-  /** Replaces the manifest and LevelDB's own log, which both contain keys. */
+  /** Reopens the database to replace its manifest and LevelDB's info log, both of which may still contain deleted keys. */
   async reopen(): Promise<void> {
     const level = this.#trusted
     await this.#copied
@@ -143,7 +146,7 @@ class LevelFiles implements KvDatabase {
     return this.#replaceBy(async () => {})
   }
 
-  /** An interruption leaves an empty database. */
+  /** Replaces the database's files with those that `fill` writes. An interruption leaves an empty database. */
   async #replaceBy(fill: () => Promise<void>): Promise<void> {
     await mkdir(this.#path, { recursive: true })
     await writeFile(join(this.#path, REPLACING_MARK), '')
@@ -157,7 +160,7 @@ class LevelFiles implements KvDatabase {
 
   readonly checkpoints: KvCheckpoints = {
     take: (index) => {
-      if (this.#damage !== undefined) throw this.#damage // the last checkpoint may still be intact
+      if (this.#damage !== undefined) throw this.#damage // keep the last checkpoint, which may be intact
       const taken = this.#copies.take(index)
       const copied = taken.copied.finally(() => {
         if (this.#copied === copied) this.#copied = undefined

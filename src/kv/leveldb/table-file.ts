@@ -22,12 +22,12 @@ const COMPRESSION_MAX = 1
 const CHECKSUM_BYTES = 4
 const CHECKSUM_MASK = 0xa282ead8
 
-/** How much is checked in one step, which takes a millisecond or two, before other work can run. */
+/** How many bytes are checked before yielding to the event loop: a millisecond or two of work. */
 const STEP_BYTES = 256 * 1024
 
 /**
- * Throws {@link Damage}. `mayBePart`: after a crash, the file may be incomplete. That is not corruption, and
- * LevelDB does not use such a file.
+ * Throws {@link Damage} if the table file is corrupt. `mayBePart` accepts an incomplete file, as a crash can leave
+ * behind: that is not corruption, and LevelDB does not use such a file.
  */
 export async function checkTableFile(
   path: string,
@@ -50,7 +50,7 @@ interface Block {
   readonly size: number
 }
 
-/** Undefined unless the file consists of complete blocks. */
+/** Finds the blocks of a table file by their checksums. Returns undefined unless the file consists of complete blocks. */
 async function findBlocks(bytes: Buffer): Promise<readonly Block[] | undefined> {
   const blocks: Block[] = []
   const end = bytes.length - CHECKSUM_BYTES
@@ -58,8 +58,8 @@ async function findBlocks(bytes: Buffer): Promise<readonly Block[] | undefined> 
   let crc = -1
   for (let at = 0; at < end; await others()) {
     for (const pause = Math.min(at + STEP_BYTES, end); at < pause; at++) {
-      const byte = bytes[at] as number // `at` is a position in it
-      crc = (crc >>> 8) ^ (CRC32C[(crc ^ byte) & 0xff] as number) // a table of 256
+      const byte = bytes[at] as number // `at` is in bounds
+      crc = (crc >>> 8) ^ (CRC32C[(crc ^ byte) & 0xff] as number) // the table has 256 entries
       if (byte > COMPRESSION_MAX || masked(~crc) !== bytes.readUInt32LE(at + 1)) continue
       blocks.push({ offset, size: at - offset })
       at += CHECKSUM_BYTES
@@ -85,7 +85,7 @@ function footerOf(blocks: readonly Block[]): Buffer {
   return footer
 }
 
-/** A different polynomial than that of node:zlib. */
+/** The lookup table for CRC-32C. The CRC-32 of node:zlib uses a different polynomial. */
 const CRC32C = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte
   for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0)

@@ -68,7 +68,7 @@ class BufferedDatabase implements KvDatabase {
   #bufferBytes = 0
   /** The buffers that are being written, oldest first. */
   readonly #flushing: WriteBuffer[] = []
-  /** Resolves when those buffers are written, and all snapshots are taken. */
+  /** Resolves when the buffers in `#flushing` are written, and all requested snapshots are taken. */
   #settled: Promise<unknown> = Promise.resolve()
   /** The number of checkpoints in progress. */
   #copying = 0
@@ -79,11 +79,14 @@ class BufferedDatabase implements KvDatabase {
   #reopening: Promise<unknown> | undefined
 
   readonly #keys = new KeyFilter()
-  /** Whether the filter has seen every key of all namespaces. */
+  /** Whether the Bloom filter contains every key of all namespaces. */
   #knowsKeys = false
-  /** Single keys that are about to be read. */
+  /** The pending batch of single-key reads. */
   #read: BatchedRead | undefined
-  /** Recent reads, by the key as text. Unfinished ones are included, so that a write meanwhile removes them, too. */
+  /**
+   * The read cache, keyed by the key as a string. It includes reads in flight, so that a concurrent write invalidates
+   * them too.
+   */
   readonly #cache = new Map<string, Promise<Uint8Array | undefined>>()
 
   constructor(db: KvDatabase) {
@@ -95,7 +98,7 @@ class BufferedDatabase implements KvDatabase {
   }
 
   async close(): Promise<void> {
-    await this.#flush().catch(() => {}) // the log replays it
+    await this.#flush().catch(() => {}) // replaying the Raft log restores any lost writes
     await this.#db.close()
     this.#cache.clear()
   }
@@ -110,8 +113,9 @@ class BufferedDatabase implements KvDatabase {
   }
 
   /**
-   * A compaction skips files that no file of the level above overlaps. After reopening, the bounds are in a file of the
-   * top level, which overlaps all. The first pass merges all levels, and the second rewrites the last one completely.
+   * Forces LevelDB to rewrite every file. A compaction skips files that nothing in the level above overlaps. So this
+   * writes the sentinel keys in {@link BOUNDS} and reopens the database, which puts them into a top-level file that
+   * overlaps all others. The first compaction merges all levels, and the second rewrites the last level completely.
    */
   async rewrite(signal: AbortSignal): Promise<void> {
     for (const type of ['put', 'put', 'del'] as const) {
@@ -133,7 +137,10 @@ class BufferedDatabase implements KvDatabase {
     return checkpoints && { ...checkpoints, take: (index) => this.#take(checkpoints, index) }
   }
 
-  /** The database blocks writes while it is being copied, so more of them are buffered until then. */
+  /**
+   * Takes a checkpoint. The database blocks writes while it is being copied, so the write buffer may grow larger
+   * meanwhile.
+   */
   #take(checkpoints: KvCheckpoints, index: number): KvCheckpoint {
     const taken = this.#flush().then(() => checkpoints.take(index))
     this.#settled = taken
@@ -176,7 +183,7 @@ class BufferedDatabase implements KvDatabase {
     if (snapshot !== undefined) return await this.#db.get(key, { snapshot: await takenOf(snapshot) })
     const name = keyText(key)
     const value = await (this.#cache.get(name) ?? this.#readAndCache(key, name))
-    return value && new Uint8Array(value) // callers may change it
+    return value && new Uint8Array(value) // copied, because callers may mutate it
   }
 
   #readAndCache(key: Uint8Array, name: string): Promise<Uint8Array | undefined> {
@@ -190,7 +197,10 @@ class BufferedDatabase implements KvDatabase {
     return reading
   }
 
-  /** Reads that have waited for the same thing, such as a read index, arrive one right after the other. */
+  /**
+   * Collects single-key reads until the next microtask. Reads that waited for the same event, such as a read index,
+   * arrive back to back, and so share a batch.
+   */
   #batchReads(): BatchedRead {
     const keys: Uint8Array[] = []
     const values = Promise.resolve().then(() => {
@@ -217,7 +227,10 @@ class BufferedDatabase implements KvDatabase {
     )
   }
 
-  /** `know` derives the result from the last buffered operation on a key, or from none if the key does not exist. */
+  /**
+   * Looks up keys in memory first, and calls `read` for the rest. `know` derives a result from a key's last buffered
+   * operation, and gets undefined for a key that is known to be absent.
+   */
   async #lookUp<T>(
     keys: Uint8Array[],
     know: (operation: KvDatabaseOperation | undefined) => T,
@@ -286,7 +299,10 @@ class BufferedDatabase implements KvDatabase {
     return this.#db.iterator(options)
   }
 
-  /** Collects the keys of a complete pass. Writes add theirs, so at its end all keys are known. */
+  /**
+   * Adds the keys from one step of a full scan to the Bloom filter. Writes add their keys too, so the filter is
+   * complete when the scan ends.
+   */
   #learn(step: readonly (readonly [Uint8Array, Uint8Array])[]): void {
     for (const [key] of step) this.#keys.add(keyText(key))
     if (step.length === 0) this.#knowsKeys = true
@@ -317,7 +333,10 @@ async function takenOf(snapshot: KvDatabaseSnapshot): Promise<KvDatabaseSnapshot
 }
 
 const BITS_MIN = 2 ** 17
-/** The limit for all filters together: enough for 50 million keys. Later keys are not remembered. */
+/**
+ * The size limit of all Bloom filters together: enough for 50 million keys. Beyond it, every key counts as possibly
+ * present.
+ */
 const BITS_MAX = 2 ** 29
 const BITS_PER_KEY = 20
 const HASHES = 5
@@ -353,7 +372,7 @@ export class KeyFilter {
     const [hash, step] = hashesOf(name)
     for (let i = 0; i < HASHES; i++) {
       const bit = (hash + i * step) & filter.mask
-      filter.words[bit >>> 5] = (filter.words[bit >>> 5] as number) | (1 << (bit & 31)) // below the length
+      filter.words[bit >>> 5] = (filter.words[bit >>> 5] as number) | (1 << (bit & 31)) // in bounds
     }
     filter.left--
   }
@@ -385,7 +404,10 @@ function isIn({ words, mask }: Filter, hash: number, step: number): boolean {
   return true
 }
 
-/** Two numbers that depend on every character. The second is odd, so that all bits can be reached. */
+/**
+ * Returns the two hashes for double hashing; both depend on every character. The second is the stride, and is odd so
+ * that it can reach every bit.
+ */
 function hashesOf(name: string): readonly [number, number] {
   let hash = 0x811c_9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x0100_0193)

@@ -18,7 +18,7 @@ import { CLOCK_BYTES, decodeClock, encodeClock, type KvClock } from './log-clock
 const FORMAT = 3
 const APPLIED_BYTES = 17
 const TIMED_FORMAT = 4
-/** The last format without checksums. In it, this record only contained the format's number and the index. */
+/** The last storage format without checksums. Its applied-index record contained only the format number and the index. */
 const UNCHECKED_FORMAT = 2
 const UNCHECKED_BYTES = 9
 
@@ -26,7 +26,7 @@ export interface AppliedMark {
   readonly index: number
   readonly entriesSum: number
   readonly outcomesSum: number
-  /** Undefined if no key has ever been set to expire. */
+  /** Log time. Undefined if no key has ever had a TTL. */
   readonly clock?: KvClock | undefined
 }
 
@@ -66,8 +66,8 @@ export function decodeApplied(
 }
 
 /**
- * Marks a state that is being replaced, until {@link endReplacing}. One mark would be enough, but corruption may
- * destroy it.
+ * Writes that mark the state as being replaced, until {@link endReplacing}. Either write would be enough, but
+ * corruption might destroy a single marker.
  */
 export const BEGIN_REPLACING: readonly KvDatabaseOperation[] = [
   { type: 'put', key: RESTORING_KEY, value: new Uint8Array(0) },

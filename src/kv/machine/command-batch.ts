@@ -60,7 +60,7 @@ export class CommandBatch {
     })
   }
 
-  /** All keys, once each. Their stored values must be known before `run`. */
+  /** The distinct keys that the batch uses. Their stored values must be loaded before `run`. */
   touched(): Iterable<TouchedKey> {
     return this.#touched.values()
   }
@@ -113,7 +113,10 @@ export class CommandBatch {
     }
   }
 
-  /** Like {@link expire}. The removed keys are not recorded in the key history. */
+  /**
+   * Plans one step of purging a deleted namespace. Used like {@link expire}, but the removed keys are not recorded in
+   * the key history.
+   */
   purge({ namespace, keys }: PurgeStep): (moment: StreamMoment) => void {
     const marker = this.#touch(purgeMarker(namespace), purgeMarker(namespace))
     const removed = keys.map((key) =>
@@ -134,8 +137,8 @@ export class CommandBatch {
   }
 
   /**
-   * Returns what the commands have written, each key once, and the new checksum over the records of all keys,
-   * which was `sum` before. Adds the changes to `sizes`. Call this once.
+   * Returns the batch's writes, one per key, and the updated sum of all records' checksums; `sum` is the previous sum.
+   * Also updates `sizes`. Call this once.
    */
   writes(sum: number, sizes: NamespaceSizes): BatchWrites {
     const streams = this.#streams.writes()
@@ -214,7 +217,7 @@ function runCommand(index: number, plan: readonly PlannedOperation[], nowMs: num
         touched.write(effect.value(operation), index, deadlineMs)
         break
       case 'compute': {
-        const { value } = next.next().value as Computed // there is one for each
+        const { value } = next.next().value as Computed // one result per `compute` operation
         touched.write(value, index, touched.present ? touched.deadlineMs : deadlineMs)
         break
       }

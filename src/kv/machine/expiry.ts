@@ -27,7 +27,7 @@ export function* applySteps(items: readonly KvApplyItem[]): Generator<readonly K
     yield [item]
     from = at + 1
   }
-  // Without items there is still one step, because a stopped machine has to reject it.
+  // An empty input still yields one step, so that a stopped state machine rejects the call.
   if (from < items.length || items.length === 0) yield items.slice(from)
 }
 

@@ -19,7 +19,7 @@ function leaseKey(namespace: string): Uint8Array {
   return concat(LEASES, encoder.encode(namespace))
 }
 
-/** The namespace whose history the lease is for. Undefined for other stored keys. */
+/** Returns the namespace that a history lease's key refers to, or undefined if `name` is not the key of a lease. */
 function leasedNamespace(name: string): string | undefined {
   return name.startsWith(LEASES_TEXT) ? name.slice(LEASES_TEXT.length) : undefined
 }
@@ -153,7 +153,7 @@ function encodeKeyChanges(changes: readonly KvKeyChange[]): Uint8Array {
   return bytes
 }
 
-/** Does not validate anything, because the checksum was right. */
+/** Decodes without validation, because the record's checksum has already been verified. */
 export function decodeKeyChanges(bytes: Uint8Array): readonly KvKeyChange[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const changes: KvKeyChange[] = []

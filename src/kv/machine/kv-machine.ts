@@ -45,8 +45,8 @@ export interface KvMachineComponents {
   /** Identifies this run of the operating system. @default Linux's boot id */
   readonly bootId?: () => Promise<string | undefined>
   /**
-   * Awaited after each step of a digest, which took `stepMs`. `stop` may have to wait for it.
-   * @default as long as the step took, up to 50 ms, so that a digest uses at most about half of a core
+   * Throttles a digest: awaited after each step, with the step's duration. `stop` may have to wait for it.
+   * @default pause for as long as the step took, up to 50 ms, so that a digest uses at most about half of a core
    */
   readonly rest?: (stepMs: number) => Promise<void>
   /**
@@ -59,14 +59,14 @@ export interface KvMachineComponents {
    * another member's state.
    */
   readonly onLost?: (error: DebrosError) => void
-  /** A deleted namespace reads as empty, even while it is still being purged. */
+  /** Whether a namespace is deleted. A deleted namespace reads as empty, even while it is still being purged. */
   readonly isDeleted?: (namespace: string) => boolean
 }
 
 export interface KvMachineInit {
   /** Path of the database, for messages. */
   readonly location: string
-  /** The same on all replicas. @default OUTCOME_LIMITS */
+  /** Limits on the request outcomes kept for deduplication. Must be the same on all replicas. @default OUTCOME_LIMITS */
   readonly outcomeLimits?: OutcomeLimits
 }
 
@@ -208,7 +208,7 @@ class LevelKvMachine implements KvMachine {
   async view(namespace: string, prefix: Uint8Array): Promise<KvView> {
     return await this.#database.read(async (db, restoring) => {
       const snapshot = restoring ?? db.snapshot()
-      let isReleased = restoring !== undefined // the restore releases it
+      let isReleased = restoring !== undefined // a restore releases its own snapshot
       const release = (): void => {
         if (!isReleased) this.#database.release(snapshot)
         isReleased = true

@@ -8,7 +8,7 @@ import type { KvEntry, KvListOptions, KvPage } from '../types.ts'
 
 /** The first byte of a cursor, in case there will be another kind. */
 const CURSOR_VERSION = 1
-/** How much a step reads ahead. */
+/** How much one iterator step reads ahead. */
 const STEP_ENTRIES = 256
 const STEP_BYTES = 128 * 1024
 
@@ -37,7 +37,7 @@ export function parseList(namespace: string, options: KvListOptions): ListQuery 
   return { range, prefixBytes: namespaceStart.byteLength, limit, keysOnly }
 }
 
-/** `nowMs`: log time, for the remaining TTLs. Throws `Damage`. */
+/** Reads one page of a listing. `nowMs` is the log time from which remaining TTLs are computed. Throws `Damage`. */
 export async function readPage(
   db: KvDatabase,
   snapshot: KvDatabaseSnapshot | undefined,
@@ -69,7 +69,7 @@ export async function readPage(
 /** The next page starts after the last key of this one, even if that key is deleted meanwhile. */
 function cursorAt(entries: readonly KvEntry[]): Uint8Array {
   const last = entries.at(-1)?.key ?? new Uint8Array(0)
-  return concat(Uint8Array.of(CURSOR_VERSION), last).slice() // callers get no pooled memory
+  return concat(Uint8Array.of(CURSOR_VERSION), last).slice() // copied out of the pooled slab
 }
 
 function keyAfter(cursor: Uint8Array, namespaceStart: Uint8Array, range: KeyRange): Uint8Array {

@@ -1,9 +1,9 @@
 /**
- * The time by which keys expire. No wall clock is involved, because a wrong one would end all leases simultaneously.
- * Instead, the node that proposes an entry reads its own monotonic clock, and log time advances by the time that has
- * passed on it since an earlier entry. These intervals never overlap, so log time is never faster than real time, and a
- * key lives at least as long as promised. While nobody can measure (no leader, or all nodes restarted), log time stands
- * still.
+ * Log time: the replicated clock by which keys expire. It uses no wall clock, because a wrong one would expire all
+ * leases simultaneously. Instead, the node that proposes an entry reads its monotonic clock, and log time advances by
+ * the time elapsed on that clock since an earlier entry. These intervals never overlap, so log time never runs faster
+ * than real time, and no key expires before its TTL. While no node can measure (there is no leader, or all nodes
+ * restarted), log time stands still.
  */
 import { readUint64, writeUint64 } from '../bytes.ts'
 
@@ -12,24 +12,27 @@ export interface KvStamp {
   /** Identifies the clock: a random number for each process. */
   readonly source: number
   readonly readingMs: number
-  /** The last stamped entry that the proposer had applied, and its clock right after that. 0 and 0 if there is none. */
+  /**
+   * The index of the last stamped entry that the proposer had applied, and the proposer's clock reading right after
+   * applying it. Both are 0 if there is no such entry.
+   */
   readonly seenIndex: number
   readonly seenMs: number
 }
 
-/** Part of the replicated state. */
+/** The state of the log clock, which is part of the replicated state. */
 export interface KvClock {
   /** Log time. Starts at 0 and never goes back. */
   readonly timeMs: number
-  /** The last stamped entry, and the clock in its stamp. */
+  /** The index of the last stamped entry. `source` and `readingMs` are the clock and the reading in its stamp. */
   readonly index: number
   readonly source: number
   readonly readingMs: number
 }
 
 /**
- * The most that one entry can advance log time. While anything can expire, the leader stamps entries more often, so
- * this only limits the harm of a broken clock.
+ * The most that one entry can advance log time. While anything can expire, the leader stamps entries at shorter
+ * intervals than this, so the cap only limits the harm of a broken clock.
  */
 export const KV_ADVANCE_MS_MAX = 60_000
 
@@ -45,7 +48,7 @@ export function advance(clock: KvClock | undefined, index: number, stamp: KvStam
     timeMs: timeMs + passedMs,
     index,
     source,
-    // Proposals of one process may overtake each other.
+    // One process's proposals may be reordered, so keep the highest reading.
     readingMs: sameClock ? Math.max(readingMs, last.readingMs) : readingMs,
   }
 }

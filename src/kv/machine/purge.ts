@@ -1,7 +1,7 @@
 /**
- * Removes the keys and streams of a deleted namespace, a bounded part in each log entry. The deletion only writes a
- * marker, which is a key that expires immediately. Its expiry removes the next part and writes the marker again, so the
- * leader's expiry job finishes the purge, even after a crash or a leader change.
+ * Purges the keys and streams of a deleted namespace, a bounded batch per log entry. The deletion itself only writes a
+ * marker: a key that expires immediately. Each time the marker expires, the next batch is removed and the marker is
+ * written again. So the leader's expiry job finishes the purge, even after a crash or a leader change.
  */
 import { concat, isInRange, namespacePrefix, prefixRange, splitStoredKey } from '../keys.ts'
 import { type KvDatabase, readRange } from '../leveldb/database.ts'
@@ -9,7 +9,10 @@ import { decodeStored } from '../record.ts'
 import { headKey } from '../streams/stream-keys.ts'
 import type { Expiring } from './expiry.ts'
 
-/** Has a key for each namespace that is being purged. Its value is the last stored key that was removed. */
+/**
+ * The reserved namespace with one marker key for each namespace being purged. A marker's value is the last stored key
+ * that was removed.
+ */
 export const PURGING = '_purging'
 
 /** The limits of one purge step. Must be the same on all replicas. */
@@ -18,7 +21,10 @@ const PURGED_BYTES_MAX = 4 * 1024 * 1024
 
 export interface PurgeStep {
   readonly namespace: string
-  /** Stored keys of callers, or else the head of one stream. Empty for the deletion itself. */
+  /**
+   * The stored keys to remove: either user keys, or the head of one stream. Empty for the entry that deletes the
+   * namespace.
+   */
   readonly keys: readonly Uint8Array[]
 }
 
@@ -30,11 +36,11 @@ export function isPurgeMarker({ storedKey }: Expiring): boolean {
   return splitStoredKey(storedKey).namespace === PURGING
 }
 
-/** Undefined if nothing is left. */
+/** Finds the next keys to purge. Returns undefined if nothing is left. */
 export async function nextPurgeStep(db: KvDatabase, { storedKey }: Expiring): Promise<PurgeStep | undefined> {
   const namespace = Buffer.from(splitStoredKey(storedKey).key).toString()
   const record = await db.get(storedKey, { snapshot: undefined })
-  // Starting over each time would make LevelDB skip all removed keys again.
+  // Resume at the last removed key. Starting over would make LevelDB scan the tombstones of all removed keys again.
   const last = record ? decodeStored(storedKey, storedKey, record).value : storedKey
   const keys: Uint8Array[] = []
   let bytes = 0

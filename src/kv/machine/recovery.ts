@@ -28,7 +28,7 @@ const LOAD_STEP_BYTES = 256 * 1024
 export interface Recovered {
   /** The state from which to continue. */
   readonly applied: AppliedMark
-  /** See {@link KvMachine}. */
+  /** A lower bound for the log time of the next key expiry. Undefined if no key will expire. */
   readonly nextExpiryMs: number | undefined
 }
 

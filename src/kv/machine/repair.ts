@@ -50,11 +50,11 @@ export class RepairingKvMachine implements KvMachine {
   readonly #components: RepairComponents
   readonly #machine: KvMachine
   #repairing: Promise<void> | undefined
-  /** The machine's index before the repair, while it is being rebuilt. */
+  /** During a rebuild, the applied index that the state machine had before the repair. */
   #index: number | undefined
   /** Why the repair failed, and when. */
   #failedRepair: { readonly reason: unknown; readonly atMs: number } | undefined
-  /** The repair was interrupted, so the machine only has a part of its state. */
+  /** Set if a repair was interrupted, leaving the state machine with only part of its state. */
   #broken: DebrosError | undefined
   #isStarted = false
   #stopping: Promise<void> | undefined
@@ -105,7 +105,7 @@ export class RepairingKvMachine implements KvMachine {
     await this.#machine.start()
   }
 
-  /** A repair in progress is abandoned. The next start handles what is left. */
+  /** Stops the state machine, and abandons any repair in progress. The next start deals with the partial state. */
   stop(): Promise<void> {
     this.#isStarted = false
     if (this.#repairing === undefined) return this.#machine.stop()
@@ -131,7 +131,8 @@ export class RepairingKvMachine implements KvMachine {
       try {
         return await this.#machine.apply(items)
       } catch (error) {
-        // No item has been applied. If the corruption comes back immediately, repairing it again would never end.
+        // No item has been applied, so repair and retry. Do so only once, or recurring corruption would cause an
+        // endless loop.
         if (!isDamaged(error) || !isFirst || !this.#isStarted) throw error
         await this.#repair(error)
       }
@@ -287,7 +288,7 @@ export class RepairingKvMachine implements KvMachine {
     const origin = await this.#findOrigin(found)
     let index: number
     try {
-      await this.#machine.stop() // which also ends the current change
+      await this.#machine.stop() // this also ends the change in progress
       index = this.#machine.appliedIndex
       this.#index = index
       this.#checkStarted()
@@ -344,7 +345,7 @@ export class RepairingKvMachine implements KvMachine {
     const { appliedIndex } = this.#machine
     if (appliedIndex < since)
       throw new Error(`its checkpoint ends at index ${appliedIndex}, and the log begins after ${since}`)
-    await this.#machine.digest() // reads everything
+    await this.#machine.digest() // reads, and so verifies, every record
   }
 
   async #build({ snapshot, items, knownThrough }: KvOrigin, reached: number): Promise<void> {

@@ -26,7 +26,7 @@ type Outcome = RequestOutcome<KvResult> | undefined
 export class KvState {
   readonly watchers = new KeyWatchers()
   readonly streams: StoredStreams
-  /** The request outcomes. They match the database, except during `apply`, when they are ahead. */
+  /** The request outcomes, for deduplication. They match the database, except that they run ahead of it during `apply`. */
   readonly history: DedupTable
   readonly records = new OutcomeRecords()
   sizes = new NamespaceSizes()
@@ -36,7 +36,10 @@ export class KvState {
   /** The sum of the checksums of all namespaces' records. */
   #entriesSum = 0
   #clock: KvClock | undefined
-  /** May be too early, because a key has been deleted or got a longer TTL. */
+  /**
+   * A lower bound for the next key expiry. It may be too early, if a key has since been deleted or had its TTL
+   * extended.
+   */
   #nextExpiryMs: number | undefined
 
   constructor(database: RunningDatabase, outcomeLimits: OutcomeLimits | undefined) {
@@ -84,7 +87,7 @@ export class KvState {
     const clock = advance(this.#clock, index, stamp)
     const first = await firstToExpire(db, EXPIRED_MAX + 1)
     const due = first.slice(0, EXPIRED_MAX).filter(({ deadlineMs }) => deadlineMs <= clock.timeMs)
-    // An entry continues at most one purge.
+    // One log entry advances at most one namespace purge, so stop after the first purge marker.
     const marker = due.find(isPurgeMarker)
     if (marker !== undefined) due.length = due.indexOf(marker) + 1
     const step = marker && (await nextPurgeStep(db, marker))
@@ -96,7 +99,7 @@ export class KvState {
     await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
     for (const purge of purges) purge({ index, nowMs: clock.timeMs })
-    // The write may set new deadlines for streams.
+    // Set this before the write, which may lower it by setting new deadlines for streams.
     this.#nextExpiryMs = first[due.length]?.deadlineMs
     await this.#write(db, batch, {
       index,
@@ -115,7 +118,7 @@ export class KvState {
     if (last === undefined) return []
     const batch = new CommandBatch(items, this.#clock)
     const requests = new RequestBatch(this.history, this.records)
-    // After any failure here, the history may contain something that the database does not.
+    // Any failure in here is final, because the in-memory request outcomes may then be ahead of the database.
     return this.#database.write(async () => {
       await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
       const outcomes = batch.run(requests)
@@ -150,7 +153,7 @@ export class KvState {
     }
   }
 
-  /** Call this after the database's content was replaced. `heads`: see `readHeads`. */
+  /** Call this after the database's content was replaced. `heads` are the keys of all stream heads, from `readHeads`. */
   replaced(applied: AppliedMark, nextExpiryMs: number | undefined, heads: Set<string>): void {
     this.#applied = applied.index
     this.#entriesSum = applied.entriesSum
@@ -174,7 +177,7 @@ function isAscending(items: readonly KvApplyItem[]): boolean {
 
 /** Wakes callers that wait for a key to change. Only stores the keys they wait for, so other keys cost nothing. */
 export class KeyWatchers {
-  /** By stored key, as text. */
+  /** The wake-up callbacks for each watched key, by the stored key as a string. */
   readonly #waking = new Map<string, Set<() => void>>()
 
   /** Calls `wake` once, after the next change. Returns a function that stops watching. */

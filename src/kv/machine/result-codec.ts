@@ -54,13 +54,13 @@ export function encodeResult(result: KvResult): Uint8Array {
   }
 }
 
-/** Whether intact bytes are a kind of result that this version knows. */
+/** Whether this version knows the kind of the encoded result. Assumes that the bytes are not corrupt. */
 export function isResult(bytes: Uint8Array): boolean {
   const kind = bytes[0] ?? 0
   return kind >= APPLIED && kind <= COUNTED
 }
 
-/** Undefined unless the bytes are a valid result. The result does not refer to the bytes. */
+/** Decodes a result, or returns undefined if the bytes are invalid. The result shares no memory with the input. */
 export function decodeResult(bytes: Uint8Array): KvResult | undefined {
   switch (bytes[0]) {
     case APPLIED:
@@ -195,8 +195,8 @@ function decodeInvalid(bytes: Uint8Array): KvResult | undefined {
 }
 
 /**
- * The error for the sender of a command that all replicas rejected. They store the result's message as part of their
- * state, so its text can never change. The text of this error can.
+ * Builds the caller's error for a command that all replicas rejected. The result's message is replicated state and so
+ * can never change, but this error's message can.
  */
 export function refusalOf(
   { code, message }: Extract<KvResult, { kind: 'invalid' }>,

@@ -21,8 +21,8 @@ export interface RunningDatabaseComponents {
   readonly database: () => KvDatabase
   readonly logger: Logger
   /**
-   * Loads the open database. Returns why its state cannot be trusted, if it cannot; {@link EMPTY} if it has none.
-   * `isCheckpoint`: whether it was just reverted to the checkpoint.
+   * Loads the open database. If its state cannot be trusted, returns the reason, or {@link EMPTY} if there is no state.
+   * `isCheckpoint` says that the database was just reverted to its checkpoint.
    */
   readonly recover: (db: KvDatabase, from: { readonly isCheckpoint: boolean }) => Promise<string | undefined>
   /** Begins with an empty state. */
@@ -41,12 +41,12 @@ export class RunningDatabase {
   #change: Promise<unknown> | undefined
   /** The state that reads use from the start of a restore until it succeeds. */
   #view: KvDatabaseSnapshot | undefined
-  /** A write failed, and it is unknown what it left behind. */
+  /** Set once a write has failed, which leaves the database in an unknown state. */
   #failure: DebrosError | undefined
   readonly #readers = new Set<Promise<unknown>>()
   readonly #releases = new Set<Promise<void>>()
 
-  /** `location`: its path, for messages. */
+  /** `location` is the database's path, for error messages. */
   constructor(components: RunningDatabaseComponents, location: string) {
     this.#components = components
     this.#location = location
@@ -62,7 +62,7 @@ export class RunningDatabase {
 
   start(): Promise<void> {
     if (this.#started !== undefined) return this.#started
-    // The caller of `stop` gets its errors.
+    // Ignore the error of a pending `stop`: it goes to the caller of `stop`.
     const stopped = this.#stopping?.catch(() => {}) ?? Promise.resolve()
     const started = stopped.then(() => this.#open())
     this.#started = started
@@ -170,7 +170,7 @@ export class RunningDatabase {
     await db?.close()
   }
 
-  /** Throws `KV_NOT_RUNNING`, or the error after which nothing can be trusted. */
+  /** Returns the open database. Throws `KV_NOT_RUNNING`, or the earlier write error that left the state unknown. */
   running(): KvDatabase {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#db !== undefined) return this.#db
@@ -185,7 +185,7 @@ export class RunningDatabase {
     return db
   }
 
-  /** `read` gets a snapshot during a restore, and must then use it. */
+  /** Runs a read. During a restore, the callback gets a snapshot of the previous state, and must read from it. */
   async read<T>(read: (db: KvDatabase, snapshot: KvDatabaseSnapshot | undefined) => Promise<T>): Promise<T> {
     const db = this.running()
     try {
@@ -195,7 +195,10 @@ export class RunningDatabase {
     }
   }
 
-  /** An error caused by `stop` reveals nothing about the database. */
+  /**
+   * Converts a read's error. If `stop` has closed the database meanwhile, the error is no sign of corruption, and
+   * becomes `KV_NOT_RUNNING`.
+   */
   readError(db: KvDatabase, error: unknown): DebrosError {
     return this.#db === db ? this.failure(error) : kvNotRunning()
   }
@@ -237,7 +240,7 @@ export class RunningDatabase {
     return this.#stopAfter(reading.finally(() => this.release(snapshot)))
   }
 
-  /** Makes the present state durable. `index`: its applied index. */
+  /** Makes the current state durable. `index` is the state's applied index. */
   async checkpoint(index: number): Promise<void> {
     const { checkpoints } = this.settled()
     if (checkpoints === undefined) return
@@ -285,8 +288,8 @@ export class RunningDatabase {
 }
 
 /**
- * `isSuspect`: the database was corrupt, and the checkpoint shares files with it. Returns false if the checkpoint is
- * corrupt, too.
+ * Reverts the database to its checkpoint. `isSuspect` means that the database was corrupt, so the checkpoint, which
+ * shares files with it, is checked first. Returns false if the checkpoint is corrupt too.
  */
 async function revert(
   checkpoints: KvCheckpoints,

@@ -20,7 +20,10 @@ const ENTRY_BYTES = 64
 const NAMESPACE_AT = ALL_NAMESPACES.gte.byteLength
 const STEP_ENTRIES = 256
 
-/** The bytes that a record counts for. `name` is its stored key as text. A topic's head stands for all its messages. */
+/**
+ * The bytes that a record counts against the storage quota. `name` is its stored key as a string. A topic's head record
+ * accounts for all the topic's messages.
+ */
 export function countedBytes(name: string, value: Uint8Array): number {
   if (name[NAMESPACE_AT] !== '_') {
     const keyBytes = name.length - name.indexOf(':', NAMESPACE_AT) - '::'.length
@@ -46,7 +49,10 @@ function bytesOf(operation: KvOperation | StreamOperation): number {
     : 0
 }
 
-/** Like {@link writtenBy}, minus the replaced values. Freed space is not credited: another command may free it, too. */
+/**
+ * Like {@link writtenBy}, minus the size of the values that the command replaces. A value that shrinks earns no credit,
+ * because another command may free the same space.
+ */
 export async function growthOf(command: KvCommand | StreamCommand, kv: KvMachine): Promise<number> {
   const puts = command.operations.flatMap((one) => ('key' in one && bytesOf(one) > 0 ? one : []))
   let growth = puts.length === 0 ? writtenBy(command) : 0
@@ -58,10 +64,13 @@ export async function growthOf(command: KvCommand | StreamCommand, kv: KvMachine
 }
 
 export class NamespaceSizes {
-  /** Undefined until counting has begun. Without the namespaces that are empty. */
+  /** The sizes of the non-empty namespaces. Undefined until counting has begun. */
   #sizes: Map<string, KvSizes> | undefined
   #counted: Promise<ReadonlyMap<string, KvSizes>> | undefined
-  /** Undefined while the sizes are not saved. They are saved all together or not at all. */
+  /**
+   * The namespaces whose sizes the next batch must persist. Undefined while persisting is off: either all sizes are
+   * persisted or none.
+   */
   #unsaved: Set<string> | undefined
   #writing: Promise<void> | undefined
 
@@ -89,7 +98,7 @@ export class NamespaceSizes {
   }
 
   async #count(db: KvDatabase): Promise<ReadonlyMap<string, KvSizes>> {
-    // Each batch must be either in the snapshot or among the changes that are added.
+    // Wait for writes in flight, so that each batch is counted either through the snapshot or through `add`.
     for (let written: unknown; written !== this.#writing; await written) written = this.#writing
     const sizes = new Map<string, KvSizes>()
     this.#sizes = sizes

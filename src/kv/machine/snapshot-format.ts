@@ -31,7 +31,7 @@ const TIMED_MAGIC = new TextEncoder().encode('DBKV0003')
 const LENGTHS_BYTES = 8
 const END_MARK = 0xffff_ffff
 const REVISION_BYTES = 8
-/** Far above all limits. Prevents a corrupt length from causing a huge allocation. */
+/** A sanity limit for field lengths, far above any valid size, so that a corrupt length cannot cause a huge allocation. */
 const FIELD_BYTES_MAX = 64 * 1024 * 1024
 
 /** A few records of the database, in key order. */
@@ -102,7 +102,7 @@ class Packer {
     return full
   }
 
-  /** Returns the rest, if there is any, after all full chunks were taken. */
+  /** Returns the final partial chunk, if there is one. Call this after taking all full chunks. */
   rest(): readonly Uint8Array[] {
     return this.#filled === 0 ? [] : [this.#chunk.subarray(0, this.#filled)]
   }
@@ -121,8 +121,8 @@ interface SnapshotParts {
 }
 
 /**
- * Reads the keys of a snapshot and of its history, and adds the other parts to `parts`. Throws `KV_SNAPSHOT_INVALID` if
- * it is incomplete or invalid.
+ * Yields a snapshot's records, including its request outcomes, and collects its other contents in `parts`. Throws
+ * `KV_SNAPSHOT_INVALID` if the snapshot is incomplete or invalid.
  */
 export async function* decodeKvSnapshot(
   chunks: AsyncIterable<Uint8Array>,
@@ -209,7 +209,7 @@ export async function restoreState(
   return { ...parts, entriesSum }
 }
 
-/** Collects the snapshot's history, which is written last. */
+/** Yields the database writes that restore a snapshot. The request outcomes are collected in `parts` and written last. */
 async function* writesOf(
   chunks: AsyncIterable<Uint8Array>,
   parts: SnapshotParts,

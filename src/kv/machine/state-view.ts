@@ -29,8 +29,8 @@ export interface StateView {
 }
 
 /**
- * Returns outcomes and keys, in key order. Throws {@link Damage} at the end unless every record and their sum
- * are right, and each record is also found by its key.
+ * Yields the request outcomes and the keys, in key order. By the end, throws {@link Damage} if a record's checksum or
+ * the sum of all checksums does not match, or if a point lookup would miss a record.
  */
 export async function* readState(view: StateView): AsyncGenerator<RecordStep, void> {
   const { db, snapshot, outcomes, forgottenThrough, entriesSum } = view
@@ -49,7 +49,7 @@ export async function* readState(view: StateView): AsyncGenerator<RecordStep, vo
       return [key, content]
     })
   }
-  // To find single keys, LevelDB uses additional data that was not read here.
+  // Check the table files too: LevelDB's point lookups rely on data that the scan did not read.
   await db.checkFiles?.()
   if (sum !== entriesSum) throw new Damage('keys are missing, or have values from before their last write')
   for await (const step of readRange(db, { ...options, ...EXPIRY }, STEP_ENTRIES)) {
@@ -84,7 +84,7 @@ function contentOf(storedKey: Uint8Array, content: Uint8Array, nowMs: number): K
   return stream && { kind: 'record', stream, ...decodeContent(value) }
 }
 
-/** How much is hashed in one step, which takes a millisecond or less, before other work can run. */
+/** How many bytes are hashed before yielding to the event loop: at most a millisecond of work. */
 const DIGEST_STEP_BYTES = 256 * 1024
 
 /**

@@ -1,10 +1,10 @@
 /**
- * Request deduplication for the key-value store, with the history of outcomes as records of the database.
+ * Request deduplication for the key-value store. The outcomes of requests are persisted as database records.
  *
- * Outcomes of one batch are stored together, under {@link outcomeKey} of the first, which is much cheaper for LevelDB.
- * A record is deleted when all its outcomes are evicted. Until then, the index under {@link FORGOTTEN_KEY} (8 bytes,
- * big-endian) marks the evicted ones. In a snapshot, each outcome has its own record and evicted ones are left out,
- * because replicas group them differently.
+ * All outcomes of a batch share one record, under the {@link outcomeKey} of the first outcome, which is much cheaper
+ * for LevelDB than one record each. A record is deleted only when all its outcomes are evicted, so {@link
+ * FORGOTTEN_KEY} stores the log index (8 bytes, big-endian) up to which outcomes count as evicted. Replicas batch
+ * differently, so a snapshot has one record per outcome, and omits evicted outcomes.
  */
 
 import { assert, assertNever } from '../../base/index.ts'
@@ -29,15 +29,15 @@ import { decodeResult, encodeResult, isResult } from './result-codec.ts'
 const OUTCOMES_PER_RECORD = 256
 
 interface StoredRecord {
-  /** The indexes of its first and last outcome. */
+  /** The log indexes of the record's first and last outcome. */
   readonly first: number
   readonly last: number
   readonly checksum: number
 }
 
-/** The records in the database. */
+/** Tracks the database records that hold request outcomes. */
 export class OutcomeRecords {
-  /** Oldest first. Those before `#begin` are deleted. */
+  /** The records, oldest first. Those before position `#begin` have been deleted from the database. */
   #records: StoredRecord[] = []
   #begin = 0
   /** Checksum of the record under {@link FORGOTTEN_KEY}. 0 if there is none. */
@@ -78,7 +78,7 @@ export class OutcomeRecords {
     return [...old, ...this.add(outcomes)]
   }
 
-  /** Deletes the records whose outcomes are all at or before this index, which are evicted. */
+  /** Marks the outcomes up to index `through` as evicted, and deletes the records that contain no later outcome. */
   forget(through: number): KvDatabaseOperation[] {
     const put = putForgotten(through)
     this.#sum = addChecksum(takeChecksum(this.#sum, this.#forgotten), recordCrc(put.value))
@@ -99,9 +99,9 @@ export class OutcomeRecords {
   }
 }
 
-/** Collects the records of a history, in key order. */
+/** Collects request outcomes from the records of a database or snapshot, which must be added in key order. */
 export class StoredHistory {
-  /** Encoded, because objects for a hundred thousand outcomes would slow down a start. */
+  /** The outcomes stay encoded, because decoding a hundred thousand of them into objects would slow down startup. */
   readonly #outcomes = new DedupTable()
   /** Index of the last outcome. */
   #last = 0
@@ -115,8 +115,8 @@ export class StoredHistory {
   }
 
   /**
-   * Adds a record of the database. Returns false if it is not a valid one for this place. Its checksum is known to match, so
-   * results are only decoded when they are needed.
+   * Adds a record from the database. Returns false if it is malformed or out of order. Its checksum has already been
+   * verified, so the results in it are decoded lazily.
    */
   addStored(key: Uint8Array, content: Uint8Array, checksum: number): boolean {
     if (isForgottenKey(key)) {
@@ -195,7 +195,7 @@ export function* historyRecords(
   for (const step of inSteps(outcomes)) yield step.map(({ index, bytes }) => [outcomeKey(index), bytes])
 }
 
-/** Never yields an empty step. */
+/** Yields the outcomes in non-empty batches. */
 function* inSteps(outcomes: EncodedOutcomes): Generator<EncodedOutcome[]> {
   let step: EncodedOutcome[] = []
   for (const outcome of outcomes.encoded()) {
@@ -215,7 +215,7 @@ function putForgotten(through: number): KvDatabasePut {
   return { type: 'put', key: FORGOTTEN_KEY, value: makeRecord(FORGOTTEN_KEY, encodeUint64(through)) }
 }
 
-/** `first`: the index of the first outcome. */
+/** Builds the write that stores these outcomes in one record. `first` is the log index of the first outcome. */
 function putRecord(first: number, outcomes: readonly Uint8Array[]): KvDatabasePut {
   const key = outcomeKey(first)
   return { type: 'put', key, value: makeRecord(key, Buffer.concat(outcomes)) }
@@ -278,7 +278,8 @@ export function recallOutcome(
   index: number,
 ): RequestOutcome<KvResult> | undefined {
   const found = history.lookup(request)
-  // A named request may have been evicted, and applied again at a later entry.
+  // Ignore an outcome from a later entry: a request with a caller-chosen id may have been evicted and then applied
+  // again.
   if (found.kind !== 'known' || found.remembered.index > index) return undefined
   return outcomeOf(found.remembered)
 }

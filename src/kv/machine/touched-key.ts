@@ -6,19 +6,25 @@ import type { KnownHeads } from '../streams/stored-streams.ts'
 import type { KvEntry } from '../types.ts'
 import { countedBytes } from './sizes.ts'
 
-/** How many values are read at a time: with the largest size, they take 32 MiB. */
+/** How many values are read at a time. At the maximum value size, they take 32 MiB. */
 const STEP_KEYS = 32
 
 /** A key that a batch of commands uses. {@link readTouched} reads its current value before the batch runs. */
 export class TouchedKey {
   readonly key: Uint8Array
-  /** Its key in the database. */
+  /** The full key in the database, including the namespace prefix. */
   readonly storedKey: Uint8Array
   /** `storedKey` as a string. */
   readonly name: string
-  /** Whether a comparison needs its value. Otherwise only the record that a write replaces matters. */
+  /**
+   * Whether a comparison needs the key's value. If not, only the metadata of the record that a write replaces is
+   * needed.
+   */
   compared = false
-  /** The checksum of the record in the database, its deadline if it expires, and the bytes that it counts for. */
+  /**
+   * Metadata of the stored record: its checksum, its expiry deadline if any, and the bytes that it counts against the
+   * quota.
+   */
   record: number | 'absent' = 'absent'
   recordDeadlineMs: number | undefined
   recordBytes = 0
@@ -43,13 +49,16 @@ export class TouchedKey {
     this.deadlineMs = this.recordDeadlineMs
   }
 
-  /** The information for the cache. */
+  /** The stored record's metadata, in the form that {@link KnownKeys} caches. */
   get known(): KnownRecord {
     const { record: checksum, recordDeadlineMs: deadlineMs, recordBytes: bytes } = this
     return checksum === 'absent' ? checksum : { checksum, deadlineMs, bytes }
   }
 
-  /** Takes the stored record. Throws {@link Damage} if it is corrupt, or valid but different from the cached one. */
+  /**
+   * Loads the record that was read from the database. Throws {@link Damage} if it is corrupt, or does not match the
+   * cached checksum.
+   */
   find(stored: Uint8Array | undefined): void {
     const content = stored && openStored(this.storedKey, stored)
     const entry = content && entryOf(this.key, content)
@@ -96,8 +105,8 @@ export async function readTouched(
     const stored = await db.getMany(step.map(({ storedKey }) => storedKey))
     for (const [i, each] of step.entries()) each.find(stored[i])
   }
-  // If a write replaces a record that was not found because of corruption, the checksum over all records reveals that
-  // later. A comparison leaves no such trace.
+  // Corruption can make an existing key look absent. If a write then replaces the key, the sum of all checksums reveals
+  // that later. A comparison leaves no such trace, so double-check the compared keys now.
   const missing = unread.filter(({ compared, present }) => compared && !present)
   await checkMissing(db, missing)
 }
@@ -119,9 +128,9 @@ type KnownRecord =
 const ENTRY_BYTES = 64
 
 /**
- * Caches facts about recently used keys. The result of a command depends on whether its keys exist, and looking that
- * up in the database costs more than the write itself. There are two generations; the older one is dropped when the
- * younger is full.
+ * Caches the record metadata of recently used keys. A command's result depends on whether its keys exist, and looking
+ * that up in the database costs more than the write itself. The cache has two generations, and evicts the older when
+ * the younger is full.
  */
 export class KnownKeys {
   readonly #bytesMax: number
@@ -130,7 +139,10 @@ export class KnownKeys {
   #bytes = 0
   #old = new Map<string, KnownRecord>()
 
-  /** Uses between `bytesMax` and twice as much memory, because keys may be long. */
+  /**
+   * `bytesMax` limits each generation, so the cache uses up to twice that. The limit is in bytes, because keys may be
+   * long.
+   */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }

@@ -4,15 +4,15 @@ import type { KvOperation as WireOperation, KvCompareAndSwap as WireSwap } from 
 
 interface Definition<Operation> {
   /**
-   * Throws `REQUEST_INVALID`. Callers might not use TypeScript, and an invalid value must not get into the log, which
-   * cannot represent a string in place of bytes, or a negative revision.
+   * Validates the operation, and throws `REQUEST_INVALID`. Callers might not use TypeScript, and the log cannot
+   * represent invalid values such as a string in place of bytes, or a negative revision.
    */
   readonly check: (operation: Operation) => void
-  /** The values that it contains, whose size is limited. */
+  /** Returns the values in the operation, so that their size can be checked against the limits. */
   readonly values: (operation: Operation) => readonly Uint8Array[]
-  /** Whether its result reveals the key's value, so that the caller needs the right to read. */
+  /** Whether the operation's result reveals the key's value, in which case the caller needs the right to read. */
   readonly readsKey: boolean
-  /** @default the first feature level, unless it has a TTL */
+  /** The feature level that the operation requires. @default the first level, unless the operation has a TTL */
   readonly needs?: Requirement
   /**
    * The precondition. If it fails, nothing of the command is applied, and the result is a conflict.
@@ -20,10 +20,13 @@ interface Definition<Operation> {
    */
   readonly mayRun?: (operation: Operation, entry: Held | undefined) => boolean
   readonly effect: Effect<Operation>
-  /** @default only available in batches, or through a hand-written CLI command and route */
+  /**
+   * Generates a CLI command and an HTTP route for the operation.
+   * @default only available in batches, or through a hand-written command and route
+   */
   readonly offer?: Offer
   readonly toWire: (operation: Operation) => WireOperation
-  /** Undefined if the message contains another operation. */
+  /** Decodes the operation, or returns undefined if the message contains another kind of operation. */
   readonly fromWire: (wire: WireOperation) => Operation | undefined
 }
 
@@ -36,11 +39,11 @@ export interface Offer {
   readonly summary: string
   /** Parameters that are whole numbers. */
   readonly numbers?: Readonly<Record<string, { readonly what: string; readonly default: number }>>
-  /** Whether it has a `value`. @default false */
+  /** Whether the operation takes a `value`. @default false */
   readonly takesValue?: boolean
-  /** Help text for the key's TTL. @default unless it is written again */
+  /** The phrase in the help text that explains when the key's TTL applies. @default 'unless it is written again' */
   readonly lifetime?: string
-  /** The name of the operation's count in the response. */
+  /** The name of the response field that holds the operation's count. */
   readonly count: string
 }
 
@@ -73,7 +76,7 @@ type Effect<Operation> =
 
 export interface Computed {
   readonly value: Uint8Array
-  /** For the result's `counts`. */
+  /** The number to report in the result's `counts`. */
   readonly count?: number
 }
 
@@ -240,7 +243,7 @@ const NOT_AN_OPERATION = `an operation must be ${KINDS.slice(0, -1).join(', ')} 
 const NOT_A_LIFETIME = `a lifetime must be a whole number of milliseconds from 1 to ${TTL_MS_MAX}`
 
 export function definitionOf<Operation extends KvOperation>({ kind }: Operation): Definition<Operation> {
-  return OPERATIONS[kind] as unknown as Definition<Operation> // found by the operation's own kind
+  return OPERATIONS[kind] as unknown as Definition<Operation> // looked up by the operation's kind
 }
 
 /** Throws `REQUEST_INVALID`. */
@@ -257,7 +260,7 @@ export function lifetimeOf(operation: KvOperation): number | undefined {
   return operation.kind === 'delete' ? undefined : operation.ttlMs
 }
 
-/** The highest feature level that an operation needs. Undefined: the first one. */
+/** Returns the highest feature level that any of the operations requires, or undefined if the first level is enough. */
 export function requirementOf(operations: readonly KvOperation[]): Requirement | undefined {
   let newest: Requirement | undefined
   for (const operation of operations) {

@@ -67,7 +67,10 @@ export async function readHeads(db: KvDatabase): Promise<Set<string>> {
   return heads
 }
 
-/** A page always contains all records of an entry, so that log indexes are valid positions, too. */
+/**
+ * Reads a page forwards from offset `from`. A page never splits the records of one log entry, so a log index is a valid
+ * position to continue from.
+ */
 async function readOn(
   records: Records,
   { from, next }: { readonly from: number; readonly next: number },
@@ -111,7 +114,8 @@ async function offsetAfter(records: Records, head: StreamHead, after: StreamPosi
   const group = groups[at]
   if (group === undefined) return next
   let low = group.first
-  // The last record of the group comes after the position. Most readers need only the latest ones.
+  // The target is at or before the group's last record. Search backwards in doubling steps, because most readers need
+  // only the latest records.
   let high = (groups[at + 1]?.first ?? next) - 1
   for (let step = 1; low < high; step *= 2) {
     const offset = Math.max(low, high - step)
@@ -146,7 +150,7 @@ class Records {
     return decodeStored(key, key, record).revision
   }
 
-  /** The records from one offset up to another, which is not included. */
+  /** Yields the records from offset `from` (inclusive) to `to` (exclusive). */
   async *range(from: number, to: number): AsyncGenerator<StreamRecord, void> {
     if (from >= to) return
     const { db, snapshot } = this.#view

@@ -11,7 +11,7 @@ import { headKey, isHeadKey, isHeadOf, streamOfHead } from './stream-keys.ts'
 
 export class StoredStreams implements KvStreams {
   readonly knownHeads = new KnownHeads()
-  /** See `KvMachineComponents`. */
+  /** Whether a namespace is deleted, and so reads as empty. See `KvMachineComponents`. */
   isDeleted: ((namespace: string) => boolean) | undefined
   readonly #database: RunningDatabase
   readonly #watchers: KeyWatchers
@@ -77,7 +77,7 @@ export class StoredStreams implements KvStreams {
     else this.#heads.delete(name)
   }
 
-  /** Call this after the database's content was replaced. `heads`: see `readHeads`. */
+  /** Call this after the database's content was replaced. `heads` are the keys of all stream heads, from `readHeads`. */
   replaced(heads: Set<string>): void {
     this.#heads = heads
     this.knownHeads.clear()
@@ -89,7 +89,7 @@ const HEADS_MAX = 1_000
 
 /** Caches the heads of streams. Every command that adds a record needs the head. */
 export class KnownHeads {
-  /** By stored key, as text. Most recently used last. */
+  /** The cached heads, by stored key as a string. Most recently used last. */
   readonly #entries = new Map<string, KvEntry>()
 
   entry(name: string): KvEntry | undefined {
@@ -110,14 +110,14 @@ export class KnownHeads {
   }
 }
 
-/** The limit per stream. Subscribers that are further behind read from the database. */
+/** The most records cached per stream. Subscribers that are further behind read from the database. */
 const RECORDS_MAX = 4_000
 const BYTES_MAX = 256 * 1024
 const STREAMS_MAX = 64
 
 /** How a batch of commands has changed a stream. */
 export interface StreamChange {
-  /** The key of its head, as text. */
+  /** The stored key of the stream's head, as a string. */
   readonly name: string
   /** Undefined if the stream was deleted. */
   readonly head: StreamHead | undefined
@@ -129,7 +129,7 @@ interface Recent {
   /** All records added after index `after`. */
   records: StreamRecord[]
   bytes: number
-  /** The cache has all records of later log entries. */
+  /** The log index after which the cache has every record. */
   after: number
 }
 
@@ -142,8 +142,8 @@ class RecentRecords {
   readonly #streams = new Map<string, Recent>()
 
   /**
-   * Returns undefined on a cache miss, and starts caching the stream's new records. Everything up to `appliedIndex`
-   * must be applied.
+   * Reads a page from the cache. On a miss, returns undefined and starts caching the stream's new records. Everything
+   * up to `appliedIndex` must be applied.
    */
   read(name: string, { after, limit, bytesMax }: StreamQuery, appliedIndex: number): StreamPage | undefined {
     if (after === undefined) return undefined
@@ -157,7 +157,7 @@ class RecentRecords {
     const page: StreamRecord[] = []
     let bytes = 0
     for (const record of laterThan(records, after.index)) {
-      // A page always contains all records of an entry.
+      // Never split the records of one log entry across pages.
       if ((page.length >= limit || bytes >= bytesMax) && record.index !== page.at(-1)?.index) break
       page.push(record)
       bytes += record.data.byteLength
@@ -189,8 +189,8 @@ class RecentRecords {
       recent.bytes += record.data.byteLength
     }
     if (recent.records.length <= RECORDS_MAX && recent.bytes <= BYTES_MAX) return
-    // Drops half of the records, so that this happens rarely. Records of one entry stay together.
-    const { index } = recent.records[Math.floor(recent.records.length / 2)] as StreamRecord // there are some
+    // Evict the older half of the records, so that eviction is rare. Records of one log entry stay together.
+    const { index } = recent.records[Math.floor(recent.records.length / 2)] as StreamRecord // not empty
     recent.records = [...laterThan(recent.records, index)]
     recent.bytes = recent.records.reduce((sum, { data }) => sum + data.byteLength, 0)
     recent.after = index

@@ -87,13 +87,13 @@ export class StreamBatch {
   }
 
   #remove(key: Uint8Array): void {
-    // A record that the same batch added is not stored yet.
+    // A record that this batch added is not stored yet, so dropping the pending write is enough.
     if (!this.#added.delete(keyText(key))) this.#removed.push(key)
   }
 
   /**
-   * Returns the records to write and to delete, and the change of the checksum over all keys. The heads are among the
-   * keys that the batch has touched.
+   * Returns the writes and deletes of stream records, and the resulting change in the sum of all checksums. Stream
+   * heads are not included: they are written with the batch's other touched keys.
    */
   writes(): { readonly operations: KvDatabaseOperation[]; readonly sum: number } {
     for (const stream of this.#streams.values()) stream.finish()
@@ -114,12 +114,12 @@ export class OpenStream {
   readonly #records: Records
   #head: StreamHead | undefined
   #isRead = false
-  /** The last entry that changed the stream. */
+  /** The index of the last log entry in this batch that changed the stream, or 0. */
   #changed = 0
   #added: StreamRecord[] = []
 
   constructor(touched: TouchedKey, records: Records) {
-    touched.compared = true // its value is needed
+    touched.compared = true // so that the head's value is loaded
     this.#touched = touched
     this.#records = records
   }
@@ -195,7 +195,7 @@ export class OpenStream {
     for (const { first, end, checksum } of trim(head, nowMs)) this.#records.remove(first, end, checksum)
   }
 
-  /** Call this once, after the last change. */
+  /** Writes the stream's head if it has changed. Call this once, after the last change. */
   finish(): void {
     if (this.#changed === 0) return
     const head = this.#head

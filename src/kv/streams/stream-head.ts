@@ -1,16 +1,16 @@
 /**
- * A summary of a stream, so that its records need not be read. Records are counted in groups, and removed a group at a
- * time. That needs no reading either, because the head has the sum of each group's checksums.
+ * A stream's head: a summary that avoids reading the stream's records. Records are tracked in groups, and trimmed a
+ * group at a time. Trimming needs no reads either, because the head stores the sum of each group's checksums.
  */
 import { addChecksum } from '../record.ts'
 import type { StreamLimits } from '../types.ts'
 
-/** A group holds 1/GROUPS of a limit, and a stream may exceed the limit by one group. */
+/** How many groups a stream's retention limit is divided into. A stream may exceed the limit by one group. */
 const GROUPS = 16
 
 export interface StreamHead {
   limits: StreamLimits
-  /** The stream has everything after this log index. */
+  /** The log index after which the stream is complete. */
   since: number
   /** The offset of the next record. The first record of a stream has the offset 1. */
   next: number
@@ -19,12 +19,12 @@ export interface StreamHead {
 }
 
 export interface RecordGroup {
-  /** The offset of its first record. The next group, or the end of the stream, determines the last. */
+  /** The offset of the group's first record. The group extends to the next group, or to the end of the stream. */
   readonly first: number
-  /** Log time of its first and last record. */
+  /** The log times of the group's first and last record. */
   readonly beganMs: number
   endedMs: number
-  /** Log index of its last record. */
+  /** The log index of the group's last record. */
   lastIndex: number
   bytes: number
   /** The sum of the records' checksums. */
@@ -96,7 +96,7 @@ export function trim(head: StreamHead, nowMs: number): readonly (RecordGroup & {
   return removed.map((group, i) => ({ ...group, end: removed[i + 1]?.first ?? firstOffset(head) }))
 }
 
-/** When the next group becomes too old. */
+/** The log time at which the oldest group exceeds the age limit. Undefined if there is no such limit, or no group. */
 export function deadlineOfHead({ limits, groups }: StreamHead): number | undefined {
   const [oldest] = groups
   return limits.ageMs === undefined || oldest === undefined ? undefined : oldest.endedMs + limits.ageMs
@@ -119,7 +119,10 @@ export function encodeHead({ limits, since, next, groups }: StreamHead): Uint8Ar
   return Uint8Array.from(bytes)
 }
 
-/** Throws if a later version wrote it. Corruption is ruled out by the checksum. */
+/**
+ * Decodes a stream's head, and throws if a later version wrote it. The record's checksum has already ruled out
+ * corruption.
+ */
 export function decodeHead(bytes: Uint8Array): StreamHead {
   const numbers: number[] = []
   let number = 0

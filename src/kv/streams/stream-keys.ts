@@ -56,7 +56,10 @@ export function recordKeys({ namespace, name }: StreamName): (offset: number) =>
 
 const TIME_BYTES = 8
 
-/** The value of a record's key: its time (8 bytes, big-endian), then its data. Its revision is its log index. */
+/**
+ * Encodes a stream record as a key's value: its time (8 bytes, big-endian), then its data. The key's revision holds the
+ * record's log index.
+ */
 export function encodeContent(timeMs: number, data: Uint8Array): Uint8Array {
   const content = new Uint8Array(TIME_BYTES + data.byteLength)
   writeUint64(content, timeMs)

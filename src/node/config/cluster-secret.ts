@@ -24,7 +24,10 @@ export interface SecretPlace extends Pick<NodeConfig, 'clusterSecret'> {
   readonly dataDir: string
 }
 
-/** Undefined if there is none. Throws `CLUSTER_SECRET_INVALID` if a file is unreadable or its text is too short. */
+/**
+ * Reads the cluster secret, or returns undefined if there is none. Throws `CLUSTER_SECRET_INVALID` if its file is
+ * unreadable or the secret in it is too short.
+ */
 export async function readClusterSecret({
   dataDir,
   clusterSecret: { value, file },

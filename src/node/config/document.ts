@@ -7,7 +7,10 @@ import { SETTING_PATHS, type SettingPath, settingAt } from './settings.ts'
 export interface FileValue {
   /** The value as YAML reads it. */
   readonly value: unknown
-  /** The original text of a scalar, because a name may be 007, and a number may be in quotes. */
+  /**
+   * The scalar's original text. YAML's type may be wrong for the setting: a name may be 007, and a number may be
+   * quoted.
+   */
   readonly text: string | undefined
 }
 
@@ -51,8 +54,8 @@ export function readDocument(text: string, name: string, section?: string): Conf
     problems: messages.map((message) => ({ path: name, message })),
     overruled: [],
   })
-  // A carriage return also ends a line (YAML 1.2, 5.4), but the parser would treat everything after a comment
-  // as part of it.
+  // Normalize line endings. A lone carriage return ends a line (YAML 1.2, 5.4), but the parser would not end a comment
+  // there, and would swallow what follows.
   const lines = text.replaceAll(/\r\n?/g, '\n')
   const yaml = parseDocument(lines)
   if (yaml.errors.length > 0) {
@@ -126,7 +129,7 @@ function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Literal)
 }
 
-/** Invisible characters, which the parser's messages do not name. */
+/** Reports problems caused by invisible characters, which the parser's messages do not name. */
 function invisibleFaults(text: string): string[] {
   return text.split('\n').flatMap((line, i) => {
     if (/^ *\t/.test(line)) return [`line ${i + 1} is indented with a tab; YAML only allows spaces`]

@@ -21,7 +21,7 @@ import type { ConfigSource, FlagValues } from './types.ts'
 export interface Layered {
   readonly path: SettingPath
   readonly raw: unknown
-  /** Undefined if nothing is set. */
+  /** The parsed value. Undefined if nothing is set. */
   readonly value: unknown
   readonly source: ConfigSource
   readonly origin: string | undefined
@@ -149,8 +149,9 @@ const TRUE_WORDS = ['1', 'true', 't', 'yes', 'y', 'on']
 const FALSE_WORDS = ['0', 'false', 'f', 'no', 'n', 'off']
 
 /**
- * Text that cannot be converted is passed to the schema, which explains what it expects. Quotes from
- * environment files are removed if the value cannot contain any.
+ * Converts a string from a flag or environment variable to the setting's type. An unconvertible string is passed on, so
+ * that the schema explains what it expects. Surrounding quotes, which environment files may leave, are stripped unless
+ * the schema accepts them.
  */
 function fromText(path: SettingPath, given: string): unknown {
   const { kind, schema } = settingAt(path)

@@ -6,7 +6,7 @@
 import type { OptionOwner } from './settings/setting.ts'
 import { SETTING_PATHS, type SETTINGS, type SettingPath, type SettingValue, settingAt } from './settings.ts'
 
-/** The options of `Owner` that are settings, complete with their defaults. */
+/** The options of `Owner` that come from settings, with their defaults filled in. */
 export type OptionsOf<Owner extends string> = {
   readonly [Name in NameIn<Owner>]: `${Owner}.${Name}` extends keyof Filled
     ? AsReadonly<Filled[`${Owner}.${Name}`]>
@@ -55,7 +55,7 @@ function put(group: Group, [name = '', ...inner]: readonly string[], value: unkn
   if (inner.length === 0) group[name] = value
   else {
     group[name] ??= {}
-    put(group[name] as Group, inner, value) // made here
+    put(group[name] as Group, inner, value) // this function created the group
   }
 }
 

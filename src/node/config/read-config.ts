@@ -66,7 +66,10 @@ function checkFiles({ config, entries }: ResolvedConfig): Problem[] {
   return problems
 }
 
-/** Rejects a public directory that contains any configured path other than a certificate. */
+/**
+ * Rejects a public directory that contains any other configured path, because the gateway would serve it. Certificates
+ * are exempt.
+ */
 function checkPublished(values: LayeredValues, others: readonly (string | undefined)[]): Problem[] {
   const path = 'gateway.public_dir'
   const directory = values.get(path)
@@ -115,7 +118,7 @@ interface GatewayConfig {
   readonly logging: LoggingSettings
 }
 
-/** All interfaces, because other programs expect that of a gateway. */
+/** A standalone gateway listens on all interfaces by default, because other programs expect that. */
 const DEFAULT_LISTEN = { host: '', port: 8080 }
 
 /**

@@ -221,7 +221,7 @@ export function relationWarnings(config: NodeConfig, values: LayeredValues): str
   const remote = config.node.joinAddresses.find(
     (address) => !isLoopbackHost(parseHostPort(address)?.host ?? ''),
   )
-  // A node that is given no address finds its own when it starts.
+  // Warn only about a configured address: without one, the node detects its address at startup.
   const isGiven = values.layered('discovery.raft_adv_address').source !== 'default'
   if (isGiven && remote !== undefined && isLoopbackHost(raft.advertise.host)) {
     warnings.push(

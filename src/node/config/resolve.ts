@@ -186,7 +186,10 @@ function toEntry({ path, raw, source, origin }: Layered, config: NodeConfig): Co
   return { path, value: shown(path, raw, config), source, origin }
 }
 
-/** Derived settings are shown with their result, and the others as they would appear in a file. */
+/**
+ * Returns a setting's value for display: the computed value for a derived setting, otherwise the value as written in a
+ * file.
+ */
 function shown(path: SettingPath, raw: unknown, config: NodeConfig): ConfigEntry['value'] {
   switch (path) {
     case 'node.type':

@@ -26,7 +26,7 @@ export const text = () => z.string({ error: 'must be a string' })
 
 export const emptyAsNone = (value: string): string | undefined => value || undefined
 
-/** "" for none. */
+/** A string, where "" means unset. */
 export const textOrNone = () => text().transform(emptyAsNone)
 
 export const flag = () => z.boolean({ error: 'must be true or false' })
@@ -177,7 +177,10 @@ export const namespace = () =>
 
 const BASE58_KEY = /^[1-9A-HJ-NP-Za-km-z]{1,44}$/
 
-/** 32 bytes in base58; "" for none. Installers write the key of all zeros if the user gives no address. */
+/**
+ * A Solana address (32 bytes in base58), or "" for none. The all-zero key also means none, because installers write it
+ * if the user gives no address.
+ */
 export const solanaAddress = () =>
   text().transform((value, context) => {
     if (value === '' || value === '1'.repeat(32)) return ''

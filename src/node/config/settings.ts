@@ -1,9 +1,11 @@
 /**
- * The table of all settings: place in the file, flag, environment variables, default, help, and the option that gets
- * the value. The file's schema, the command line, `debros config print` and the options of a node are derived from it.
+ * The table of all settings. Each has a path in the config file, a flag, environment variables, a default, a help text,
+ * and the option that receives its value. The file's schema, the command line, `debros config print` and a node's
+ * options are derived from this table.
  *
- * Names and defaults are those of the DeBros node configuration; `http`, `raft` and `cluster` are ours.
- * Settings marked `unsupported` exist in other people's files. A warning says what to use instead.
+ * Names and defaults follow the DeBros node configuration; the `http`, `raft` and `cluster` sections are our additions.
+ * Settings marked `unsupported` occur in other programs' config files, and produce a warning that says what to use
+ * instead.
  */
 import type { z } from 'zod'
 import { CLUSTER_SETTINGS } from './settings/cluster.ts'
@@ -19,7 +21,7 @@ import type { SettingDefinition } from './settings/setting.ts'
 
 export type { SettingDefinition, SettingGroup, SettingKind } from './settings/setting.ts'
 
-/** Text from flags and the environment is checked by the same schema, so a setting is checked in one place. */
+/** All settings, by path. Each has one schema, which validates values from the file, flags and the environment alike. */
 export const SETTINGS = {
   ...NODE_SETTINGS,
   ...NETWORK_SETTINGS,

@@ -10,10 +10,10 @@ export type ConfigSource = 'flag' | 'env' | 'file' | 'default'
 /** One setting with its source, for display. */
 export interface ConfigEntry {
   readonly path: SettingPath
-  /** As it would appear in a file, with secrets masked. Undefined if nothing is set. */
+  /** The value as it would appear in a file, with secrets masked. Undefined if nothing is set. */
   readonly value: string | number | boolean | readonly string[] | undefined
   readonly source: ConfigSource
-  /** The flag, the variable, or the file's name. */
+  /** The name of the flag, environment variable or file that supplied the value. */
   readonly origin: string | undefined
 }
 
@@ -48,7 +48,7 @@ export interface GatewaySection {
   /** `host:port`. Undefined if there is no proxy. */
   readonly socksProxy: string | undefined
   readonly tls: { readonly certFile: string; readonly keyFile: string } | undefined
-  /** Only for a gateway without a node. Empty: nodes on this machine. */
+  /** The nodes that a standalone gateway connects to. If empty, it uses nodes on this machine. */
   readonly bootstrapPeers: readonly string[]
 }
 
@@ -61,9 +61,12 @@ export type LoggingSettings = OptionsOf<'logging'>
 export interface NodeSettings extends OptionsOf<'node'> {
   /** `host:port` of members' node-to-node listeners. */
   readonly joinAddresses: readonly string[]
-  /** Undefined: connections are direct. `optional`: fall back to direct connections if the proxy is down at startup. */
+  /**
+   * The proxy for outbound connections; undefined to connect directly. With `optional`, the node connects directly if
+   * the proxy is down at startup.
+   */
   readonly socksProxy: { readonly address: string; readonly optional: boolean } | undefined
-  /** Undefined: none. */
+  /** The certificate for node-to-node connections, if any. */
   readonly certificate: NodeCertificateSettings | undefined
 }
 
@@ -76,21 +79,21 @@ export interface NodeConfig {
   readonly raft: HostPort & { readonly advertise: HostPort }
   /** At most one of the two is set. See `cluster-secret.ts` for the fallback. */
   readonly clusterSecret: { readonly value: string | undefined; readonly file: string | undefined }
-  /** Users and their permissions. Undefined: everything is allowed to everyone. */
+  /** The file of users and their permissions. Without it, everyone may do everything. */
   readonly authFile: string | undefined
   /** The user in `authFile` that the node joins as. */
   readonly joinAs: string | undefined
-  /** Lists OpenID Connect providers. Undefined: there are none. */
+  /** The file that lists the OpenID Connect providers, if any. */
   readonly loginProvidersFile: string | undefined
   /** The number of nodes that the cluster should have, each with a full copy of the data. */
   readonly copies: number
   readonly outbound: OutboundSettings
   readonly http: HttpSettings
-  /** Undefined: none. */
+  /** Undefined if the node runs no gateway. */
   readonly gateway: GatewaySection | undefined
   readonly apps: {
     readonly sites: readonly { readonly namespace: string; readonly url: string }[]
-    /** Undefined if the node orders no certificates. */
+    /** The ACME directory from which the node orders certificates. Undefined if it orders none. */
     readonly acmeDirectory: string | undefined
     /** Whether the node listens on port 80, to redirect to HTTPS. */
     readonly redirectsHttp: boolean

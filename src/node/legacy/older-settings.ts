@@ -23,8 +23,9 @@ export async function rememberForeignKeys(dataDir: DataDir, foreignKeys: boolean
 }
 
 /**
- * Call this before the archive is opened. Older versions ignore the stored record, even after a downgrade, but each of
- * their runs starts an archive file that contains their setting. If neither exists, the current setting is used.
+ * Returns whether entries before feature level 5 enforce foreign keys. Call this before the archive is opened. An older
+ * version, as after a downgrade, ignores the stored record, but each of its runs starts an archive file that contains
+ * its setting. So an archive file newer than the record takes precedence. With neither, the current setting is used.
  */
 export async function olderForeignKeys(
   dataDir: DataDir,
@@ -32,7 +33,7 @@ export async function olderForeignKeys(
 ): Promise<boolean> {
   const known = await readSettings(dataDir)
   let archived: boolean | undefined
-  // An archive that is turned off may be outdated.
+  // Ignore the archive if archiving is off, because its files may be outdated.
   for (const name of init.archiveKeepMs === 0 ? [] : await archivedLogs(dataDir)) {
     if (archived !== undefined || name <= (known?.archived ?? '')) break
     const found = await readArchiveFile(join(dataDir.location, 'archive'), name, false)
@@ -58,7 +59,7 @@ async function readSettings({ olderSettings, location }: DataDir): Promise<Older
   )
 }
 
-/** Newest first. */
+/** Lists the archive's log files, newest first. */
 async function archivedLogs({ kind, location }: DataDir): Promise<string[]> {
   if (kind === 'memory') return []
   const names = (await ifExists(readdir(join(location, 'archive')))) ?? []

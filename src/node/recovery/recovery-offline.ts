@@ -16,7 +16,10 @@ import {
 import { carryOut, peersFileOf, type RecoveryTarget, readStored } from './recovery.ts'
 import { parsePeersFile, planRecovery, type RecoveryPlan, refused, type StoredNode } from './recovery-plan.ts'
 
-/** The values for choosing among survivors: the highest last term wins, then the highest last index. */
+/**
+ * A summary of a data directory, for choosing which surviving node to recover from: the highest last term wins, then
+ * the highest last index.
+ */
 export interface DataDirReport {
   readonly dataDir: string
   readonly nodeId: string
@@ -30,7 +33,7 @@ export interface DataDirReport {
   readonly lastIndex: number
   readonly lastTerm: number
   readonly snapshot: { readonly index: number; readonly term: number } | undefined
-  /** From the last configuration in the log. */
+  /** The members of the last configuration in the log. */
   readonly members: readonly (Member & { readonly votes: boolean })[]
   /** Whether there is a `raft/peers.json`, which takes effect at the next start. */
   readonly pending: boolean
@@ -50,7 +53,10 @@ export interface PeersText {
   readonly where: string
 }
 
-/** Changes nothing. Errors: `DATA_DIR_UNREADABLE`, `DATA_DIR_IN_USE`, `RAFT_LOG_DAMAGED`. */
+/**
+ * Reports on a data directory without modifying it. Errors: `DATA_DIR_UNREADABLE`, `DATA_DIR_IN_USE`,
+ * `RAFT_LOG_DAMAGED`.
+ */
 export async function inspectDataDir(dataDir: string, logger: Logger): Promise<DataDirReport> {
   return await withTarget(dataDir, logger, inspectLogDirectory, async (target) => ({
     ...report(await readStored(target)),
@@ -59,8 +65,8 @@ export async function inspectDataDir(dataDir: string, logger: Logger): Promise<D
 }
 
 /**
- * Returns what a recovery with these peers would do, without changing anything. Errors: also
- * `PEERS_FILE_INVALID`, `RECOVERY_REFUSED`.
+ * Returns what a recovery with these peers would do, without changing anything. Errors: `PEERS_FILE_INVALID`,
+ * `RECOVERY_REFUSED`, and those of {@link inspectDataDir}.
  */
 export async function previewRecovery(
   dataDir: string,
@@ -78,7 +84,8 @@ export async function recoverDataDir(
   peers: ConfirmedPeers,
   logger: Logger,
 ): Promise<PlanReport> {
-  // A rejected recovery leaves everything as it is, even a log of an older version.
+  // Validate the plan read-only first, so that a rejected recovery changes nothing, not even the format of an older
+  // version's log.
   await withTarget(dataDir, logger, inspectLogDirectory, (target) => confirmedPlan(target, peers))
   return await withTarget(dataDir, logger, openLogDirectory, async (target) => {
     const plan = await confirmedPlan(target, peers)
@@ -104,7 +111,7 @@ async function confirmedPlan(
   return plan
 }
 
-/** If this process is interrupted after this point, the next start continues the recovery. */
+/** Writes `raft/peers.json`. Once the file exists, the next start continues the recovery if this process is interrupted. */
 async function placeFile(stored: Pick<StoredNode, 'location'>, text: string): Promise<void> {
   const path = peersFileOf(stored.location)
   const there = await ifExists(readFile(path, 'utf8'))

@@ -20,7 +20,7 @@ import { NODE_ID_PATTERN } from '../init.ts'
 
 /** The node's identity and log, as stored in its data directory. */
 export interface StoredNode {
-  /** For display. */
+  /** The data directory's path, for display. */
   readonly location: string
   readonly identity: NodeIdentity | undefined
   readonly log: LogContents | undefined
@@ -31,7 +31,7 @@ export interface StoredNode {
 
 export interface RecoveryPlan {
   readonly nodeId: string
-  /** The cluster's old and new id. */
+  /** The cluster's old id. The new id is in `recovery`. */
   readonly from: string
   readonly recovery: RecoveryRecord
   readonly before: ClusterConfig
@@ -98,7 +98,7 @@ export function recoveredClusterId(from: string, members: readonly Member[]): st
 
 function resolveMember(stored: StoredNode, log: LogContents, peer: PeerEntry): Member {
   const { id, address, voter } = peer
-  // Takes the newest configuration that lists the member, because the last one may have been removing it.
+  // Use the newest configuration that lists the member. The very last configuration may have been removing that member.
   const known = log.configs.flatMap(({ members }) => members).find((member) => member.id === id)
   const peerId = peer.peerId ?? known?.peerId
   if (peerId === undefined) {
@@ -180,7 +180,7 @@ function parseEntry(value: unknown, name: string, problems: string[]): PeerEntry
   if (peerId !== undefined && (typeof peerId !== 'string' || !isPeerId(peerId))) {
     problems.push(`${name}: "peer_id" is not a peer id`)
   }
-  // Checked above: if there is a problem, the entry is not used.
+  // These conversions are safe: the fields were validated above, and an entry with a problem is never used.
   return {
     id: String(id),
     address: String(address),

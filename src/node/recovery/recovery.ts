@@ -50,9 +50,9 @@ export function peersFileOf(location: string): string {
 }
 
 /**
- * Carries out a peers file, if there is one. Runs at every start, before anything else reads stored data.
- * Returns the ids that the cluster had before recoveries. Errors: `PEERS_FILE_INVALID`, `RECOVERY_REFUSED`,
- * and those of reading a log and its snapshot. Nothing was changed in these cases.
+ * Performs the recovery that `raft/peers.json` requests, if the file exists. Runs at every start, before anything else
+ * reads stored data. Returns the ids that the cluster had before recoveries. Errors: `PEERS_FILE_INVALID`,
+ * `RECOVERY_REFUSED`, and those of reading a log and its snapshot. These errors leave everything unchanged.
  */
 export async function recoverAtStart(target: RecoveryTarget, logger: Logger): Promise<readonly string[]> {
   const file = peersFileOf(target.location)
@@ -113,8 +113,8 @@ export async function carryOut(target: RecoveryTarget, plan: RecoveryPlan, logge
 async function replace(target: RecoveryTarget, plan: RecoveryPlan): Promise<void> {
   const { location, log } = target
   const { nodeId, after: config, recovery } = plan
-  // Deletes the key-value store, which is then rebuilt from snapshot and log. Another survivor with a shorter
-  // log may win the next election. The log would then drop entries that this store has already applied.
+  // Another survivor with a shorter log may win the next election, and truncate entries that this node's key-value
+  // store has already applied. So delete the store, to be rebuilt from snapshot and log.
   if (!plan.alone) {
     const store = join(location, 'kv')
     const { snapshot } = plan.log
@@ -123,7 +123,8 @@ async function replace(target: RecoveryTarget, plan: RecoveryPlan): Promise<void
     } else {
       for (const path of [`${store}.checkpoint`, store]) await rm(path, { recursive: true, force: true })
     }
-    // Truncate the archive for the same reason. Surviving entries are archived again when they are reapplied.
+    // Truncate the archive too, because a new leader may drop entries in it. Surviving entries are archived again when
+    // they are reapplied.
     const cluster = { id: recovery.clusterId, ancestors: recovery.ancestors }
     const about = { kind: 'about', version: ARCHIVE_VERSION, cluster, foreignKeys: false } as const
     await ArchiveStore.open({ directory: join(location, 'archive'), about }, snapshot?.index ?? 0)

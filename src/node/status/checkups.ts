@@ -29,7 +29,10 @@ import type { Outbound } from '../outbound.ts'
 import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
-/** Caps the list, because every wallet may have a namespace. Once these are fixed, the next checkup shows more. */
+/**
+ * The most namespaces that a checkup lists as lacking limits. There may be many, because every wallet may have a
+ * namespace. Once the listed ones are fixed, the next checkup shows more.
+ */
 const MISSING_LIMITS_MAX = 50
 
 export interface CheckupComponents {
@@ -171,7 +174,7 @@ function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>)
   const { spans, behindMs, problem = '' } = status
   const { behindMs: copyBehindMs, problem: copyProblem, cannotDelete: copyCannotDelete } = copy ?? {}
   return {
-    fromMs: spans.at(-1)?.from.timeMs ?? 0, // only the last span has no gap up to now
+    fromMs: spans.at(-1)?.from.timeMs ?? 0, // earlier spans are followed by a gap
     behindMs,
     problem,
     copyBehindMs,

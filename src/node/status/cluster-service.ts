@@ -129,7 +129,10 @@ export class Cluster implements ClusterService {
     return this.#components.consensus.retired ? this.#detached : undefined
   }
 
-  /** Records why this node is detached from the cluster. Reported only while Raft is retired on this node. */
+  /**
+   * Records why this node is detached from the cluster. The reason is reported only while the node is retired from
+   * Raft.
+   */
   detach(detached: Detached): void {
     this.#detached = detached
   }
@@ -139,7 +142,10 @@ export class Cluster implements ClusterService {
     this.#ready = true
   }
 
-  /** Undefined until this node is ready, because callers that see a leader expect `/readyz` to succeed. */
+  /**
+   * Returns the leader, but undefined until this node is ready, because callers that see a leader expect `/readyz` to
+   * succeed.
+   */
   leader(): LeaderAddress | undefined {
     return this.ready ? this.#components.consensus.leader : undefined
   }
@@ -347,7 +353,7 @@ const STATE_NAMES: Readonly<Record<Role, NodeStatus['raft']['state']>> = {
   candidate: 'Candidate',
 }
 
-/** A host may have many interfaces. */
+/** The most addresses that a node reports, because a host may have many interfaces. */
 const ADDRESSES_MAX = 16
 /** Window for averaging CPU usage: short enough to be current, and long enough to be stable. */
 const CPU_WINDOW_MS = 5_000

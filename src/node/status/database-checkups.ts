@@ -37,7 +37,7 @@ class Scan<Label extends string> {
   async refresh(): Promise<void> {
     if (performance.now() < this.#restsUntilMs) return
     this.#scanning ??= this.#scan()
-      .catch(() => {}) // a node that cannot read its databases has other findings
+      .catch(() => {}) // other checks report a node that cannot read its databases
       .finally(() => {
         this.#scanning = undefined
       })
@@ -87,7 +87,10 @@ export class DatabaseCheckups {
     return this.#schemas.namespaces('ruled')
   }
 
-  /** `readsRows`: also check for orphaned rows. One member is enough, because all have the same data. */
+  /**
+   * Returns the namespaces that have each problem. `readsRows` also checks for orphaned rows, which only one member
+   * needs to do, because all have the same data.
+   */
   async findings(
     readsRows = false,
   ): Promise<Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]>> {
@@ -95,7 +98,7 @@ export class DatabaseCheckups {
     return {
       unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
       brokenRules: this.#schemas.namespaces('broken'),
-      // Below that feature level, enforcement cannot be turned on per namespace.
+      // Below this feature level, foreign keys cannot be enforced per namespace, so there is nothing to report.
       unenforcedKeys:
         this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),
       orphanedRows: readsRows ? this.#rows.namespaces('orphans') : [],

@@ -31,7 +31,10 @@ interface Task {
   readonly counter: string
 }
 
-/** Once the statement is in the log, it will run; waiting longer gains nothing. */
+/**
+ * How long to wait for a maintenance statement. Once it is in the log, it runs regardless, so waiting longer gains
+ * nothing.
+ */
 const STATEMENT_TIMEOUT_MS = 60_000
 
 export class Maintenance extends BackgroundJob {

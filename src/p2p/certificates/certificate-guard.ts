@@ -23,17 +23,17 @@ import { DistrustError, proveAsClient, proveAsServer, StreamDuplex } from './cer
 
 export const CERTIFICATE_PROTOCOL = '/debros/certificate/1.0.0'
 
-/** Each end proves itself once. */
+/** One stream is enough, because each end proves its certificate once per connection. */
 export const CERTIFICATE_STREAM_LIMITS = Object.freeze({ streamsMax: 1 })
 
 const PROOF_TIMEOUT_MS = 5_000
-/** OpenSSL accepts chains of up to 100 KiB. */
+/** The size limit of a certificate proof, with room for the longest chain that OpenSSL accepts (100 KiB). */
 const PROOF_BYTES_MAX = 128 * 1024
 
 const AUTHORITY_UNKNOWN =
   'its authority is not known: give the certificate of that with -node-ca-cert (cluster.tls_ca_file)'
 
-/** Keyed by OpenSSL's names. */
+/** Explanations of certificate chain errors, by OpenSSL error code. */
 const CHAIN_PROBLEMS: Readonly<Record<string, string>> = Object.freeze({
   DEPTH_ZERO_SELF_SIGNED_CERT:
     'it is self-signed: make it known with -node-ca-cert (cluster.tls_ca_file), or let an authority sign it',
@@ -72,7 +72,10 @@ export interface CertificateGuardComponents {
 interface Proof {
   /** The problem with the other end's certificate. Undefined if there is none. */
   readonly judged: Promise<string | undefined>
-  /** Resolves when both ends trust each other. Undefined: the other end has no certificate, and needs none. */
+  /**
+   * Resolves with the peer's certificate once both ends trust each other, or with undefined if the peer has none and
+   * needs none.
+   */
   readonly proven: Promise<PeerCertificate | undefined>
 }
 
@@ -82,9 +85,9 @@ export class CertificateGuard {
   readonly #init: CertificateGuardInit
   readonly #files: CertificateFiles
   readonly #warnings: PeerWarnings
-  /** This node's checks of the other ends. */
+  /** This node's verification of the peer's certificate, per connection. */
   readonly #proofs = new WeakMap<Connection, Proof>()
-  /** This node's proofs of its own certificate to the other ends. */
+  /** The exchange in which this node proves its own certificate to the peer, per connection. */
   readonly #inboundProofs = new WeakMap<Connection, Promise<void>>()
   /** Connections whose other end may open streams. */
   readonly #admitted = new WeakSet<Connection>()
@@ -173,7 +176,7 @@ export class CertificateGuard {
     })
   }
 
-  /** Verifies the other end, once for all callers. */
+  /** Verifies the peer's certificate, once per connection. All callers share the result. */
   #proof(connection: Connection, host: string | undefined): Proof {
     const begun = this.#proofs.get(connection)
     if (begun !== undefined) return begun
@@ -266,7 +269,7 @@ export class CertificateGuard {
           : 'a peer rejected the certificate of this node; closing the connection'
       this.#warnings.warn(peerId, { address, reason: error.message }, message)
     }
-    // The other end may still be waiting for the reason.
+    // Let the inbound proof finish before closing, because the peer may still be waiting to learn why it was rejected.
     const answered = this.#inboundProofs.get(connection) ?? Promise.resolve()
     void answered.catch(() => {}).then(() => connection.abort(toError(error)))
   }
@@ -294,7 +297,8 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /**
- * Why the other end's certificate has no chain to a known authority, for the logs of both nodes. Undefined if it has.
+ * Explains why the peer's certificate does not chain to a known authority, for the logs of both nodes. Returns
+ * undefined if the chain is valid.
  */
 function chainProblem(socket: TLSSocket): string | undefined {
   if (socket.authorized) return undefined
@@ -303,7 +307,7 @@ function chainProblem(socket: TLSSocket): string | undefined {
   return CHAIN_PROBLEMS[code] ?? `it cannot be verified (${code})`
 }
 
-/** `name` is a host name or an IP address. */
+/** Explains why the certificate is not valid for `name`, a host name or IP address. Returns undefined if it is valid. */
 function nameProblem(certificate: PeerCertificate, name: string): string | undefined {
   if (checkServerIdentity(name, certificate) === undefined) return undefined
   const names = certificate.subjectaltname ?? 'no host'

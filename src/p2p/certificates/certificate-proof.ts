@@ -55,7 +55,10 @@ export class DistrustError extends Error {
   }
 }
 
-/** For the end that has opened the stream. Resolves with the certificate of the other end once both are trusted. */
+/**
+ * Runs the proof on the end that opened the stream. Resolves with the peer's certificate once both ends trust each
+ * other.
+ */
 export async function proveAsClient(stream: Duplex, init: ClientProofInit): Promise<PeerCertificate> {
   const protocol = protocolOf(init)
   const socket = connect({
@@ -63,7 +66,7 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
     minVersion: 'TLSv1.3',
     socket: stream,
     ALPNProtocols: [protocol],
-    // Checked below instead, so that the other end learns why it is not trusted.
+    // The certificate is verified below instead, so that the peer learns why it is not trusted.
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   })
@@ -74,7 +77,7 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
   const problem = bindingProblem(socket, protocol) ?? init.judge(socket)
   verdicts.send(problem)
   if (problem !== undefined) {
-    // The peer responds once it has read our verdict.
+    // Before closing, wait for the peer's response, which shows that it has read our verdict.
     await verdicts.received.catch(() => {})
     socket.end()
     throw new DistrustError('theirs', problem)
@@ -139,7 +142,7 @@ function explained(error: unknown): never {
 
 /** Each end's verdict about the other's certificate, exchanged within the TLS session. */
 class Verdicts {
-  /** Why our certificate is not trusted. Undefined if it is. */
+  /** Resolves with the peer's reason for rejecting our certificate, or with undefined if the peer trusts it. */
   readonly received: Promise<string | undefined>
   readonly #socket: TLSSocket
 
@@ -176,7 +179,7 @@ function decodeVerdict(frame: Uint8Array): string | undefined {
 interface StreamDuplexInit {
   /** The most bytes that the other side may send. */
   readonly bytesMax: number
-  /** From the first byte to the last. */
+  /** The time limit for the whole exchange, from the first byte to the last. */
   readonly timeoutMs: number
 }
 
@@ -200,7 +203,7 @@ export class StreamDuplex extends Duplex {
     if (stream.readableEnded) this.#onEnd()
   }
 
-  /** Data is passed on as it arrives. The limit bounds the amount that can wait here. */
+  /** No backpressure: data is pushed as it arrives, and `bytesMax` bounds how much can be buffered. */
   override _read(): void {}
 
   override _write(chunk: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
@@ -221,7 +224,7 @@ export class StreamDuplex extends Duplex {
     this.#stream.removeEventListener('message', this.#onMessage)
     this.#stream.removeEventListener('end', this.#onEnd)
     this.#stream.removeEventListener('close', this.#onClose)
-    // Without an error, the other side still receives what was sent.
+    // If there is no error, close gracefully, so that the peer still receives what was sent.
     if (error === null) this.#close().catch((reason: unknown) => this.#stream.abort(toError(reason)))
     else this.#stream.abort(error)
     done(error)

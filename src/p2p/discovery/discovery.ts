@@ -28,7 +28,7 @@ const PROOF_LABEL = 'debros/discovery/1'
 
 type Role = 'asks' | 'answers'
 
-/** Connected nodes that are asked in one round. */
+/** How many connected nodes are asked for addresses in one discovery round. */
 const ASKED_PER_ROUND = 3
 const SETTLE_MS = 50
 const MISSING = 'missing members'
@@ -99,7 +99,7 @@ export class Discovery {
     await this.#components.book.save()
   }
 
-  /** `host:port` of members, the newest address of each. */
+  /** Returns the most recently seen `host:port` of each member. */
   addresses(): readonly string[] {
     const { members, book } = this.#components
     return book.newest().flatMap(({ peerId, address }) => (members.has(peerId) ? [address] : []))
@@ -156,7 +156,7 @@ export class Discovery {
       const timer = setTimeout(() => this.#waker.wake(), this.#pauseMs())
       await woken
       clearTimeout(timer)
-      // Several connections often end together.
+      // Debounce, because several connections often end together.
       await new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
     }
   }
@@ -186,7 +186,7 @@ export class Discovery {
     }
     for (const { peerId, address: configured } of missing) {
       for (const address of this.#components.book.addressesOf(peerId)) {
-        // Raft itself tries the address in the log.
+        // Skip the address in the Raft configuration, which Raft dials itself.
         if (address === configured) continue
         attempts.set(`${peerId} ${address}`, () => this.#tryPeer({ peerId, address }, signal))
       }
@@ -194,7 +194,7 @@ export class Discovery {
     for (const what of this.#retries.keys())
       if (what !== MISSING && !attempts.has(what)) this.#retries.delete(what)
     await this.#try(attempts)
-    // Occasionally asks for members that are down, in case other nodes know a new address.
+    // While members are unreachable, schedule another round with backoff, in case other nodes know their new addresses.
     if (missing.length > 0) this.#retryLater(MISSING)
     else this.#retries.delete(MISSING)
   }
@@ -237,7 +237,8 @@ export class Discovery {
     const peerId = connection.remotePeer.toString()
     this.#peerIdsBySeed.set(address, peerId)
     const isSecond = host.libp2p.getConnections(connection.remotePeer).length > 1
-    // Callers pick the newest connection, so one may have opened a stream on it during the check.
+    // Close a duplicate connection only if it is unused. Callers pick the newest connection, so a caller may already
+    // have opened a stream on this one.
     if (isSecond && connection.streams.length === 0)
       connection.abort(new Error('there is another connection'))
     await this.#exchange.ask({ peerId, address }, signal)
@@ -277,11 +278,10 @@ function shuffled<T>(items: Iterable<T>): T[] {
 /**
  * Lets two nodes exchange the addresses of the nodes they know.
  *
- * Each message proves knowledge of the cluster's secret, so that unauthenticated peers do not learn where its nodes
- * are, and cannot send them elsewhere. A proof covers the peer ids of both ends, which the connection has verified. If
- * another node relayed it, it would not match that node's id, so no challenge is needed. As with joining, a node that
- * is tricked into contacting an impostor reveals something against which guesses can be tested, so the secret should
- * be long and random.
+ * Each message proves knowledge of the cluster secret, so unauthenticated peers can neither learn the nodes' addresses
+ * nor supply false ones. A proof covers the peer ids of both ends, which the connection has verified. A relayed proof
+ * would not match the relaying node's id, so no challenge is needed. As with joining, a node that is tricked into
+ * contacting an impostor reveals a proof that allows offline guessing, so the secret should be long and random.
  */
 class Exchange {
   readonly #components: DiscoveryComponents

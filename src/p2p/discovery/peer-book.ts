@@ -5,9 +5,9 @@
 import { errorMessage, type Logger, parseHostPort } from '../../base/index.ts'
 import { DISCOVERY_LIMITS } from '../defaults.ts'
 
-/** Stores the book. */
+/** Persists the address book. */
 export interface PeerBookStore {
-  /** Undefined if there is none yet. */
+  /** Returns the stored address book, or undefined if there is none yet. */
   read(): Promise<string | undefined>
   write(text: string): Promise<void>
 }
@@ -25,7 +25,7 @@ const FORMAT = 1
 export class PeerBook {
   readonly #store: PeerBookStore
   readonly #logger: Logger
-  /** By peer id: when it was last seen at each address. */
+  /** When each peer was last seen at each of its addresses, by peer id and then by address. */
   readonly #peers = new Map<string, Map<string, number>>()
   #isChanged = false
 
@@ -69,12 +69,12 @@ export class PeerBook {
     if (earlierMs !== undefined && earlierMs >= seenMs) return
     const isFirst = newestOf(known)?.[0] === address
     known.set(address, seenMs)
-    // The node seen last is at the end.
+    // Reinsert the peer, so that the map stays in LRU order.
     this.#peers.delete(peerId)
     this.#peers.set(peerId, known)
     drop(known, DISCOVERY_LIMITS.addressesMax, (a, b) => a[1] - b[1])
     drop(this.#peers, DISCOVERY_LIMITS.peersMax, () => 0)
-    // A new time alone is not worth a write.
+    // A newer timestamp alone is not worth a disk write.
     if (!isFirst) this.#isChanged = true
   }
 

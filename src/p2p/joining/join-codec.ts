@@ -28,23 +28,23 @@ export interface JoinerCredentials {
 export interface JoinRequest {
   readonly nodeId: string
   readonly peerId: string
-  /** `host:port` of its node-to-node listener, as members can reach it. */
+  /** `host:port` at which members can reach the joining node's node-to-node listener. */
   readonly address: string
-  /** True to vote once it has caught up. False to stay a learner. */
+  /** Whether the node becomes a voter once it has caught up. Otherwise it stays a learner. */
   readonly voter: boolean
-  /** The cluster it believes it belongs to. Undefined if it was never in one. */
+  /** The cluster that the joining node believes it belongs to. Undefined if it was never a member. */
   readonly clusterId: string | undefined
-  /** Only asks for the members, and changes nothing. For a member that has lost contact. */
+  /** If set, the request only fetches the member list, and changes nothing. Used by a member that has lost contact. */
   readonly lookup?: boolean
   /** Credentials that permit the node to join. @default none */
   readonly credentials?: JoinerCredentials
   /**
-   * `notify`: informs a node that this one is waiting to bootstrap a cluster with others; `claim`: asks for consent to
-   * bootstrap `foundingId`. @default asks to become a member
+   * Makes this a bootstrap message. `notify` says that the sender is waiting to bootstrap a cluster with others, and
+   * `claim` asks for consent to bootstrap `foundingId`. @default an ordinary join request
    */
   readonly founding?: 'notify' | 'claim'
   readonly foundingId?: string
-  /** The highest feature level that the node supports. Added when it is sent. */
+  /** The highest feature level that the node supports. Filled in when the request is sent. */
   readonly featureLevel?: number
   readonly revision?: number
 }
@@ -62,7 +62,7 @@ export type JoinResponse =
       readonly members: readonly Member[]
       /** For a lookup: a leader confirmed the list with a quorum, so unlisted nodes are certainly not members. */
       readonly confirmed?: boolean
-      /** Whether entries before feature level 5 enforce foreign keys. Older versions do not say. */
+      /** Whether entries before feature level 5 enforce foreign keys. Older versions omit this field. */
       readonly olderForeignKeys?: boolean | undefined
     }
   | { readonly type: 'redirect'; readonly leader: PeerAddress }

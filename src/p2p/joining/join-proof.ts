@@ -94,7 +94,10 @@ export function sealCredentials(
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()])
 }
 
-/** Throws `WIRE_MALFORMED` if it was sealed with another secret or for another exchange. */
+/**
+ * Decrypts a joining node's credentials. Throws `WIRE_MALFORMED` if they were encrypted with another secret or for
+ * another exchange.
+ */
 export function openCredentials(secret: string, exchange: Parties, sealed: Uint8Array): JoinerCredentials {
   if (sealed.length < TAG_BYTES) throw malformed('the length of the credentials')
   const decipher = createDecipheriv(ALGORITHM, sealingKey(secret, exchange), VECTOR, {

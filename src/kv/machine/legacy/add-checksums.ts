@@ -1,8 +1,7 @@
 /**
- * Rewrites stores of format 2, which had no checksums: each record only had its content. The format applies to the
- * whole store and is recorded with the applied index, so there is never a doubt about a single record. The store is
- * rewritten when it is first opened. If that is interrupted, it counts as half restored, and is rebuilt from snapshot
- * and log.
+ * Migrates stores of format 2, whose records had no checksums. The format number is stored with the applied index and
+ * covers the whole store, so no record's format is ever ambiguous. The store is rewritten when it is first opened. An
+ * interrupted migration is treated like an interrupted restore: the store is rebuilt from snapshot and log.
  */
 
 import { readUint64 } from '../../bytes.ts'

@@ -1,4 +1,4 @@
-/** Settings of the log. */
+/** Logging settings. */
 import * as s from '../schemas.ts'
 import type { SettingDefinition } from './setting.ts'
 

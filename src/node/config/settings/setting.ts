@@ -28,12 +28,12 @@ export interface SettingDefinition {
    */
   readonly fills?: `${OptionOwner}.${string}`
   readonly group: SettingGroup
-  /** One sentence without its full stop. */
+  /** The help text: one sentence without its full stop. */
   readonly help: string
-  /** The value's name in the help of the flag. None for a switch. */
+  /** The placeholder for the flag's argument in the help. Omitted for a boolean flag. */
   readonly value?: string
   readonly flag?: string
-  /** The first variable that is set and not empty is used. */
+  /** The setting's environment variables. The first that is set and not empty is used. */
   readonly env?: readonly string[]
   /** Alternative keys in the file. The canonical path takes precedence. */
   readonly aliases?: readonly string[]
